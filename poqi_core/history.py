@@ -1,7 +1,6 @@
-"""Records of what each node has done, such as its decisions.
+"""Records of each node's decisions and other results, on which properties are checked.
 
-The properties of the protocol are checked on these records.  The state of a node is not enough for
-that, because a node deletes what it no longer needs.
+Node states are not enough for these checks, because a node discards what it no longer needs.
 """
 
 from collections.abc import Iterable
@@ -26,7 +25,7 @@ from poqi_core.node.step_outputs import (
 
 
 class Facet(Flag):
-    """A part of a :class:`Record`, such as the decisions.  Callers choose which parts they need."""
+    """Flags that select parts of a :class:`Record`, such as the decisions or the rewards."""
 
     HISTORY = auto()
     CONFLICTS = auto()
@@ -36,27 +35,26 @@ class Facet(Flag):
 
 
 EVERY_FACET = ~Facet(0)
-"""The choice of all parts of a node's :class:`Record`: decisions, rewards, evidence and so on."""
+"""All parts of a :class:`Record`: decisions, rewards, evidence and so on."""
 
 FACETS_OF_VIEWS = Facet.OUTCOMES | Facet.REWARDS
-"""The parts of a record that get an entry for every view.  The other parts get entries only for
-samples."""
+"""The parts of a :class:`Record` that grow with every view, rather than with every sample."""
 
 
 class Entry(NamedTuple):
-    """A decision of a node: the sample, and the label that the node decided for it."""
+    """One decision in a node's history: a sample and its decided label."""
 
     sample: int
     label: Label
 
 
 class ViewOutcome(NamedTuple):
-    """The result with which a node left a view.
+    """How a view ended at one node.
 
     Attributes:
         view: the number of the view.
         label: the label that was decided in the view; None if no label was decided.
-        passed: True if the view ended without a decision, and without a rejection of its primary.
+        passed: True if the view ended with neither a decision nor a rejection of its primary.
     """
 
     view: int
@@ -65,7 +63,7 @@ class ViewOutcome(NamedTuple):
 
 
 class Rewards(NamedTuple):
-    """The rewards of all nodes, as one node had recorded them when it left ``view``."""
+    """One node's table of all nodes' rewards at the end of ``view``."""
 
     view: int
     rewards: tuple[Fraction, ...]
@@ -81,7 +79,7 @@ class Basis(NamedTuple):
 class Record(NamedTuple):
     """The decisions and other results of a node so far.
 
-    Only the parts that a caller has chosen by :class:`Facet` are filled.
+    Only the parts selected by the caller's :class:`Facet` flags are filled in.
     """
 
     history: tuple[Entry, ...] = ()
@@ -89,11 +87,11 @@ class Record(NamedTuple):
     conflicts: tuple[int, ...] = ()
     """The conflict samples, for which the node rejected every primary, oldest first."""
     outcomes: tuple[ViewOutcome, ...] = ()
-    """The result with which the node left each view, oldest first."""
+    """How each view ended at this node, oldest first."""
     rewards: tuple[Rewards, ...] = ()
-    """The rewards of all nodes each time that the node left a view, oldest first."""
+    """The node's table of rewards at the end of each view, oldest first."""
     undecided: tuple[int, ...] = ()
-    """The samples for which the nodes agreed that no label is decided."""
+    """The samples that the nodes agreed to leave without a label."""
     evidence: tuple[Basis, ...] = ()
     """The evidence from which the node computed the label of each sample, oldest first."""
 
@@ -101,13 +99,13 @@ class Record(NamedTuple):
 def extend_record(
     record: Record, outputs: Iterable[Output], after: NodeState, facets: Facet
 ) -> Record:
-    """Return ``record`` with the results of one more step of the node.
+    """Return ``record`` extended with the results in the ``outputs`` of one step.
 
     ``after`` is the node's state after the step.  Only the parts in ``facets`` are extended.
     """
     history, conflicts, outcomes, rewards, undecided, evidence = record
     views: list[int] = []
-    """The views that the node has left since the last rewards were added to the record."""
+    """The views that ended in this step and still need an entry in ``rewards``."""
     for output in outputs:
         left: ViewOutcome | None = None
         if isinstance(output, Decided):

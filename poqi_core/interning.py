@@ -1,4 +1,4 @@
-"""Small numbers that stand for large values, such as states, and are quick to compare."""
+"""Interning: map large values, such as states, to small integers that compare quickly."""
 
 from collections.abc import Hashable, Iterable
 from typing import Generic, TypeVar
@@ -7,7 +7,7 @@ Value = TypeVar("Value", bound=Hashable)
 
 
 class Numbering(Generic[Value]):
-    """A table that gives each different value a number, from 0 in the order of arrival."""
+    """An interning table that numbers distinct values from 0, in order of first use."""
 
     def __init__(self) -> None:
         self.values: list[Value] = []

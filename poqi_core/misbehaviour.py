@@ -1,12 +1,12 @@
-"""What proves that a node lied: messages that it signed, such as two different votes.
+"""Signed messages that prove a node lied, such as two conflicting votes (equivocation).
 
-The proof needs only the configuration and the messages, each with its author's signature.  A
-:class:`Misbehaviour` is a message, or a pair of messages of one node, that an honest node never
-sends.  Rewards in messages are ignored, since they have no effect on a receiver.
+A :class:`Misbehaviour` is a message, or a pair of messages, that no honest node would sign.
+Checking a proof takes only the configuration and the signed messages.  The reward field of messages
+is ignored, since it has no effect on a receiver.
 
 If nodes agree on evidence with a quorum of more than (N+f)/2, every violation of agreement leaves
 proof against at least f+1 nodes: a ``double-commit``, a ``hidden-lock`` or a
-``commit-against-prepare``.  ``docs/counterexamples.md`` has the argument and a list of all
+``commit-against-prepare``.  ``docs/counterexamples.md`` gives the argument and lists all
 misbehaviours.
 """
 
@@ -43,8 +43,7 @@ from poqi_core.messages.prediction import Label, label_of, same_inputs
 from poqi_core.messages.valid_evidence import is_quorum, is_valid_evidence
 
 SignedMessages: TypeAlias = Mapping[int, Collection[Message]]
-"""The messages that each node is known to have signed, by node.  Nodes without any message can be
-left out."""
+"""Node number -> the messages that it is known to have signed.  Nodes with none may be omitted."""
 
 Detector: TypeAlias = Callable[[Config, int, SignedMessages], tuple[Message, ...] | None]
 """A function that searches the signed messages of a node for a misbehaviour.  It returns the
@@ -59,12 +58,12 @@ class Misbehaviour(NamedTuple):
     """What the node did, as the end of a sentence that begins with "node 1"."""
     search: Detector
     readings: Mapping[str, str] = {}
-    """The ``--reading`` options that a run must have for the misbehaviour to prove a fault, such as
-    ``{"timeout": "none"}``.  Empty if it proves a fault in every run."""
+    """Reading name -> the value required for this misbehaviour to prove a fault, such as
+    ``{"timeout": "none"}``.  Empty if it always proves a fault."""
 
     @property
     def where(self) -> str:
-        """The attribute ``readings`` as text, such as ``timeout = none``."""
+        """The required ``readings`` as text, such as ``timeout = none``."""
         return ", ".join(f"{name} = {value}" for name, value in self.readings.items())
 
 
@@ -93,7 +92,7 @@ def _in_one_message(proves_fault: Callable[[Config, int, Message], bool]) -> Det
 
 
 def _in_two_messages(proves_fault: Callable[[Config, Message, Message], bool]) -> Detector:
-    """Return a detector that finds two messages for which ``proves_fault`` returns True.
+    """Return a detector that finds a pair of messages satisfying ``proves_fault``.
 
     The detector passes each pair of messages to ``proves_fault`` in both orders.
     """
@@ -120,7 +119,10 @@ def _have_same_subject(one: Message, other: Message) -> bool:
 
 
 def _double(kind: type[Message]) -> Detector:
-    """Return a detector that finds two different messages of type ``kind`` in a view or ballot."""
+    """Return an equivocation detector for messages of type ``kind``.
+
+    The detector finds two different messages about the same view, ballot or input.
+    """
 
     def proves_fault(config: Config, one: Message, other: Message) -> bool:
         both = isinstance(one, kind) and isinstance(other, kind)
@@ -132,7 +134,7 @@ def _double(kind: type[Message]) -> Detector:
 
 
 def _own_label(message: Message) -> Label | None:
-    """Return the label that the author of a message claims to predict; None if it claims none."""
+    """Return the label that the message's author claims to predict, or None if it claims none."""
     match message:
         case PrePrepare() | Prepare() | Commit():
             return message.label
@@ -142,7 +144,7 @@ def _own_label(message: Message) -> Label | None:
 
 
 def _two_labels(config: Config, one: Message, other: Message) -> bool:
-    """Return whether a node's messages claim two different labels as its own network's answer."""
+    """Return whether two messages of a node claim different labels as its own prediction."""
     first, second = _own_label(one), _own_label(other)
     if first is None or second is None or first == second:
         return False
@@ -173,9 +175,9 @@ def _commit_against_prepare(config: Config, one: Message, other: Message) -> boo
 
 
 def _hidden_lock(config: Config, one: Message, other: Message) -> bool:
-    """Return whether a node hid a lock when it changed the ballot.
+    """Return whether a node's ballot change (``other``) hides the lock of its commit (``one``).
 
-    The node had committed evidence, but then showed an older lock, or none.
+    A node that has committed in a ballot must report that lock, or a newer one, in later ballots.
     """
     return (
         isinstance(one, EvidenceCommit)
@@ -187,10 +189,9 @@ def _hidden_lock(config: Config, one: Message, other: Message) -> bool:
 
 
 def _other_final(config: Config, node: int, message: Message) -> bool:
-    """Return whether a prepare or commit breaks the rule that its two labels must be equal.
+    """Return whether the ``label`` and ``final`` fields of a prepare or commit disagree.
 
-    The labels are in the fields ``label`` and ``final``.  The result is False if the options of the
-    protocol allow different labels.
+    Always False under readings that let an honest ``node`` send such a message.
     """
     readings = config.readings  # With ``check_final=no`` only the primary compares the labels.
     match message:
@@ -204,7 +205,7 @@ def _other_final(config: Config, node: int, message: Message) -> bool:
 
 
 def _forged_relay(config: Config, node: int, signed: SignedMessages) -> tuple[Message, ...] | None:
-    """Find a prepare that a node passed on as the primary's, but that the primary never signed."""
+    """Find a prepare that ``node`` relayed in the primary's name, but the primary never signed."""
     for message in signed[node]:
         if isinstance(message, Prepare) and message.primary != node and message.primary in signed:
             if without_reward(message) not in map(without_reward, signed[message.primary]):
@@ -226,7 +227,7 @@ def _forged_certificate(config: Config, node: int, message: Message) -> bool:
 
 
 def _no_evidence(config: Config, node: int, message: Message) -> bool:
-    """Return whether a message has invalid evidence, for example too few signed predictions."""
+    """Return whether a message contains invalid evidence, such as too few signed predictions."""
     shows = Proposal | EvidencePrepare | EvidenceCommit | DecisionProof
     return isinstance(message, shows) and not is_valid_evidence(
         config, message.sample, message.evidence
@@ -236,8 +237,7 @@ def _no_evidence(config: Config, node: int, message: Message) -> bool:
 def _not_the_lock(config: Config, node: int, message: Message) -> bool:
     """Return whether a leader's proposal contradicts the lock in the same message.
 
-    The lock proves that a quorum has accepted certain evidence.  The leader must propose this
-    evidence again.
+    A leader that attaches a lock must propose the locked evidence.
     """
     if not isinstance(message, Proposal) or message.lock is None:
         return False
@@ -245,7 +245,7 @@ def _not_the_lock(config: Config, node: int, message: Message) -> bool:
 
 
 def _not_its_role(config: Config, node: int, message: Message) -> bool:
-    """Return whether ``message`` is of a type that nodes in the role of ``node`` never send."""
+    """Return whether an honest node in the role of ``node`` would never send such a message."""
     if config.has_broadcast:
         return not isinstance(message, Relay | SignedPrediction)
     if not isinstance(message, EVIDENCE_MESSAGES if config.has_ballots else LABEL_MESSAGES):
@@ -356,8 +356,7 @@ MISBEHAVIOURS: tuple[Misbehaviour, ...] = (
     ),
     Misbehaviour("false-name", "spoke in another node's name", _in_one_message(_false_name)),
 )
-"""All misbehaviours, in the order in which a node is accused of them: the clearest proofs come
-first."""
+"""All kinds of misbehaviour, in the order of reporting: the clearest proofs first."""
 
 
 def convictions(
@@ -365,7 +364,7 @@ def convictions(
 ) -> Iterator[Conviction]:
     """Yield every proof in ``signed`` that a node is faulty, sorted by node.
 
-    For each misbehaviour a node is convicted only once, by the first messages that prove it.
+    Only the first proof for each node and kind of misbehaviour is yielded.
     """
     for node in sorted(signed):
         for misbehaviour in misbehaviours:

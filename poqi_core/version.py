@@ -1,7 +1,7 @@
-"""The version numbers of PoQI and of the protocol's rules, and how files name their formats.
+"""Version numbers of PoQI, of the protocol's rules, and of file formats.
 
-Each kind of file has a format number.  It rises when an older PoQI would misread a new file.  New
-fields alone do not raise it, because PoQI keeps or ignores fields that it does not know.  A file
+Each kind of file has a format number, which is incremented when an older PoQI would misread a new
+file.  Adding a field does not change it, because PoQI keeps or ignores unknown fields.  A file
 without a format number has format 1.
 """
 
@@ -10,11 +10,11 @@ from collections.abc import Mapping
 __version__ = "0.3.0"
 
 BEHAVIOUR = 2
-"""The version of the protocol's rules.  Raise it when a change gives :func:`poqi_core.step.step` a
-different result for at least one event.
+"""The version of the protocol's rules, counted from 1.
 
-A real node stores its events and this number in a journal, and replays the events when it starts.
-Under other rules the same events could lead to another state.  The first release had version 1.
+Increment it whenever :func:`poqi_core.step.step` changes its result for any event.  A real node
+stores this number in its journal, because replaying the journal under other rules could lead to a
+different state.
 """
 
 
@@ -29,15 +29,15 @@ def too_new_error(found: object, known: int, writer: object) -> str:
 
 
 def format_fields(number: int, kind: str = "format") -> dict[str, int | str]:
-    """Return the fields in which a file names its format and the version of PoQI that wrote it.
+    """Return the fields that record a file's format number and the PoQI version that wrote it.
 
-    ``kind`` is the name of the field that gets the format.  Reports use ``schema`` as the name.
+    ``kind`` is the key of the format number; reports use ``schema``.
     """
     return {kind: number, "poqi": __version__}
 
 
 def why_unreadable(found: Mapping[str, object], known: int) -> str | None:
-    """Return why a file cannot be read here, or None if it can.
+    """Return an error message if a file's format is too new for this PoQI, or else None.
 
     Args:
         found: the fields of the file, with ``format`` and ``poqi`` (see :func:`format_fields`).

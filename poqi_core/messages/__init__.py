@@ -1,1 +1,1 @@
-"""Messages between nodes: their types, fields and largest sizes, and when evidence is valid."""
+"""Messages between nodes: types, fields, size limits, and validity of evidence."""

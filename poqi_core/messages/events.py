@@ -1,4 +1,4 @@
-"""What can happen to a node: a message arrives, a timer runs out, or its own model answers."""
+"""Events at a node: a message arrives, a timer expires, or its model answers."""
 
 from dataclasses import dataclass
 from typing import NamedTuple, TypeAlias
@@ -17,7 +17,7 @@ class Received:
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """The arrival of a sample or batch, with the answer of the node's own network (eq. 2, 3).
+    """The arrival of a sample or batch, with the node's own prediction for it (eq. 2, 3).
 
     Attributes:
         index: the number of the sample; for a batch, the number of its first sample.
@@ -29,7 +29,7 @@ class Sample:
 
 @dataclass(frozen=True, slots=True)
 class TimeOut:
-    """The end of a node's timer for ``view``.  The node then votes against the primary.
+    """The expiry of a node's timer for ``view``.  The node then votes against the primary.
 
     This timer exists only with ``--reading timeout=vote``.
     """
@@ -49,11 +49,11 @@ class CollectionClosed:
 
 @dataclass(frozen=True, slots=True)
 class BallotTimeOut:
-    """The end of a node's timer for a ballot (``--reading timeout=ballot``).
+    """The expiry of a node's timer for a ballot (``--reading timeout=ballot``).
 
     Attributes:
-        again: True if the node stays in the ballot and only repeats its messages, because no quorum
-            of nodes has entered the ballot yet.
+        again: True if no quorum has entered the ballot yet, so that the node only resends its
+            messages instead of changing the ballot.
     """
 
     sample: int
@@ -94,14 +94,14 @@ class NextSample:
 
 @dataclass(frozen=True, slots=True)
 class Crash:
-    """The crash of a node, which does nothing any more.
+    """The permanent crash of a node.
 
     Only simulated networks use this event; the protocol ignores it.
     """
 
 
 Timer: TypeAlias = TimeOut | CollectionClosed | BallotTimeOut | BallotCollectionClosed | RoundEnded
-"""An event that happens only because time has passed."""
+"""An event triggered by the passage of time."""
 
 
 Event: TypeAlias = Received | Sample | Timer | NextSample | Crash
@@ -109,7 +109,7 @@ Event: TypeAlias = Received | Sample | Timer | NextSample | Crash
 
 
 class Timers(NamedTuple):
-    """The timers that a node runs.  Some have no effect in the node's protocol."""
+    """The timers of a node.  Depending on the protocol, some of them have no effect."""
 
     collection: Timer
     """The timer after which a primary or leader stops collecting predictions."""

@@ -1,8 +1,7 @@
-"""Compare messages of the published protocol without their sender, view and reward.
+"""Compare messages of the published protocol, ignoring sender, view and reward.
 
-The checker, random runs, traces and tests use this module to build and compare messages by the
-names of their fields.  A field name means the same in every message, so a new type of message needs
-no code here.
+The checker, random runs, traces and tests build and compare messages generically, by field name.  A
+field name means the same in every message, so a new type of message needs no code here.
 """
 
 from collections.abc import Iterator, Mapping
@@ -25,8 +24,7 @@ AnyMessage = TypeVar("AnyMessage", bound=Message)
 Made = TypeVar("Made", covariant=True)
 
 _LABELS_THAT_MATTER = {**LABELS_IN, Commit: ("final",)}
-"""For each type of message, the names of the fields whose label matters to the receiver.  A commit
-has two labels, but the receiver looks only at the label in the field ``final``."""
+"""Message type -> the fields whose labels the receiver reads.  For a commit, only ``final``."""
 
 
 class MessageContent(NamedTuple):
@@ -48,10 +46,10 @@ class MessageContent(NamedTuple):
 
 
 def exchanged(label: Label, own: Label) -> Label:
-    """Return what ``label`` becomes if the labels 0 and ``own`` are swapped.
+    """Return ``label`` under the permutation that swaps the labels 0 and ``own``.
 
-    The checker explores only nodes that predict label 0, and swaps the two labels to know what a
-    node with label ``own`` does.
+    By symmetry, the checker explores only nodes that predict label 0, and applies this permutation
+    to get the behaviour of a node that predicts ``own``.
     """
     if label == own:
         return 0
@@ -65,14 +63,14 @@ class _Maker(Protocol[Made]):
 def make(form: type[AnyMessage], values: Mapping[str, object]) -> AnyMessage:
     """Build a message of type ``form`` from the values of its fields.
 
-    Values of fields that this type does not have are ignored.
+    Extra keys in ``values`` are ignored.
     """
     maker = cast("_Maker[AnyMessage]", form)
     return maker(*(values[name] for name in form.__slots__))
 
 
 def with_value(message: AnyMessage, name: str, value: object) -> AnyMessage:
-    """Return ``message`` with ``value`` in the field ``name``; unchanged if it lacks the field."""
+    """Return a copy of ``message`` with the field ``name`` set to ``value``, if it has one."""
     if not hasattr(message, name):
         return message
     known = {field: getattr(message, field) for field in message.__slots__}
@@ -80,7 +78,7 @@ def with_value(message: AnyMessage, name: str, value: object) -> AnyMessage:
 
 
 def number_of_labels(form: type[LabelMessage]) -> int:
-    """Return how many labels the content of a message of type ``form`` has."""
+    """Return the length of ``MessageContent.labels`` for messages of type ``form``."""
     return len(_LABELS_THAT_MATTER[form])
 
 
@@ -114,7 +112,7 @@ def message_of(content: MessageContent, sender: int, primary: int, view: int) ->
 
 
 def contents(labels: int) -> Iterator[MessageContent]:
-    """Yield the content of every possible message that names only labels below ``labels``."""
+    """Yield every possible message content whose labels are in ``range(labels)``."""
     forms = sorted(LABEL_MESSAGES, key=number_of_labels)
     for form in forms:
         if not number_of_labels(form):

@@ -1,4 +1,4 @@
-"""What a node's model predicts: a label or a score for each class, and how scores are averaged.
+"""Predictions (a label or a score for each class), and how scores are averaged.
 
 The model checker uses bare labels, and real networks use :class:`Softmax` vectors.  Both lead to
 the same steps (``tests/core/every_protocol/test_labels_for_vectors.py``).
@@ -11,11 +11,11 @@ Label: TypeAlias = int
 """The index of a class, counted from 0."""
 
 ABSTAINS: Label = -1
-"""The label that a node signs if its own network has no answer (repaired protocols only)."""
+"""The label that a node signs if its model gives no answer (repaired protocols only)."""
 
 ZERO: Label = 4 * 10**15
-"""The label that stands for the number 0 if nodes decide numbers (``--reading outcome=median``).
-Labels cannot be negative, so lower labels stand for negative numbers: ``ZERO - 5`` means -5."""
+"""The label that encodes the number 0 when nodes decide numbers (``--reading outcome=median``).
+The offset keeps labels non-negative: ``ZERO - 5`` encodes -5."""
 
 
 class Softmax(NamedTuple):
@@ -42,7 +42,7 @@ Prediction: TypeAlias = Label | Softmax
 
 
 class Batch(NamedTuple):
-    """A node's labels for several inputs at once, which have consecutive sample numbers.
+    """A node's labels for several inputs with consecutive sample numbers.
 
     Only nodes that agree on evidence use batches.
     """
@@ -50,7 +50,7 @@ class Batch(NamedTuple):
     digest: int
     """A hash of the inputs.  Nodes compare labels only if the hashes are equal."""
     labels: tuple[Label, ...]
-    """The label of each input, or :data:`ABSTAINS` where the network has no answer."""
+    """The label of each input, or :data:`ABSTAINS` where the model gives no answer."""
 
 
 LabelOrBatch: TypeAlias = Label | Batch
@@ -65,8 +65,7 @@ def label_or_batch_of(prediction: Prediction | Batch) -> LabelOrBatch:
 def same_inputs(one: LabelOrBatch, other: LabelOrBatch) -> bool:
     """Return whether two signed answers are about the same inputs.
 
-    A batch names its inputs by their hash.  Two single labels count as answers about the same
-    input.
+    Batches are compared by digest and length.  Two single labels always match.
     """
     if isinstance(one, Batch) and isinstance(other, Batch):
         return one.digest == other.digest and len(one.labels) == len(other.labels)

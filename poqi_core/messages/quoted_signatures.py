@@ -1,4 +1,4 @@
-"""Which signatures a receiver must check if a message quotes what other nodes have signed."""
+"""Quoted signatures in a message, which the receiver must verify."""
 
 from collections.abc import Iterator
 from typing import TypeAlias
@@ -44,11 +44,7 @@ def quoted(message: Message | Statement) -> Iterator[Statement]:
 
 
 def statements(message: Message | Statement) -> Iterator[Statement]:
-    """Yield every signed statement in ``message``.
-
-    The result has the statements that the message quotes.  It also has the message itself, if other
-    nodes can quote this type of message.
-    """
+    """Yield ``message`` itself if it is a :data:`Statement`, then every statement it quotes."""
     if isinstance(message, Statement):
         yield message
     yield from quoted(message)

@@ -1,4 +1,4 @@
-"""Rules for valid evidence, a set of signed predictions: for example, only one from each node."""
+"""Validation of evidence: enough signed predictions, at most one per node."""
 
 from itertools import pairwise
 
@@ -11,8 +11,8 @@ from poqi_core.messages.prediction import labels_of, same_inputs
 def is_valid_evidence(config: Config, sample: int, evidence: Evidence) -> bool:
     """Return whether ``evidence`` is valid for ``sample``.
 
-    Valid evidence has at least N-f signed predictions.  They are from different nodes, in ascending
-    order of the nodes, and about the same inputs.
+    Valid evidence contains at least N-f signed predictions about the same inputs, from distinct
+    nodes and sorted by node.
     """
     nodes = [signed.node for signed in evidence]
     return (
@@ -34,10 +34,7 @@ def number_of_inputs(evidence: Evidence) -> int:
 
 
 def has_valid_evidence(config: Config, message: EvidenceMessage) -> bool:
-    """Return whether all evidence in a message is valid, including the evidence in its lock.
-
-    A lock is a proof that a quorum has accepted certain evidence.
-    """
+    """Return whether all evidence in a message is valid, including the evidence in its lock."""
     lock = getattr(message, "lock", None)
     shown = getattr(message, "evidence", None), lock and lock.evidence
     return all(

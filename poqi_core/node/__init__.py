@@ -1,1 +1,1 @@
-"""One node: what it remembers, which messages it ignores, counts or keeps, what it reports."""
+"""A single node: its state, its outputs, and the messages it ignores, counts or keeps."""

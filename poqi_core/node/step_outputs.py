@@ -1,4 +1,4 @@
-"""What a node reports after a step: messages to send, and decisions with the way they were made.
+"""Outputs of a step: messages to send, and decisions with the rule behind each.
 
 A node's state does not keep the node's decisions.  A caller that needs them must collect them from
 the outputs (:func:`poqi_core.history.extend_record`).
@@ -16,7 +16,7 @@ from poqi_core.node.rule_names import Clause
 
 
 class DecisionRule(Enum):
-    """The way in which a sample was decided."""
+    """The rule by which a sample was decided."""
 
     CONSENSUS = "consensus"
     EXPERTS = "experts"
@@ -26,14 +26,14 @@ class DecisionRule(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """A message that the node sends, and the nodes that get it, in ascending order."""
+    """A message to send, with its recipients in ascending order."""
 
     recipients: tuple[int, ...]
     message: Message
 
 
 class Decided(NamedTuple):  # A dataclass would take three times as long to create.
-    """The decision of ``label`` for ``sample``, by ``rule``, in ``view``.
+    """The node's decision of ``label`` for ``sample``, reached in ``view`` by ``rule``.
 
     For a batch there is one decision for each input.
     """
@@ -62,13 +62,13 @@ class Settled:
 
 @dataclass(frozen=True, slots=True)
 class Passed:
-    """The end of ``view`` without a decision, and without a rejection of its primary.
+    """A view that ended with neither a decision nor a rejection of its primary.
 
-    This happens in two cases:
+    This happens only in the repaired protocols, in two cases:
 
-    - The primary's label is missing in the evidence: the signed predictions on which nodes agreed.
-    - The vote has no clear result.  Too few nodes predict the primary's label to decide it, and too
-      few predict another label to reject the primary.
+    - The primary's prediction is missing from the evidence, or the primary abstained.
+    - The vote is inconclusive: the primary's label has too few supporters to be decided, and too
+      few opponents to be rejected.
     """
 
     sample: int
@@ -88,11 +88,11 @@ class Conflicted:
 
 @dataclass(frozen=True, slots=True)
 class Undecided:
-    """The end of ``sample`` without a label.
+    """A sample that ended without a label.
 
     Attributes:
-        agreed: True if all nodes agree that the sample has no label.  False if only this node stops
-            waiting for a label.
+        agreed: True if all nodes agree that the sample has no label; False if this node just gave
+            up waiting for one.
     """
 
     sample: int
@@ -101,7 +101,7 @@ class Undecided:
 
 @dataclass(frozen=True, slots=True)
 class RewardsSoFar:
-    """The rewards after one of several messages that a node handles in the same step."""
+    """A snapshot of the rewards in the middle of a step that handles several messages."""
 
     rewards: tuple[Fraction, ...]
 

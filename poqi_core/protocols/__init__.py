@@ -1,1 +1,1 @@
-"""The rules of the three protocols: who leads, how many votes are enough, and what is decided."""
+"""The three protocols: who leads, how many votes are enough, and what is decided."""

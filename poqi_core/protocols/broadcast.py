@@ -1,14 +1,13 @@
-"""The repaired protocol for lock-step rounds, in which nodes sign and pass on all predictions.
+"""The repaired protocol for lock-step rounds: Dolev-Strong broadcast of signed predictions.
 
-``--reading agree_on=broadcast`` chooses this protocol.  Almost half of the nodes may be faulty: N
-nodes tolerate f faulty ones if N >= 2f+1.  Every node signs its prediction and sends it to all.  In
-round r after the sample arrived, a node accepts a prediction if it has at least r signatures, among
-them the signature of its author.  The node adds its own signature, and passes the prediction on.
+``--reading agree_on=broadcast`` selects this protocol, which tolerates f faulty nodes if N >= 2f+1.
+Every node signs its prediction and sends it to all.  In round r after the sample arrived, a node
+accepts a prediction if it has at least r signatures, including its author's.  The node adds its own
+signature and relays the prediction.
 
-After f+1 rounds all honest nodes have accepted the same predictions.  A prediction that arrives in
-the last round has f+1 signatures.  At least one signer is honest, and has already passed the
-prediction on to all.  An author that signs two different predictions is faulty.  Both predictions
-are passed on as proof, and neither counts.
+After f+1 rounds all honest nodes have accepted the same predictions.  A prediction accepted in the
+last round has f+1 signatures, so an honest signer has already relayed it to all.  If an author
+equivocates, both of its predictions are relayed as proof, and neither counts.
 
 This is the algorithm of Dolev and Strong (Authenticated algorithms for Byzantine agreement, SIAM J.
 Comput. 12, 1983), run once for each node.  :mod:`poqi_core.protocols.outcome_from_evidence`
@@ -36,10 +35,10 @@ from poqi_core.protocols.outcome_from_evidence import settle
 
 
 def on_sample(node: Node, event: Sample) -> Reason | None:
-    """Sign the prediction of the node's own network (eq. 2, 3), and send it to all nodes.
+    """Sign the node's own prediction (eq. 2, 3), and send it to all nodes.
 
     Returns:
-        None; or the reason if the node ignores the prediction and signs nothing.
+        The reason if the node ignores the prediction, or else None.
     """
     if not is_label_or_batch(label_or_batch_of(event.prediction), node.config.largest_label):
         return Reason.MALFORMED
@@ -55,7 +54,7 @@ def on_sample(node: Node, event: Sample) -> Reason | None:
 
 
 def on_message(node: Node, sender: int, message: Message) -> Reason | None:
-    """Accept a prediction that has enough signatures, add a signature, and pass it on.
+    """Accept a prediction that has enough signatures, countersign it, and relay it.
 
     Returns:
         The reason if the node ignores the message, or else None.
@@ -130,7 +129,7 @@ def _ordered(*predictions: SignedPrediction) -> Evidence:
 
 
 def _misplaced(node: Node, sample: int) -> Reason | None:
-    """Return why the node ignores a message about ``sample``; None if it works on this sample."""
+    """Return why the node ignores an event about ``sample``; None if that sample is under way."""
     state = node.state
     if sample != state.sample:
         return Reason.EARLY if sample > state.sample else Reason.STALE

@@ -1,4 +1,4 @@
-"""What a node does if it must give up a sample on which the published protocol is stuck.
+"""Give up a sample on which the published protocol is stuck.
 
 Only runs over a data set do this.  The paper has no such rule.
 """
@@ -12,12 +12,11 @@ from poqi_core.protocols.published import reward_primary
 
 # This bounds the time that a step can take.
 _MOST_SAMPLES = 1 << 16
-"""The largest number of samples that a node can skip in one step.  The limit applies only to runs
-without a last sample."""
+"""The maximum number of samples skipped in one step, in runs without a last sample."""
 
 
 def on_next_sample(node: Node, event: NextSample) -> Reason | None:
-    """Give up every sample before the sample ``event.index``, and wait for this sample.
+    """Give up all samples before ``event.index``, and wait for sample ``event.index``.
 
     Returns:
         The reason if the node ignores the event, or else None.

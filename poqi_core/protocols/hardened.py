@@ -1,27 +1,25 @@
-"""The repaired protocol, in which nodes agree on signed predictions (evidence) in ballots.
+"""The repaired protocol: PBFT-style ballots to agree on signed predictions (evidence).
 
-``--reading agree_on=evidence`` chooses this protocol.  Evidence is a set of signed predictions for
-a sample, from which every node computes the same label.
-Each sample has ballots 0, 1, ...  Every node sends its signed prediction to the leader of the
-ballot, which proposes the collected predictions as evidence.  Nodes prepare valid evidence whatever
-their own label is, but only once in a ballot.  On a quorum of prepares a node commits, and is then
-*locked* on the evidence.  A quorum of commits decides.
+``--reading agree_on=evidence`` selects this protocol.  Each sample has ballots 0, 1, ...  Every
+node sends its signed prediction to the leader of the ballot, which proposes the collected
+predictions as evidence.  Nodes prepare valid evidence regardless of their own label, but only once
+per ballot.  On a quorum of prepares a node commits, and is then *locked* on the evidence.  On a
+quorum of commits it decides, and :mod:`poqi_core.protocols.outcome_from_evidence` computes the
+label from the evidence.
 
-A node that waits too long changes the ballot and shows its lock.  The next leader must propose the
-evidence of the latest lock that it hears of.  This is PBFT's view change (Castro and Liskov, OSDI
-1999), with sets of predictions in place of requests.
-:mod:`poqi_core.protocols.outcome_from_evidence` computes the label from the evidence.
+A node that times out moves to the next ballot and reports its lock.  The new leader must propose
+the evidence of the most recent lock that it hears of.  This is PBFT's view change (Castro and
+Liskov, OSDI 1999), with sets of predictions in place of requests.
 
-Nodes whose timers run out at different times still meet in a ballot, and need only bounded memory
-(Bravo, Chockler and Gotsman, Making Byzantine consensus live, DISC 2020):
+Three rules bring nodes into the same ballot with bounded memory, even if their timers expire at
+different times (Bravo, Chockler and Gotsman, Making Byzantine consensus live, DISC 2020):
 
-- a node keeps only the latest ballot change of each node;
-- a node enters a later ballot when f+1 others have done so;
-- a node stays in a ballot until a quorum has entered the ballot.  So a node that was cut off from
-  the others is at most one ballot ahead, even after a long time.  While it waits, the node repeats
-  its messages, because they may have been lost.
+- A node keeps only the latest ballot change from each node.
+- A node enters a later ballot when f+1 peers have done so.
+- A node stays in a ballot until a quorum has entered it, so an isolated node gets at most one
+  ballot ahead.  While it waits, it resends its messages in case they were lost.
 
-If a node has missed a decision, others answer its next ballot change with the proof.
+If a node has missed a decision, its peers answer its next ballot change with the proof.
 """
 
 from collections.abc import Iterable
@@ -58,11 +56,11 @@ from poqi_core.protocols.outcome_from_evidence import settle
 
 
 def on_sample(node: Node, event: Sample) -> Reason | None:
-    """Handle the prediction of the node's own network for a sample (eq. 2, 3).
+    """Store the node's own prediction (eq. 2, 3), and send it, signed, to the leader.
 
     Two nodes can have different inputs for the same sample number, because no message announces the
-    inputs in advance.  If the leader proposes other inputs, the node classifies these as well.  The
-    new prediction then replaces the old one.
+    inputs in advance.  If the leader proposes other inputs, the node classifies those too, and the
+    new prediction replaces the old one.
 
     Returns:
         The reason if the node ignores the prediction, or else None.
@@ -105,7 +103,7 @@ def on_message(node: Node, sender: int, message: Message) -> Reason | None:
 
 
 def on_timer(node: Node, event: Timer) -> Reason | None:
-    """Handle a timer that has run out, or return the reason why the node ignores it."""
+    """Handle an expired timer, or return the reason why the node ignores it."""
     match event:
         case BallotTimeOut() if node.config.readings.timeout == "ballot":
             return on_time_out(node, event)
@@ -154,9 +152,9 @@ def _own_label(node: Node) -> LabelOrBatch:
 
 
 def _collect(node: Node, signed: SignedPrediction) -> None:
-    """Store a signed prediction, which this leader can then propose as part of the evidence.
+    """Store a signed prediction at the leader, to be proposed as part of the evidence.
 
-    The leader deletes all stored predictions that are about other inputs than the new prediction.
+    Previously stored predictions about other inputs are discarded.
     """
     log = node.state.ballots
     others = [known for known in log.collected if same_inputs(known.label, signed.label)]
@@ -207,8 +205,8 @@ def _propose_if_all_are_in(node: Node) -> None:
 def _propose_if_enough(node: Node) -> bool:
     """Let the leader propose evidence if it has heard from enough nodes.
 
-    The leader proposes the evidence of the latest lock that it knows.  If it does not know any
-    lock, it proposes the predictions that it has collected.
+    The leader proposes the evidence of the most recent lock it knows or, if there is none, the
+    predictions it has collected.
 
     Returns:
         True if the leader has proposed evidence.
@@ -229,7 +227,7 @@ def _propose_if_enough(node: Node) -> bool:
 
 
 def _changes(log: BallotLog) -> list[BallotChange]:
-    """Return the ballot changes by which nodes, this node included, entered the current ballot."""
+    """Return the logged ballot changes to the current ballot, including this node's own."""
     return [change for change in log.changes if change.ballot == log.ballot]
 
 
@@ -260,18 +258,17 @@ def _on_proposal(node: Node, message: Proposal) -> Reason | None:
 def _is_lock(node: Node, lock: PreparedCertificate, ballot: int) -> bool:
     """Return whether ``lock`` is a valid lock from an earlier ballot than ``ballot``.
 
-    A valid lock has valid evidence, and the signatures of a quorum.
+    A valid lock contains valid evidence and is signed by a quorum.
     """
     proved = is_quorum(node.config, lock.signers) and 0 <= lock.ballot < ballot
     return proved and is_valid_evidence(node.config, node.state.sample, lock.evidence)
 
 
 def _respects_locks(node: Node, ballot: int) -> bool:
-    """Return whether the nodes' locks allow this node to prepare the proposed evidence.
+    """Return whether the locks reported in ballot changes allow the node to prepare a proposal.
 
-    A lock is the evidence that a node committed last.  ``ballot`` is the earlier ballot in which
-    the proposed evidence was locked; -1 for new evidence.  The evidence is allowed if a quorum of
-    nodes has entered the current ballot without a lock from a later ballot than ``ballot``.
+    ``ballot`` is the ballot of the proposal's lock, or -1 if it has none.  The proposal is allowed
+    if a quorum has entered the current ballot with no lock newer than ``ballot``.
     """
     changes = _changes(node.state.ballots)
     within = [change for change in changes if _ballot_of(change.lock) <= ballot]
@@ -294,10 +291,7 @@ def _prepare(node: Node, evidence: Evidence) -> None:
 
 
 def _prepared(node: Node, message: EvidencePrepare | EvidenceCommit) -> Candidate | Reason:
-    """Return the evidence that the node has prepared, if ``message`` is about the same evidence.
-
-    Otherwise return the reason to ignore the message.
-    """
+    """Return the prepared candidate that ``message`` refers to, or why the message is ignored."""
     misplaced = _misplaced(node, message.ballot)
     if misplaced is not None:
         return misplaced
@@ -354,7 +348,7 @@ def _count_commit(node: Node, candidate: Candidate, sender: int) -> None:
 
 
 def _on_decision_proof(node: Node, message: DecisionProof) -> Reason | None:
-    """Decide a sample, because another node proves that a quorum has committed evidence for it."""
+    """Verify a peer's proof that a quorum has committed evidence, and decide the sample."""
     if not is_quorum(node.config, message.signers):
         return Reason.INVALID_LOCK
     if not is_valid_evidence(node.config, message.sample, message.evidence):
@@ -367,8 +361,8 @@ def _on_decision_proof(node: Node, message: DecisionProof) -> Reason | None:
 def _decide(node: Node, ballot: int, evidence: Evidence, signers: int) -> None:
     """Send the proof of the decision to all, compute the label, and begin the next sample.
 
-    The other nodes need the proof.  A node that has decided sends nothing more about the sample,
-    so the nodes that have not decided may be too few for a quorum.
+    Peers need the proof because a node that has decided takes no part in later ballots, and the
+    remaining nodes may be too few for a quorum.
     """
     state, kept = node.state, node.config.proofs
     proof = DecisionProof(state.node, state.sample, ballot, evidence, signers)
@@ -379,11 +373,10 @@ def _decide(node: Node, ballot: int, evidence: Evidence, signers: int) -> None:
 
 
 def _send_missed_proofs(node: Node, message: BallotChange) -> Reason | None:
-    """Send the proofs of all decisions that another node has missed.
+    """Help a lagging peer catch up by sending it the proofs of the decisions it has missed.
 
-    The ballot change ``message`` is about a sample that this node has decided, so its sender has
-    missed the decision.  If the sender repeats its latest ballot change, it gets the proofs again,
-    because the first answer may have been lost.
+    ``message`` is the peer's ballot change for a sample that this node has already decided.  If the
+    peer repeats its latest ballot change, the proofs are resent in case they were lost.
     """
     state = node.state
     missed = [proof for proof in state.proofs if proof.sample >= message.sample]
@@ -413,8 +406,8 @@ def _misplaced_timer(node: Node, sample: int, ballot: int) -> Reason | None:
 def on_time_out(node: Node, event: BallotTimeOut) -> Reason | None:
     """Enter the next ballot, because the leader of the current one has been too slow.
 
-    If no quorum of nodes has entered the current ballot yet, the node stays there, and repeats the
-    messages that it sent when it entered.
+    If no quorum has entered the current ballot yet, the node stays in it and resends its ballot
+    change and prediction.
 
     Returns:
         The reason if the node ignores the timer, or else None.
@@ -424,7 +417,7 @@ def on_time_out(node: Node, event: BallotTimeOut) -> Reason | None:
         return misplaced
     begun = has_begun(node.config, node.state.ballots)
     if begun and event.again:
-        return Reason.STALE  # A quorum has entered since then, and the timer runs again.
+        return Reason.STALE  # A quorum has entered meanwhile, which restarted the timer.
     if begun:
         _change_ballot(node, event.ballot + 1)
     elif event.again:
@@ -435,7 +428,7 @@ def on_time_out(node: Node, event: BallotTimeOut) -> Reason | None:
 
 
 def _repeat_messages(node: Node) -> None:
-    """Repeat the messages that the node sent when it entered its current ballot."""
+    """Resend the messages that the node sent on entering its current ballot."""
     node.applies(Clause.BALLOT_CHANGE)
     log = node.state.ballots
     node.send(BallotChange(node.id, node.state.sample, log.ballot, log.lock))
@@ -444,9 +437,9 @@ def _repeat_messages(node: Node) -> None:
 
 
 def _change_ballot(node: Node, ballot: int) -> None:
-    """Enter a later ballot, and show the node's lock to all.
+    """Enter a later ballot, and announce it to all nodes with this node's lock.
 
-    The node does not commit anything in earlier ballots any more.
+    The node will never again commit in an earlier ballot.
     """
     node.applies(Clause.BALLOT_CHANGE)
     state, log = node.state, node.state.ballots
@@ -458,13 +451,13 @@ def _change_ballot(node: Node, ballot: int) -> None:
 
 
 def _with_change(known: Iterable[BallotChange], change: BallotChange) -> tuple[BallotChange, ...]:
-    """Add a ballot change to the ``known`` ones, in place of an earlier one of the same node."""
+    """Return ``known`` with ``change`` added, replacing any earlier change from the same node."""
     others = (other for other in known if other.node != change.node)
     return tuple(sorted((*others, change), key=lambda other: other.node))
 
 
 def _on_ballot_change(node: Node, message: BallotChange) -> Reason | None:
-    """Remember that another node has entered a ballot, or return the reason to ignore this."""
+    """Log a peer's ballot change, or return the reason to ignore it."""
     log = node.state.ballots
     if message.ballot < log.ballot:
         return Reason.STALE
@@ -487,7 +480,7 @@ def _on_ballot_change(node: Node, message: BallotChange) -> Reason | None:
 
 
 def _follow_others(node: Node) -> None:
-    """Enter a later ballot if enough other nodes have done so (``Thresholds.nodes_to_follow``)."""
+    """Catch up to a later ballot that f+1 peers have reached (``Thresholds.nodes_to_follow``)."""
     log, enough = node.state.ballots, node.config.nodes_to_follow
     later = sorted(change.ballot for change in log.changes if change.ballot > log.ballot)
     if len(later) >= enough:

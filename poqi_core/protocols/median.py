@@ -1,8 +1,8 @@
-"""The median that nodes decide if their models predict numbers, and how it is rounded.
+"""The median that nodes decide if models predict numbers, and its rounding.
 
-If there are at least 2f+1 predictions, f liars cannot move the median out of the range of the
-honest predictions.  At least f+1 predictions are less than or equal to the median, so at least one
-of them is honest.  In the same way, an honest prediction is greater than or equal to the median.
+With at least 2f+1 predictions, f liars cannot move the median out of the range of the honest
+predictions.  At least f+1 predictions lie at or below the median, so one of them is honest; the
+same holds above the median.
 """
 
 from collections.abc import Sequence
@@ -22,11 +22,10 @@ class Middle(NamedTuple, Generic[Number]):
     """The two middle numbers of a sorted list; the median is their mean.
 
     Attributes:
-        low: the lower one of the two middle numbers.
-        high: the higher one.  It equals ``low`` if the list has an odd length.
-        is_supported: true if enough numbers are on each side of the median.  Numbers that equal the
-            median count on both sides.  The argument ``support`` of :func:`middle` says how many
-            are enough.
+        low: the lower middle number.
+        high: the upper middle number; equal to ``low`` if the length is odd.
+        is_supported: true if at least ``support`` numbers (see :func:`middle`) are on each side of
+            the median.  Numbers equal to the median count on both sides.
     """
 
     low: Number
@@ -35,13 +34,13 @@ class Middle(NamedTuple, Generic[Number]):
 
 
 def middle(ascending: Sequence[Number], support: int) -> Middle[Number] | None:
-    """Return the two middle numbers of a sorted list; None if the list is too short.
+    """Return the two middle numbers of a sorted list; None if it is shorter than ``support``.
 
     Args:
-        ascending: the numbers, the lowest first.  They can also be arrays of numbers, sorted at
-            each position; then the result has arrays, too.
-        support: the least length of the list, which also counts for ``Middle.is_supported``.  Use
-            f+1 if up to f numbers can be lies.
+        ascending: the sorted numbers.  Arrays sorted element-wise also work, and give arrays in the
+            result.
+        support: how many numbers are needed on each side of the median for ``Middle.is_supported``.
+            Use f+1 if up to f numbers can be lies.
     """
     count, needed = len(ascending), max(1, support)
     if count < needed:
@@ -51,13 +50,13 @@ def middle(ascending: Sequence[Number], support: int) -> Middle[Number] | None:
 
 
 def median_label(labels: Sequence[Label], support: int) -> Label | None:
-    """Return the median of labels that stand for numbers, or None if it has too little support.
+    """Return the median of labels that encode numbers, or None if it has too little support.
 
-    The median is rounded down to a whole number.
+    The median is rounded down to an integer.
 
     Args:
-        labels: the label of each node; nodes without an answer (:data:`ABSTAINS`) are left out.
-        support: the least number of labels on each side of the median.  Labels that equal the
+        labels: the label of each node; abstentions (:data:`ABSTAINS`) are ignored.
+        support: the minimum number of labels on each side of the median.  Labels that equal the
             median count on both sides.
     """
     found = middle(sorted(label for label in labels if label != ABSTAINS), support)

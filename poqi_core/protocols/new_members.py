@@ -1,8 +1,7 @@
-"""What nodes keep, such as their rewards, when members of a cluster join or leave.
+"""Membership changes: what nodes keep, such as rewards, when members join or leave.
 
-An *epoch* is a range of samples with the same members.  Every signature names its epoch, and is
-valid only in this epoch.  So nodes take only the view and the rewards into a new epoch, and forget
-all messages.
+An *epoch* is a range of samples with the same members.  A signature is valid only in the epoch that
+it names, so nodes discard all messages and carry only the view and the rewards into a new epoch.
 """
 
 from fractions import Fraction
@@ -17,8 +16,8 @@ def next_epoch(
 ) -> NodeState:
     """Return the state with which ``node`` begins the next epoch.
 
-    The numbers of samples and views continue, and members keep their rewards.  New members begin
-    with the initial reward.
+    Sample and view numbers carry over, and members keep their rewards.  New members begin with the
+    initial reward.
 
     Args:
         state: the state of any member after the last sample of the old epoch is decided.

@@ -1,13 +1,13 @@
-"""The label and the rewards that nodes compute from evidence in the repaired protocols.
+"""Compute the label and the rewards from evidence, in the repaired protocols.
 
 Evidence is a set of signed predictions on which all nodes agree.  All nodes begin a sample with the
 same view and the same rewards, so they compute the same outcome from the evidence.  They apply the
-rules of the paper to the predictions.  If half of the nodes predict another label than the primary,
-the primary is rejected (section III.1).  Otherwise its label is decided (III.2).  If every primary
-is rejected, the experts or the most honest node decide (III.3).
+rules of the paper to the predictions.  If half of the nodes disagree with the primary's label, the
+primary is rejected (section III.1).  Otherwise its label is decided (III.2).  If every primary is
+rejected, the experts or the most honest node decide (III.3).
 
-If labels stand for numbers, the median is decided instead (``--reading outcome=median``).  The
-median needs neither primary nor rewards, so view and rewards stay as they are.
+If labels encode numbers, the median is decided instead (``--reading outcome=median``).  The median
+needs neither primary nor rewards, so view and rewards stay as they are.
 
 Evidence can be about a batch of inputs.  Then the outcomes are computed one after another, as if
 each input were a sample of its own.
@@ -46,7 +46,7 @@ class SampleOutcome(NamedTuple):
     """The outcome of a sample, or of all samples in a batch.
 
     Attributes:
-        facts: how each view ended, and how each sample was decided, the earliest first.
+        facts: how each view ended, and how each sample was decided, in order.
         rewards: the reward of each node after the sample.
         view: the view in which the next sample begins.
     """
@@ -61,8 +61,8 @@ def compute_outcome(
 ) -> SampleOutcome:
     """Compute the outcome of a sample, or of all samples in a batch.
 
-    ``view`` and ``rewards`` are those with which the sample began.  For a batch, ``sample`` is the
-    number of its first input.
+    ``view`` and ``rewards`` are the values at the start of the sample.  For a batch, ``sample`` is
+    the number of its first input.
     """
     nodes = [signed.node for signed in evidence]
     answers = zip(*(labels_of(signed.label) for signed in evidence), strict=True)
@@ -76,8 +76,8 @@ def compute_outcome(
     facts: list[Fact] = []
     before = [in_parts(reward) for reward in rewards]
     parts = before.copy()
-    # A batch can have many thousand inputs.  So the loop has no attribute lookups, and creates
-    # named tuples without their own constructor, which takes twice as long.
+    # Hot loop, as a batch can have thousands of inputs: hoist attribute lookups, and bypass the
+    # named tuple's constructor, which takes twice as long as ``tuple.__new__``.
     primary_of, make = config.primary, tuple.__new__
     earned, consensus = EARNED * PARTS, DecisionRule.CONSENSUS
     for number, labels in enumerate(answers if evidence else [()], sample):
@@ -118,12 +118,12 @@ def _decide_median(
 
 
 class _Poll(dict[int, type[Fact]]):
-    """A table that tells for one input how a view ends if a certain node is the primary.
+    """A lazy map from each possible primary to how its view would end, for one input.
 
-    The key is the node.  The value is one of the classes ``Decided``, ``Rejected`` and ``Passed``.
+    Each value is one of the classes ``Decided``, ``Rejected`` and ``Passed``.
 
     Attributes:
-        labels: the label that each node predicts.  Nodes without an answer are left out.
+        labels: node number -> predicted label, omitting nodes that abstain.
     """
 
     def __init__(self, config: Config, nodes: Sequence[int], labels: tuple[Label, ...]) -> None:
@@ -150,7 +150,7 @@ class _Poll(dict[int, type[Fact]]):
 
     @cached_property
     def supported(self) -> dict[Label, list[int]]:
-        """The labels that enough nodes predict, in ascending order, and the nodes that do so."""
+        """Label -> the nodes that predict it, for labels with enough support, in label order."""
         return {
             label: [node for node, other in self.labels.items() if other == label]
             for label in sorted(set(self.labels.values()))
@@ -184,7 +184,7 @@ _RULES = {
 
 
 def _clauses(facts: Sequence[Fact]) -> Iterator[Clause]:
-    """Yield the name of each rule that led to ``facts``, without repetitions."""
+    """Yield each rule that led to ``facts``, once."""
     kinds = set(map(type, facts))
     for kind, clauses in _CLAUSES.items():
         if kind in kinds:

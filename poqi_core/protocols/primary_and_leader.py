@@ -1,4 +1,4 @@
-"""Whose turn it is to propose: the primary of a view, and the leader of a ballot."""
+"""Leader rotation: the primary of a view, and the leader of a ballot."""
 
 from dataclasses import dataclass
 
@@ -7,7 +7,7 @@ from poqi_core.protocols.thresholds import Thresholds
 
 @dataclass(frozen=True)
 class Turns(Thresholds):
-    """The rules that say which node is the primary of a view, or the leader of a ballot.
+    """The round-robin rotation of primaries (in views) and leaders (in ballots).
 
     :class:`~poqi_core.config.Config` inherits these methods.
     """
@@ -21,15 +21,15 @@ class Turns(Thresholds):
 
         Nodes take turns, so at most f ballots in a row have a faulty leader.
         """
-        # The view would be a bad choice in place of the sample: after a conflict sample the view is
-        # N higher, so the next sample would begin with the same leader.
+        # Rotate by sample, not by view: a conflict sample advances the view by N, so the next
+        # sample would begin with the same leader.
         return (sample + ballot) % self.nodes
 
     def next_sample(self, sample: int, inputs: int) -> int:
         """Return the number of the sample that follows a batch of ``inputs`` inputs.
 
-        Numbers are skipped until it is the turn of the next leader.  For example, with four nodes,
-        node 0 leads the batch of the samples 0 to 9, and the next number is 13, because node 1
-        leads sample 13 (13 mod 4 = 1).
+        Numbers are skipped so that the next node in the rotation leads.  For example, with four
+        nodes, node 0 leads the batch of samples 0 to 9.  The next sample is 13, which node 1 leads
+        (13 mod 4 = 1).
         """
         return sample + inputs + (1 - inputs) % self.nodes

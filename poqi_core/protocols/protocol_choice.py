@@ -1,4 +1,4 @@
-"""Which of the three protocols nodes follow, and the functions that a fourth one would need.
+"""Selection among the three protocols, and the interface that a new one implements.
 
 In :mod:`~poqi_core.protocols.published` nodes agree on the primary's label.  In
 :mod:`~poqi_core.protocols.hardened` they agree on signed predictions in ballots, and in
@@ -18,26 +18,26 @@ from poqi_core.protocols import broadcast, hardened, published
 
 
 class ProtocolRules(typing.Protocol):
-    """The functions that the module of each protocol has."""
+    """The interface that each protocol's module implements."""
 
     def on_sample(self, node: Node, event: Sample, /) -> Reason | None:
-        """Change the node after its own network has classified a sample.
+        """Handle the node's own prediction for a sample.
 
         Returns:
             The reason if the node ignores the sample, or else None.
         """
 
     def on_message(self, node: Node, sender: int, message: Message, /) -> Reason | None:
-        """Change the node after a message has arrived from ``sender``.
+        """Handle a message from ``sender``.
 
-        The caller has checked that the message belongs to this protocol, and who sent it.
+        The caller has already validated the sender and the message type.
 
         Returns:
             The reason if the node ignores the message, or else None.
         """
 
     def on_timer(self, node: Node, event: Timer, /) -> Reason | None:
-        """Change the node after a timer has run out.
+        """Handle an expired timer.
 
         Returns:
             The reason if the node ignores the timer, or else None.

@@ -1,42 +1,41 @@
-"""Rewards: what nodes begin with, earn and lose, and which node has the highest reward."""
+"""Rewards: initial value, gain and penalty, and the node with the highest reward."""
 
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
 
-# The paper names no number.  ``poqi check`` gives the same verdicts with other numbers than 1.
+# The paper gives no value for q.  ``poqi check`` reaches the same verdicts with other values.
 EARNED = 1
 """The reward that a primary earns if the other nodes accept its label (q in eq. 4).  Every node
 also begins with this reward."""
 
 PARTS = 1 << 16
-"""The number of parts into which a reward of 1 is divided.  Every reward is a whole number of
-parts."""
+"""The fixed-point scale of rewards: every reward is a multiple of ``1 / PARTS``."""
 
 
 def in_parts(reward: Fraction) -> int:
-    """Return ``reward`` times :data:`PARTS`, rounded down.
+    """Convert ``reward`` to fixed point: multiply by :data:`PARTS` and round down.
 
-    Whole numbers add up much faster than fractions.
+    Integers add much faster than fractions.
     """
     return reward.numerator * PARTS // reward.denominator
 
 
 def halved(parts: int) -> int:
-    """Return what a primary keeps of its reward after a rejection (eq. 4): half, rounded down.
+    """Return a primary's reward after a rejection (eq. 4): half, rounded down.
 
-    The argument and the result count small parts, of which :data:`PARTS` make a reward of 1.
+    The argument and the result are in units of ``1 / PARTS``.
     """
-    return parts // 2  # An exact fraction would grow by a bit with every rejection.
+    return parts // 2  # An exact fraction would grow by one bit with every rejection.
 
 
 def penalised(reward: Fraction) -> Fraction:
-    """Return what a primary keeps of its reward after a rejection (eq. 4): about half."""
+    """Return a primary's reward after a rejection (eq. 4): half, rounded down to fixed point."""
     return Fraction(halved(in_parts(reward)), PARTS)
 
 
 def most_honest(nodes: Iterable[int], rewards: Sequence[Fraction | int]) -> int | None:
-    """Return which of ``nodes`` has the highest reward; None if ``nodes`` is empty.
+    """Apply the Most Honest Rule: return the node in ``nodes`` with the highest reward.
 
-    If several nodes have the highest reward, the node with the lowest number is returned.
+    Ties go to the lowest node number.  Return None if ``nodes`` is empty.
     """
     return max(nodes, key=lambda node: (rewards[node], -node), default=None)

@@ -1,4 +1,4 @@
-"""Which timers a node runs, and which of them runs out first."""
+"""The timers that a node runs, and which of them expires first."""
 
 from poqi_core.config import Config
 from poqi_core.messages.events import (
@@ -28,7 +28,7 @@ def collection_timer(config: Config, state: NodeState) -> Event:
 def time_out(config: Config, state: NodeState) -> Event:
     """Return the event after which the node stops waiting for its primary or leader.
 
-    If no quorum has entered the node's ballot by then, the node only repeats its messages
+    If no quorum has entered the node's ballot by then, the node only resends its messages
     (``BallotTimeOut.again``).
     """
     return protocol_of(config).timers(config, state).time_out
@@ -40,5 +40,5 @@ def round_end(config: Config, state: NodeState) -> RoundEnded | None:
 
 
 def duration(timer: Event) -> int:
-    """Return 0 for a short timer, and 1 for a long one.  All short timers run out first."""
+    """Return 0 for a short timer, and 1 for a long one.  All short timers expire first."""
     return 0 if isinstance(timer, COLLECTIONS) else 1

@@ -1,7 +1,9 @@
-"""How many votes, messages, predictions or rewards are enough, such as 51 % for experts.
+"""Thresholds: quorum size, half of the votes reject a primary, 0.51 for experts, enough evidence.
 
-Half of the votes reject a primary, a quorum of messages decides, N-f predictions are evidence, and
-nodes that together hold 51 % of all rewards are experts.
+- A quorum of identical messages decides: :attr:`Thresholds.quorum`.
+- Half of the votes reject a primary: :meth:`Thresholds.rejects`.
+- The threshold for experts is 0.51 of all rewards: :func:`are_experts`.
+- N-f signed predictions are enough evidence: :attr:`Thresholds.evidence_size`.
 """
 
 from collections.abc import Iterable, Sequence
@@ -19,7 +21,7 @@ def are_experts(nodes: Iterable[int], rewards: Sequence[Fraction | int]) -> bool
 
 
 def most_faults(nodes: int) -> int:
-    """Return f, the largest number of faulty nodes that ``nodes`` nodes tolerate: N >= 3f+1."""
+    """Return f, the maximum number of faulty nodes that ``nodes`` nodes tolerate: N >= 3f+1."""
     return (nodes - 1) // 3
 
 
@@ -61,7 +63,7 @@ class Thresholds:
     def collect(self) -> int | None:
         """The number of matching predictions that a primary waits for, its own included.
 
-        It is None if the primary waits until the round ends (``--reading collect=round``).
+        None if the primary waits until the round ends (``--reading collect=round``).
         """
         collect = self.readings.collect
         if isinstance(collect, int):
@@ -70,7 +72,7 @@ class Thresholds:
 
     @cached_property
     def evidence_size(self) -> int:
-        """The least number of signed predictions that are enough for evidence: N-f."""
+        """The minimum number of signed predictions in valid evidence: N-f."""
         return self.nodes - self.faults
 
     @cached_property
@@ -92,19 +94,19 @@ class Thresholds:
         support = self.readings.support
         if isinstance(support, int):
             return support
-        # A broadcast reaches all honest nodes, so nodes without a prediction in the evidence are
-        # faulty.  Fewer of the nodes with a prediction can then be faulty.
+        # Every honest node's broadcast arrives, so a node missing from the evidence is faulty.
+        # Each such node leaves one liar fewer among those present.
         are_faulty = self.readings.agree_on == "broadcast"
         return self.faults + 1 - (self.nodes - present if are_faulty else 0)
 
     @cached_property
     def ballot_changes(self) -> int:
-        """The number of nodes that must announce a new ballot before its leader proposes evidence.
+        """The number of ballot changes that a new leader needs before it proposes.
 
-        It is 0 with ``--reading lock=none``.
+        A quorum, or 0 with ``--reading lock=none``.
         """
         # If another quorum has decided in an earlier ballot, the two quorums share an honest node,
-        # whose announcement shows its lock.
+        # whose ballot change reports its lock.
         return 0 if self.readings.lock == "none" else self.quorum
 
     @cached_property

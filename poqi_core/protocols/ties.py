@@ -1,4 +1,4 @@
-"""Find out whether a vote was so close that a second vote could end differently."""
+"""Detect ties: votes so close that a second vote could end differently."""
 
 from collections.abc import Sequence
 
@@ -7,14 +7,12 @@ from poqi_core.messages.prediction import ABSTAINS, Label
 
 
 def is_tie(config: Config, labels: Sequence[Label], decided: Label) -> bool:
-    """Return whether the nodes could decide another label, or none, if they voted again.
+    """Return whether a second vote on the same input could decide another label, or none.
 
-    In each vote, the votes of up to f nodes may be missing, and not always those of the same nodes.
-    So the decision can change although every node still predicts the same label.  If labels stand
-    for numbers (``config.decides_numbers``), the function always returns False.
+    Each vote may miss up to f nodes, and not always the same ones, so the decision can change even
+    if no prediction does.  Always False if labels encode numbers (``config.decides_numbers``).
 
-    ``labels`` has the labels that were counted in the first vote, and ``decided`` the label that
-    won.
+    ``labels`` contains the labels counted in the first vote, and ``decided`` is the winner.
     """
     if config.decides_numbers:
         return False
@@ -22,7 +20,6 @@ def is_tie(config: Config, labels: Sequence[Label], decided: Label) -> bool:
     unknown = config.nodes - len(labels) + labels.count(ABSTAINS)
     rivals = max(map(others.count, others), default=0) + unknown
     needed = config.support(config.nodes)
-    # There is no tie if two things are true.  No other label can have enough votes, even if all
-    # nodes without a known answer predict it.  And the decided label has enough votes, even without
-    # f of them.
+    # A tie: a rival label could get enough support if all unknown votes went to it, or the winner
+    # would lack support if f of its votes were missing.
     return rivals >= needed or labels.count(decided) - config.faults < needed

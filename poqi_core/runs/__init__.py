@@ -1,1 +1,1 @@
-"""Runs of several nodes: their faults and networks, and which events are possible when."""
+"""Runs of several nodes: faults, networks, and which events are possible when."""

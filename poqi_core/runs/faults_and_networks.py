@@ -1,4 +1,4 @@
-"""The kinds of faults and of networks, and how users write who is cut off from whom."""
+"""Fault models, network models, and the notation for partitions."""
 
 import re
 from typing import NamedTuple
@@ -12,8 +12,8 @@ class Fault(NamedTuple):
     """The word for a node with this fault, such as "silent"."""
     meaning: str
     crashes: bool = False
-    """True if faulty nodes run the protocol until they crash.  A node can crash while it sends a
-    message to several others, so that only some of them get it."""
+    """True if faulty nodes run the protocol until they crash.  A crash during a broadcast can leave
+    some recipients without the message."""
     forges: bool = False
     """True if faulty nodes can send any message that they can sign."""
 
@@ -43,7 +43,7 @@ NETWORKS = {
     "lossy": "lock-step rounds in which a few messages are lost, timers run out early, or a "
     "partition separates nodes",
 }
-"""All kinds of networks, by name, each with an explanation for users."""
+"""Network name -> its explanation for users."""
 
 _PARTITION = re.compile(
     r"(?P<groups>\d{1,4}(?:,\d{1,4})*(?:/\d{1,4}(?:,\d{1,4})*)+)"
@@ -52,13 +52,12 @@ _PARTITION = re.compile(
 
 
 class Partition(NamedTuple):
-    """A partition: groups of nodes between which no message arrives while it lasts."""
+    """A network partition: groups of nodes that are cut off from each other while it lasts."""
 
     groups: tuple[tuple[int, ...], ...]
     """The nodes in each group.  Every node of the run is in exactly one group."""
     first: int | None = None
-    """The first round in which the partition blocks messages; None if it lasts for the whole
-    run."""
+    """The first round in which the partition blocks messages; None if it is permanent."""
     last: int = 0
     """The last round in which the partition blocks messages; unused if ``first`` is None."""
 
@@ -106,8 +105,8 @@ def parse_partition(text: str) -> Partition:
 def check_network(network: str, losses: int, partition: Partition | None, nodes: int) -> str | None:
     """Return what is wrong with the losses or the partition of a network; None if they are valid.
 
-    ``network`` is a name in :data:`NETWORKS`, and ``losses`` the number of messages that it may
-    lose.
+    ``network`` is a name in :data:`NETWORKS`, and ``losses`` is the maximum number of lost
+    messages.
     """
     if network != "lossy":
         if losses or partition is not None:

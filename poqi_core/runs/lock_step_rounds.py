@@ -1,18 +1,18 @@
-"""Rules of a network in lock-step rounds: when messages arrive or are lost, and timers run out.
+"""Lock-step rounds: when messages arrive and timers expire; at most k lost messages.
 
-The messages that are sent in a round arrive in the next round, in any order.  Events that should
-happen in a round are *due*: messages, samples and timers.  The round ends when no due event would
-change a node any more.  There are further rules:
+Messages sent in one round arrive in the next, in any order.  The messages, samples and timers
+scheduled for a round are *due*.  The round ends when no due event would change a node any more.
+Further rules:
 
-- Timers run out only in a round in which nothing else happens, the shortest timers first.  If no
-  timer is left, nodes repeat the messages that would be new to others.
-- A lossy network may make a limited number of errors.  An error is a lost message, or a timer that
-  runs out too early.
-- If a node crashes while it sends a message, each receiver may get the message or not.
-- A message that is too early for its receiver stays due until the receiver can handle it.
+- Timers expire only in an otherwise idle round, shortest first.  If no timer is left, nodes resend
+  the messages that would be new to their peers.
+- A lossy network allows at most k lost messages (``Run.losses``).  A premature timeout also counts
+  as a loss.
+- If a node crashes while sending a message, each recipient may or may not get it.
+- A message that is too early for its recipient stays due until the recipient can handle it.
 
-Nodes cannot influence each other within a round.  So :class:`RoundRules` handles one node at a
-time, and then begins the next round for all nodes.  :class:`Rounds` carries out a single run.
+Nodes cannot influence each other within a round, so :class:`RoundRules` handles one node at a time,
+and then begins the next round for all.  :class:`Rounds` executes a single run.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -50,15 +50,15 @@ class NodeInRound(NamedTuple):
     """The events that must still happen to the node in this round: its sample, its timers, and the
     messages that are not lost."""
     uncertain: frozenset[int] = NOTHING
-    """The messages that may arrive or not, because their sender crashed while it sent them."""
+    """The messages that may or may not arrive, because their sender crashed while sending them."""
     sent: frozenset[int] = NOTHING
     """The messages that the node has sent in this round."""
     latest: frozenset[int] = NOTHING
     """The messages that the node sent in its latest event.  If the node crashes now, they may be
     lost.  Empty for nodes that cannot crash."""
     lost: int = 0
-    """How many of the run's allowed losses this node has used up in this round: one for each lost
-    message to the node, and one for each of its timers that ran out too early."""
+    """The number of losses charged to this node in this round: one for each lost incoming message,
+    and one for each premature timeout."""
     round_over: bool = False
     """True if the node has handled the end of the round.  Nothing more happens to it in this
     round."""
@@ -83,19 +83,19 @@ def waits(outputs: Sequence[Output]) -> bool:
 
 
 class RoundRules:
-    """The rules by which each node of a run goes through lock-step rounds.
+    """The transition rules for individual nodes in lock-step rounds.
 
-    Each state, event and message gets a number, and methods take and return these numbers.  So the
+    States, events and messages are interned, and methods take and return their numbers.  So the
     protocol runs only once for each pair of state and event, and a search can compare nodes
     quickly.
 
     Attributes:
-        states: every state of a node so far, with its number.
-        events: every event so far, with its number.
-        packets: every message so far, with its sender, its recipients and its number.
+        states: the interned node states.
+        events: the interned events.
+        packets: the interned outgoing messages, as ``(sender, Send)`` pairs.
         start: the nodes that run the protocol, as they are before the first round.
-        came_from: for each state, the state before it when it was first reached.  Initial states
-            have none.
+        came_from: state -> the predecessor from which it was first reached.  Initial states have no
+            entry.
     """
 
     def __init__(self, run: Run) -> None:
@@ -131,7 +131,7 @@ class RoundRules:
     def step(self, before: NodeState, event: Event) -> tuple[NodeState, tuple[Output, ...]]:
         """Run the protocol for one event, and return the next state and the outputs.
 
-        A subclass can return the same state for all states that are equivalent, to save work.
+        A subclass can return a canonical representative of equivalent states, to save work.
         """
         return step(self._run.config, before, event)
 
@@ -165,7 +165,7 @@ class RoundRules:
         return self.effect(state, event).state != state
 
     def timers(self, here: NodeInRound) -> list[int]:
-        """Return the numbers of the timers that would change the node's state if they ran out."""
+        """Return the numbers of the timers that would change the node's state if they expired."""
         config, state = self._run.config, self.states.values[here.state]
         both = collection_timer(config, state), time_out(config, state)
         running = self.effective(here, map(self.events.number, both))
@@ -178,9 +178,8 @@ class RoundRules:
     def pending(self, here: NodeInRound, losses: int) -> list[int]:
         """Return the numbers of the events that the node must still handle in this round.
 
-        If the event ``RoundEnded`` is among them, it is the last.
-
-        ``losses`` is the number of messages that may still be lost.
+        ``RoundEnded``, if present, comes last.  Messages are omitted if all of them fit into
+        ``losses``, the number of messages that may still be lost.
         """
         pending = self.effective(here, here.due)
         messages = [event for event in pending if self._is_message(event)]
@@ -210,7 +209,7 @@ class RoundRules:
             if not effect.waits:
                 due, uncertain = due - {event}, uncertain - {event}
         elif isinstance(value, TIME_OUTS) and effect.state != here.state:
-            # A timer that runs out too early counts as a loss; messages of Byzantine nodes do not.
+            # Of the events that are not due, only a premature timeout counts as a loss.
             lost += 1
         if not can_crash:
             return NodeInRound(
@@ -244,7 +243,7 @@ class RoundRules:
     def begin(self, number: int, ended: Sequence[NodeInRound]) -> tuple[NodeInRound, ...]:
         """Return the nodes at the beginning of round ``number``, each with its due events.
 
-        ``ended`` has the nodes at the end of the previous round.
+        ``ended`` contains the nodes at the end of the previous round.
         """
         due = [{*here.due, *self._events_without_message(here)} for here in ended]
         uncertain = [set(here.uncertain) for here in ended]
@@ -261,7 +260,7 @@ class RoundRules:
         ]
         if self.are_busy(begun):
             return tuple(begun)
-        # Nothing else happens in this round, so the shortest timers run out.
+        # Nothing else happens in this round, so the shortest timers expire.
         timers = [
             {timer: duration(self.events.values[timer]) for timer in self.timers(here)}
             for here in begun
@@ -277,9 +276,9 @@ class RoundRules:
     def _with_repetitions(
         self, begun: Sequence[NodeInRound], number: int
     ) -> tuple[NodeInRound, ...]:
-        """Let each node repeat its messages if they would change another node or get an answer.
+        """Schedule retransmissions for nodes whose messages would change a peer or get an answer.
 
-        ``begun`` has the nodes at the beginning of a round in which nothing else happens.
+        ``begun`` contains the nodes at the start of round ``number``, which is otherwise idle.
         """
         config = self._run.config
         found = []
@@ -297,18 +296,18 @@ class RoundRules:
     def waits_for_partition(self, number: int) -> bool:
         """Return whether a partition still blocks messages after round ``number``.
 
-        Until the partition ends, a run in which no node can do anything is not stuck.  Afterwards
-        the nodes repeat their messages, and these then arrive.
+        An idle run is not stuck while this is true: once the partition heals, resent messages
+        arrive.  Always False for a permanent partition.
         """
         partition = self._run.partition
         return partition is not None and partition.first is not None and number < partition.last
 
     def are_busy(self, nodes: Iterable[NodeInRound]) -> bool:
-        """Return whether any event that is due, or that may happen, would change a node."""
+        """Return whether any due or uncertain event would change a node or trigger a message."""
         return any(self.effective(here, here.due | here.uncertain) for here in nodes)
 
     def _events_without_message(self, here: NodeInRound) -> Iterator[int]:
-        """Yield the node's next sample, and the end of the round.  Both happen without any message.
+        """Yield the node's local events for a round: its next sample, and the end of the round.
 
         The sample of a faulty node has label 0, which stands for any label.
         """
@@ -321,13 +320,10 @@ class RoundRules:
             yield self.events.number(end)
 
     def _deliveries(self, packet: int, number: int) -> Sequence[tuple[int, int]]:
-        """Return which nodes receive a message in round ``number``.
+        """Return the deliveries of ``packet`` in round ``number``, except those a partition blocks.
 
-        A partition can keep the message from some of its recipients.
-
-        Returns:
-            For each node that receives the packet, its index in ``Run.running``, and the number of
-            the event ``Received`` in :attr:`events`.
+        Each delivery is a pair: the recipient's index in ``Run.running``, and the number of the
+        ``Received`` event in :attr:`events`.
         """
         key = packet, number
         if key not in self._routes:
@@ -369,12 +365,12 @@ class Rounds:
         return self._at(node).crashed
 
     def effect(self, node: int, event: Event) -> tuple[NodeState, tuple[Output, ...]]:
-        """Return the state and the outputs to which ``event`` would lead at a node now."""
+        """Return the ``(state, outputs)`` of ``event`` at ``node``, without applying the event."""
         effect = self._rules.effect(self._at(node).state, self._rules.events.number(event))
         return self._rules.states.values[effect.state], effect.outputs
 
     def apply(self, node: int, event: Event) -> None:
-        """Let ``event`` happen to ``node``."""
+        """Apply ``event`` to ``node``."""
         rules, index = self._rules, self._running.index(node)
         here = self._nodes[index]
         crashes = isinstance(event, Crash)
@@ -410,23 +406,22 @@ class Rounds:
         return None
 
     def due(self) -> Iterator[tuple[int, Event, bool]]:
-        """Yield the events of this round: samples, timers, and messages that were sent to a node.
+        """Yield this round's samples, timers and messages as ``(node, event, is_certain)``.
 
-        Yields:
-            The node; the event; and True if the event must happen, or False if it may happen.  The
-            event ``Sample`` of a faulty node has label 0, which stands for any label.
+        ``is_certain`` is False for a message that may or may not arrive.  The ``Sample`` event of a
+        faulty node has label 0, which stands for any label.
         """
         for node, here in zip(self._running, self._nodes, strict=True):
             for event in sorted(here.due | here.uncertain):
                 yield node, self._rules.events.values[event], event in here.due
 
     def pending(self, node: int | None = None) -> Iterator[tuple[int, Event]]:
-        """Yield the events that must happen before the round can end, each with its node.
+        """Yield ``(node, event)`` for each event that must happen before the round can end.
 
-        If ``node`` is given, only the events of this node are yielded.
+        If ``node`` is given, only its events are yielded.
         """
         losses = self.losses
-        # The limit of losses is for all nodes together.
+        # Nodes share one budget of losses.  If they exceed it together, all messages are pending.
         if losses and sum(len(self._rules.undelivered(here)) for here in self._nodes) > losses:
             losses = 0
         for other, here in zip(self._running, self._nodes, strict=True):
@@ -446,10 +441,7 @@ class Rounds:
         return None
 
     def ahead(self) -> "Rounds | None":
-        """Return a copy that has gone on to the next round in which an event must happen.
-
-        The result is None if no such round comes.
-        """
+        """Return a copy advanced to the first round with a pending event; None if none comes."""
         later = copy(self)
         while next(later.pending(), None) is None:
             if not later._begin_next_round():

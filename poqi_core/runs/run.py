@@ -1,4 +1,4 @@
-"""What a run consists of: its first sample, the predictions, the faults, and all events in order.
+"""A run: its first sample, predictions, faults, and all events in order.
 
 Byzantine nodes have no state here, since they can send anything that they can sign.  Nodes that can
 crash run the protocol until they crash.  :func:`poqi_core.runs.possible_events.execute` replays a
@@ -42,13 +42,13 @@ class Run:
         honest: the honest nodes, in ascending order.
         predicted: for each sample, the label that each honest node predicts.
         deliveries: the events, in the order in which they happened.
-        views: the largest number of views for each sample.  Nothing more happens to a node that has
-            used them up.  None: no limit.
-        ballots: the largest number of ballots for each sample, in protocols with ballots.  None: no
-            limit.
-        losses: the number of messages that a ``lossy`` network can lose.
+        views: the maximum number of views per sample, after which a node takes no more steps; None
+            for no limit.
+        ballots: the maximum number of ballots per sample; None for no limit.
+        losses: the maximum number of messages that a ``lossy`` network can lose.
         start_sample: the number of the sample with which every node begins.
-        start_rewards: the rewards with which every node begins; None for the usual initial rewards.
+        start_rewards: the rewards with which every node begins; None for the default initial
+            rewards.
     """
 
     config: Config
