@@ -1,8 +1,8 @@
-"""Traces: runs in files, to read, write, replay, shorten, draw and explain.
+"""Traces of runs: read, write, replay, shrink, draw and explain them.
 
-A trace has every state of a run, and usually shows how a property is violated.  Its file is in the
-Informal Trace Format (``docs/trace-format.md``).  A replay runs the protocol again and compares
-every state with the file, so it notices edited files.
+A trace contains every state of a run, and is usually a counterexample to a property.  Trace files
+use the Informal Trace Format (``docs/trace-format.md``).  A replay reruns the protocol and compares
+every state with the file, so it detects edited files.
 """
 
 from poqi_traces.blame import Accusation, RecordedMessage, blame, unproved

@@ -1,11 +1,11 @@
-"""Which nodes provably lied in a recorded run, and why nothing is proved against others.
+"""Blame: which nodes provably lied in a trace, and why others go unaccused.
 
 Only two things count as proof: messages that honest nodes sent or received, and signed statements
 that are quoted in these messages.  :mod:`poqi_core.misbehaviour` defines what counts as
 misbehaviour.
 
-Faulty nodes are assumed to sign for each other.  So if a node passes on a prepare of a faulty
-primary, the prepare counts as signed by the primary, even if another faulty node made it up.
+Faulty nodes are assumed to sign for each other.  So a relayed prepare of a faulty primary counts as
+signed by the primary, even if another faulty node made it up.
 """
 
 from collections.abc import Iterator
@@ -23,13 +23,11 @@ from poqi_traces.trace import Trace
 
 
 class RecordedMessage(NamedTuple):
-    """A signed message as part of a proof, with the step that first shows it."""
+    """A signed message in a proof, with the step in which it first appears."""
 
     step: int
-    """The number of the step in which an honest node first sent or received ``message``.
-
-    Steps are numbered from 1.  The message can also have been quoted in another message.
-    """
+    """The first step, counted from 1, in which an honest node sent or received ``message``,
+    directly or quoted in another message."""
     message: Message
 
 
@@ -47,8 +45,8 @@ def blame(trace: Trace) -> tuple[Accusation, ...]:
 
     The accusations convince others only if nodes sign their messages.
 
-    If the trace comes from a version of PoQI with other rules, its honest nodes may do things that
-    are forbidden today.  Then no node is accused of a misbehaviour that honest nodes show as well.
+    In a trace from a PoQI version with other rules, honest nodes may break the current rules.  If
+    honest nodes show a kind of misbehaviour there, nobody is accused of it.
     """
     executed = recorded_steps(trace)
     signed = signed_messages(trace.run, executed.steps)
@@ -67,7 +65,7 @@ def blame(trace: Trace) -> tuple[Accusation, ...]:
 
 
 def unproved(trace: Trace) -> dict[int, str]:
-    """Explain why some faulty nodes are not accused, in one sentence for each of them."""
+    """Return a mapping from each unaccused faulty node to the reason why nothing is proved."""
     run, accused = trace.run, {accusation.node for accusation in blame(trace)}
     signed = signed_messages(run, recorded_steps(trace).steps)
     with_other_readings = [one._replace(readings={}) for one in MISBEHAVIOURS if one.readings]
@@ -89,8 +87,8 @@ def _why_not_accused(run: Run, node: int, has_sent: bool, misbehaviour: Misbehav
         run: the recorded run.
         node: the number of a faulty node.
         has_sent: True if an honest node received a message that this node signed.
-        misbehaviour: something that the node did, and that honest nodes may do as well with the
-            ``--reading`` options of this run, but not with others.  None if there is nothing.
+        misbehaviour: something the node did that would prove a fault only under other readings;
+            None if there is no such thing.
     """
     if not has_sent:
         return f"Node {node} sent nothing, and a slow network looks the same."
@@ -112,9 +110,9 @@ def _why_not_accused(run: Run, node: int, has_sent: bool, misbehaviour: Misbehav
 def signed_messages(
     run: Run, executed_steps: tuple[ExecutedStep, ...]
 ) -> dict[int, dict[Message, int]]:
-    """Return the messages that each node has signed, by node.
+    """Return ``{signer: {message: step}}`` for all messages that honest nodes sent or received.
 
-    Each message comes with the number of the first step that shows it.
+    Quoted messages are included.  ``step`` is the first step in which the message appears, from 1.
     """
     signed: dict[int, dict[Message, int]] = {node: {} for node in range(run.config.nodes)}
     for step, executed in enumerate(executed_steps, 1):
@@ -135,7 +133,7 @@ def signed_messages(
 
 
 def _signed_statements(run: Run, author: int, message: Message) -> Iterator[tuple[int, Message]]:
-    """Yield every signed statement in ``message``, each with its signer."""
+    """Yield ``(signer, statement)`` for ``message`` and each signed statement in it."""
     yield author, message
     if isinstance(message, Prepare) and message.primary not in (author, *run.honest):
         yield message.primary, message

@@ -1,4 +1,4 @@
-"""Which steps of a run led to its violation; drawings and texts leave out the others."""
+"""The steps that led to a violation; drawings and texts omit the others."""
 
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
@@ -27,16 +27,15 @@ class Causes(NamedTuple):
     None if a Byzantine node sent the message, or if no message arrives.
     """
     others: tuple[int, ...]
-    """The step that last changed the node, and the steps in which nodes signed statements that the
-    arriving message quotes."""
+    """The previous step that changed the node, and the steps that signed the statements quoted in
+    the arriving message."""
 
 
 def causes(executed_steps: Sequence[ExecutedStep], network: str) -> list[Causes]:
     """Find the causes of each step.
 
-    A node can send the same message in several steps.  The first of them counts as the cause of the
-    arrival.  In lock-step rounds, it is the last of them before the round in which the message
-    arrives.
+    If a message was sent several times, its arrival is attributed to the first send.  In lock-step
+    rounds, it is attributed to the last send before the round of arrival.
     """
     found: list[Causes] = []
     changed: dict[int, int] = {}
@@ -67,14 +66,14 @@ def causes(executed_steps: Sequence[ExecutedStep], network: str) -> list[Causes]
 
 
 def steps_behind_violation(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> Collection[int]:
-    """Return the steps that led to the violation, numbered from 0.
+    """Return the causal past of the violation: the steps that led to it, numbered from 0.
 
-    For example, if nodes 1 and 3 have decided different labels, these are the steps in which both
-    nodes decided, the causes of these steps, the causes of the causes, and so on.
+    For example, if nodes 1 and 3 decided different labels, the result contains their two deciding
+    steps and, transitively, all causes of those.
 
-    If the violation is that the run is stuck, every step that changed a node is returned: without
-    one of them, the run might go on.  All steps are returned if the trace shows no violation, or
-    has settings that this version of PoQI does not know.
+    For a stuck run, every step that changed a node is returned, since the run might continue
+    without any one of them.  All steps are returned if the trace has no violation, or has settings
+    unknown to this version of PoQI.
     """
     if trace.breach is None or trace.unknown_settings:
         return range(len(executed_steps))

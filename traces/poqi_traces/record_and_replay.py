@@ -1,4 +1,4 @@
-"""Record a run as a trace, repeat it later, and say what the nodes do differently."""
+"""Record a run as a trace, replay it, and report where the replay differs."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields, is_dataclass
@@ -26,7 +26,7 @@ def record(
     shows a run.  ``scope`` says what the search covered, as a sentence.
 
     Raises:
-        TraceError: the property is not violated at the end, or it is already violated before.
+        TraceError: the property is not violated at the end, or is violated before the end.
         DepartureError: an event was not possible.
     """
     snapshots: list[Snapshot] = []
@@ -46,11 +46,11 @@ def record(
 
 
 def replay(trace: Trace) -> tuple[ExecutedStep, ...]:
-    """Run the protocol along ``trace`` again, and return the steps.
+    """Rerun the protocol on the events of ``trace``, and return the steps.
 
     Raises:
-        DepartureError: the protocol reaches another state than in the file, does not violate the
-            property, or refuses an event.  The error names the step.
+        DepartureError: a state differs from the file, the recorded violation is not reproduced, or
+            an event is impossible.  The error names the step.
     """
     if trace.unknown_settings:
         raise DepartureError(0, unknown_settings_error(trace.unknown_settings))
@@ -83,7 +83,10 @@ def violation_now(entry: Property, execution: Execution) -> Violation | None:
 def _executed(
     run: Run, property_name: str | None
 ) -> Iterator[tuple[ExecutedStep | None, Snapshot, Violation | None]]:
-    """Yield each state of a run, with the step before it and the violation, if there is one."""
+    """Yield ``(step, state after it, violation or None)`` for each state of ``run``.
+
+    The initial state comes first, with None as its step.
+    """
     entry = None if property_name is None else property_named(property_name)
     execution = Execution(run)
     for delivery in (None, *run.deliveries):
@@ -93,7 +96,7 @@ def _executed(
 
 
 def _difference(in_file: object, on_core: object, path: str = "") -> str | None:
-    """Return a sentence about the first part in which two values differ; None if they are equal."""
+    """Describe the first difference between a recorded and a replayed value; None if equal."""
     if in_file == on_core:
         return None
     mine, theirs = _parts(in_file), _parts(on_core)
@@ -106,7 +109,7 @@ def _difference(in_file: object, on_core: object, path: str = "") -> str | None:
 
 
 def _parts(value: object) -> dict[str, object]:
-    """Return the parts of a tuple, mapping or object by name."""
+    """Return the parts of a tuple, mapping or record, keyed by accessor: ``[0]``, ``.view``."""
     if isinstance(value, Mapping):
         return {f"[{key}]": part for key, part in value.items()}
     if isinstance(value, tuple) and not hasattr(value, "_fields"):

@@ -1,10 +1,10 @@
-"""Shorten a trace: remove the steps that its violation does not need, and sort the others.
+"""Shrink a trace by delta debugging: remove needless steps, and reorder the rest.
 
-A step is removed if the rest of the run is still possible without it, and violates the same
-property.  No step is added or changed.  Large pieces are tried first, then smaller ones, down to
-single steps (A. Zeller and R. Hildebrandt, "Simplifying and isolating failure-inducing input",
-2002).  The remaining steps are sorted so that the run switches between nodes as rarely as possible.
-The result depends only on the trace, and shrinking it again changes nothing.
+A step is removed if the run stays possible without it and still violates the same property.  No
+step is added or changed.  Large chunks are tried first, then smaller ones, down to single steps (A.
+Zeller and R. Hildebrandt, "Simplifying and isolating failure-inducing input", 2002).  The remaining
+steps are reordered to switch between nodes as rarely as possible.  Shrinking is deterministic and
+idempotent.
 """
 
 from collections.abc import Callable
@@ -21,11 +21,10 @@ from poqi_traces.trace import Trace, TraceError
 Deliveries: TypeAlias = tuple[Delivery, ...]
 
 Step = TypeVar("Step")
-"""The type of a step, which is different for PoQI and for protocols of users."""
+"""The type of a step, which differs between PoQI and a user's own protocol."""
 
 MOST_ATTEMPTS = 20_000
-"""The number of attempts after which :func:`with_fewest_switches` gives up, and leaves the steps in
-their order."""
+"""The number of steps that :func:`with_fewest_switches` tries before it gives up reordering."""
 
 
 def shrink(trace: Trace) -> Trace:
@@ -48,7 +47,7 @@ def shrink(trace: Trace) -> Trace:
 def shortened(run: Run, entry: Property) -> Run:
     """Return ``run`` with only those events that are needed to violate the property ``entry``.
 
-    The events are also sorted, so that the run rarely switches between nodes.
+    The events are also reordered to minimise switches between nodes.
     """
     deliveries: Deliveries | None = None
     left = run.deliveries
@@ -71,10 +70,9 @@ def without_needless(
 
     Args:
         steps: the steps of a run with a violation.
-        up_to_violation: a function that returns the steps up to the violation.  It returns None if
-            the steps are not possible, or violate nothing.
-        one_by_one: True to try only single steps.  This is faster if larger pieces can hardly ever
-            be removed.
+        up_to_violation: a function that replays candidate steps and returns their prefix up to the
+            violation, or None if they are impossible or violate nothing.
+        one_by_one: True to try only single steps.  Faster if larger chunks can rarely be removed.
     """
     size = 1 if one_by_one else max(len(steps) // 2, 1)
     while True:
@@ -90,9 +88,9 @@ def without_needless(
 
 
 class ReplayedDeliveries:
-    """A replay of many similar runs, which saves time.
+    """An incremental replayer for many similar runs.
 
-    Each run reuses the states of the run before, up to the first event that differs.
+    Each replay reuses the states of the previous one, up to the first event that differs.
     """
 
     def __init__(self, run: Run, entry: Property) -> None:
@@ -102,9 +100,9 @@ class ReplayedDeliveries:
         """The initial state, and the state after each event of the last replay."""
 
     def up_to_violation(self, deliveries: Deliveries) -> Deliveries | None:
-        """Return the events up to the violation.
+        """Replay ``deliveries``, and return their prefix up to the first violation.
 
-        Return None if an event is not possible, or if there is no violation.
+        Return None if an event is impossible, or if there is no violation.
         """
         pairs = zip(deliveries, self._played[:-1], strict=False)
         same = sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], pairs))
@@ -124,26 +122,25 @@ class ReplayedDeliveries:
 
 
 class _Beginning(NamedTuple):
-    """The first events of a run in a possible new order, and the state after these events."""
+    """A prefix of a candidate reordering of the run, and the state that it reaches."""
 
     switches: int
-    """The number of times that an event happens at a different node than the event before it."""
+    """The number of times that consecutive events happen at different nodes."""
     nodes: tuple[int, ...]
     deliveries: Deliveries
     execution: Execution
 
 
 def with_fewest_switches(run: Run, deliveries: Deliveries, entry: Property) -> Deliveries:
-    """Sort the events of a run so that it switches between nodes as rarely as possible.
+    """Reorder the events of a run to switch between nodes as rarely as possible.
 
-    Each node keeps the order of its own events.  Among equally good orders, the one that begins
-    with the smallest node numbers is chosen.  If the property is violated earlier in some order,
-    only the events up to there are returned.  If there are too many orders to try, the events stay
-    as they are.
+    The order of each node's own events is preserved, and ties go to the order that begins with the
+    lowest node numbers.  If some order violates the property early, only its prefix up to the
+    violation is returned.  After :data:`MOST_ATTEMPTS` attempts, the events are returned unchanged.
     """
     nodes = sorted({delivery.node for delivery in deliveries})
     own = [[delivery for delivery in deliveries if delivery.node == node] for node in nodes]
-    # The keys: how many events of each node have happened, and where the last one happened.
+    # (events done at each node, index of the node that moved last) -> the best such prefix.
     level = {((0,) * len(nodes), -1): _Beginning(0, (), (), Execution(replace(run, deliveries=())))}
     tried = 0
     for length in range(1, len(deliveries) + 1):

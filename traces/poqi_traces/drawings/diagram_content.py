@@ -1,4 +1,4 @@
-"""What a drawing says about each node and step, such as the predictions at the top."""
+"""Text of a drawing for each node and step, such as the predictions on top."""
 
 from collections.abc import Callable, Sequence
 
@@ -26,8 +26,8 @@ from poqi_traces.trace import Trace
 def svg(trace: Trace, *, everything: bool = False) -> str:
     """Draw ``trace`` as a self-contained SVG document.
 
-    Only steps that the violation depends on are drawn, unless ``everything`` is True.  If nodes of
-    this version of PoQI act differently than in the trace, a sentence above the drawing says so.
+    Only steps that the violation depends on are drawn, unless ``everything`` is True.  A warning is
+    included if this version of PoQI does not reproduce the trace.
     """
     executed = recorded_steps(trace)
     trace = executed.trace
@@ -38,10 +38,10 @@ def svg(trace: Trace, *, everything: bool = False) -> str:
 
 
 class Drawing(SequenceDiagram):
-    """The drawing of a trace of PoQI.
+    """The sequence diagram of a PoQI trace.
 
     Attributes:
-        steps: the text of every step, also of steps that are not drawn.
+        steps: the text of every step, including those that are not drawn.
     """
 
     def __init__(
@@ -55,8 +55,7 @@ class Drawing(SequenceDiagram):
         """Draw the steps of a trace.
 
         Only steps that the violation depends on are drawn, unless ``everything`` is True.
-        ``address`` returns the address to open if a reader clicks a step, given the number of the
-        step.
+        ``address`` maps a step number to the URL that the step links to.
         """
         self.steps = describe_steps(trace, executed_steps)
         breach, nodes = trace.breach, trace.run.config.nodes

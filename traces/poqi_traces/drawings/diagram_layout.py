@@ -1,8 +1,8 @@
-"""Where lanes, arrows and texts stand in a drawing, and how long the names of nodes can be.
+"""Layout of sequence diagrams: lanes, arrows, text, and maximum length of names.
 
-Time goes down, and the text of each step stands to the right of the lanes.  All lengths are in
-pixels.  This module draws any kind of run; :mod:`poqi_traces.drawings.diagram_content` chooses what
-to draw of a run of PoQI.
+Time runs downwards, and the text of each step is to the right of the lanes.  All lengths are in
+pixels.  This module draws any kind of run; :mod:`poqi_traces.drawings.diagram_content` supplies the
+content for a run of PoQI.
 """
 
 import re
@@ -15,28 +15,27 @@ from typing import NamedTuple
 from poqi_traces.text.lists_in_words import counted
 
 HEAD = 48
-"""The height of the space for names above the lanes."""
+"""The height of the header with the lanes' names, in pixels."""
 
 _LEAST_WIDTH = 820
 _LEAST_TEXT = 380
-"""The smallest width of the column with the text of the steps."""
+"""The minimum width of the column of step texts, in pixels."""
 _GUTTER = 44
-"""The width of the column with the numbers of the steps."""
+"""The width of the column of step numbers, in pixels."""
 _LANE, _NARROW_LANE = 72, 42
-"""The smallest width of a lane, in drawings with few and with many lanes.  Long names make the
-lanes wider."""
+"""The minimum lane width in pixels, with few lanes and with many.  Long names widen the lanes."""
 _LONGEST_NAME = 16
-"""The largest number of letters in a name or a role; longer ones are cut off."""
+"""The maximum length of a name or role, in characters; longer ones are truncated."""
 MOST_WIDE = 5
-"""The largest number of lanes in a drawing with wide lanes and full names."""
+"""The maximum number of lanes for which a drawing uses wide lanes and full names."""
 _LINE = 17
-"""The height of a line of text."""
+"""The height of a line of text, in pixels."""
 _PADDING = 9
-"""The space above and below the text of a step."""
+"""The space above and below the text of a step, in pixels."""
 _CHARACTER = 7.2
-"""The width of an average letter, rounded up.  Bold letters are a sixth wider."""
+"""The width of an average letter in pixels, rounded up.  Bold letters are a sixth wider."""
 _FLIGHT = 13
-"""The vertical distance between the ends of an arrow from a faulty process."""
+"""The vertical drop of an arrow from a faulty process, in pixels."""
 
 _ARROW_HEADS = "".join(
     f'<marker id="{name}" viewBox="0 0 8 7" refX="14" refY="3.5" markerWidth="8" markerHeight="7" '
@@ -102,7 +101,7 @@ class ShownViolation(NamedTuple):
     """The violation at the end of a run, as the drawing shows it.
 
     Attributes:
-        lanes: the numbers of the lanes of the processes that the violation is about.
+        lanes: the numbers of the lanes of the processes involved in the violation.
         promise: what the property promises.
     """
 
@@ -115,8 +114,9 @@ class SequenceDiagram:
     """The drawing of a run, without title and margins.
 
     Attributes:
-        lanes: the width of the part with the lanes; the text is to the right of them.
-        height: the height of the drawing, with the names of the lanes.
+        lanes: the total width of the lanes and step numbers, in pixels.  The text is to their
+            right.
+        height: the height of the drawing, including the names of the lanes.
         heads: the names of the lanes, as SVG.
         body: everything below the names, as SVG.
     """
@@ -130,10 +130,10 @@ class SequenceDiagram:
         *,
         address: Callable[[int], str] = "#step-{}".format,
     ) -> None:
-        """Draw some steps of a run.
+        """Draw the steps in ``rows``, which may be a subset of the run.
 
-        ``steps`` is the number of steps in the whole run.  ``address`` returns the address to open
-        if a reader clicks a step, given the number of the step.
+        ``steps`` is the number of steps in the whole run.  ``address`` maps a step number to the
+        URL that the step links to.
         """
         self._processes, self._rows_by_number = lanes, {row.number: row for row in rows}
         self._wide = len(lanes) <= MOST_WIDE
@@ -150,7 +150,7 @@ class SequenceDiagram:
         self.height = HEAD
         self._address = address
         self._marks: dict[int, int] = {}
-        """The vertical position of each step."""
+        """Step number -> the y coordinate of its dot."""
         self.heads = "".join(self._names())
         words = "".join(self._rows(steps))
         sentence = "" if verdict is None else "".join(self._verdict(verdict))
@@ -166,7 +166,7 @@ class SequenceDiagram:
             yield _text("role", self._x(index), 36, role, anchor="middle")
 
     def _rows(self, steps: int) -> Iterator[str]:
-        """Draw the text of the steps, and notes about the steps that are left out."""
+        """Draw the text of the steps, and notes on omitted steps."""
         last_number, last_heading = 0, ""
         for row in self._rows_by_number.values():
             yield from self._gap(row.number - last_number - 1)
@@ -177,7 +177,7 @@ class SequenceDiagram:
         yield from self._gap(steps - last_number)
 
     def _gap(self, steps: int) -> Iterator[str]:
-        """Draw a note about steps that are left out."""
+        """Draw a note that ``steps`` steps are omitted, unless ``steps`` is 0."""
         if steps:
             yield self._line("gap", f"{counted(steps, 'step')} left out")
 
@@ -227,8 +227,8 @@ class SequenceDiagram:
     def _messages(self) -> Iterator[str]:
         """Draw a line from each step that sends a message to the step that receives it.
 
-        If a faulty process sends the message, the line begins on the lane of the process, at a
-        place without a step.
+        A message from a faulty process has no sending step, so its line starts at a diamond on the
+        sender's lane.
         """
         for number, y in self._marks.items():
             x = self._x(self._rows_by_number[number].lane)
@@ -258,13 +258,13 @@ def _shortened(text: str) -> str:
 
 
 def _text(style: str, x: int, y: int, words: str, anchor: str = "start") -> str:
-    """Draw one line of text.  Characters with a meaning in SVG are escaped."""
+    """Draw one line of text, escaping XML special characters."""
     where = "" if anchor == "start" else f' text-anchor="{anchor}"'
     return f'<text class="{style}" x="{x}" y="{y}"{where}>{escape(words)}</text>\n'
 
 
 def _segment(style: str, x1: int, y1: int, x2: int, y2: int, steps: str = "") -> str:
-    """Draw a straight line.  ``steps`` has the numbers of the steps that it connects."""
+    """Draw a straight line.  ``steps`` lists the numbers of the steps that it connects."""
     data = f' data-steps="{steps}"' if steps else ""
     return f'<line class="{style}" x1="{x1}" y1="{y1}" x2="{x2}" y2="{y2}"{data}/>\n'
 
@@ -283,7 +283,7 @@ def as_html(text: str) -> str:
 
 
 def svg_document(drawn: SequenceDiagram, title: str, sentences: Iterable[str]) -> str:
-    """Build an SVG document with the drawing, and above it a title and some sentences."""
+    """Build an SVG document with ``title`` and ``sentences`` above the drawing."""
     lines = [(title, "headline")]
     columns = int(drawn.width / _CHARACTER)
     for sentence in sentences:

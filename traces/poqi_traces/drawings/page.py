@@ -1,7 +1,7 @@
-"""The web page of a run: how to read the drawing, the buttons, and the state of every node.
+"""Web page of a run: the drawing's legend, buttons, and node states.
 
-A page explains the words of the protocol, and loads nothing from the network.  Text from a trace
-file is escaped, and only the page's own script can run.
+A page explains the protocol's terms, and loads nothing from the network.  Text from a trace file is
+escaped, and only the page's own script can run.
 """
 
 from base64 import b64encode
@@ -36,8 +36,8 @@ _MOVE = """\
 def html(trace: Trace, *, everything: bool = False) -> str:
     """Write ``trace`` as a self-contained HTML page.
 
-    Only steps that the violation depends on are drawn, unless ``everything`` is True.  If nodes of
-    this version of PoQI act differently than in the trace, a sentence on the page says so.
+    Only steps that the violation depends on are drawn, unless ``everything`` is True.  A warning is
+    included if this version of PoQI does not reproduce the trace.
     """
     executed = recorded_steps(trace)
     trace = executed.trace
@@ -101,13 +101,13 @@ def _in_words(step: Step) -> Iterator[str]:
 
 
 def step_in_words(number: int, what: str, clauses: Iterable[str]) -> Iterator[str]:
-    """Begin the HTML section with the text of a step.  The caller must end the section."""
+    """Yield an opening ``<section>`` tag and the text of a step.  The caller must close the tag."""
     yield f'<section class="told" data-step="{number}" hidden><p>{as_html(what)}</p>'
     yield f"<ul>{''.join(f'<li>{as_html(clause)}</li>' for clause in clauses)}</ul>"
 
 
 def _explained(text: str) -> Iterator[str]:
-    """Write HTML that explains the words of the protocol in ``text``."""
+    """Yield an HTML glossary of the protocol terms that occur in ``text``."""
     found = meanings(text)
     if found:
         yield '<dl class="meanings">'
@@ -118,7 +118,7 @@ def _explained(text: str) -> Iterator[str]:
 
 
 def settings(trace: Trace) -> Iterator[str]:
-    """Write the settings of the run as HTML that opens on a click."""
+    """Yield the settings of the run as a collapsible HTML section."""
     yield "<details><summary>Settings</summary><dl>"
     for key, value in run_settings(trace).items():
         # Users copy the command, so its text stays as it is.
@@ -141,9 +141,9 @@ def diagram(drawn: SequenceDiagram) -> Iterator[str]:
 
 
 def cards(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> Iterator[str]:
-    """Write the state of each node after each of its steps as HTML.
+    """Yield an HTML card for each state of each node.
 
-    At first, readers see only the last state of each node.
+    Initially, only the final state of each node is visible.
     """
     run = trace.run
     for node in range(run.config.nodes):
@@ -164,13 +164,12 @@ def cards(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> Iterator[str]
 
 
 def state_cards(lane: int, name: str, states: Sequence[tuple[int, Sequence[str]]]) -> Iterator[str]:
-    """Write the states of one process as HTML.
+    """Yield an HTML card for each state of one process.
 
-    At first, readers see only the last state.  If they select a step in the drawing, they see the
-    state after this step.
+    Only the final state is visible until the reader selects a step in the drawing.
 
-    ``states`` has the initial state, with the number 0, and the state after each step of the
-    process, with the number of the step.  Phrases such as "in view 1" describe a state.
+    ``states`` contains ``(step number, phrases)`` pairs, with step 0 for the initial state.  The
+    phrases describe the state after the step, such as "in view 1".
     """
     before: Sequence[str] = ()
     for number, clauses in states:
@@ -192,8 +191,8 @@ def page(title: str, body: Iterable[str], *, script: str = "", style: str = "") 
     Its content security policy allows only this style and this script, by their hashes.  So no
     other script in the page can run, and the page loads nothing.
 
-    ``title`` is plain text, and ``body`` is HTML.  ``style`` has rules to add to the common style
-    sheet.
+    ``title`` is plain text, and ``body`` is HTML.  ``style`` contains CSS rules to add to the
+    common style sheet.
     """
     style = asset("drawing.css") + asset("page.css") + style
     policy = (

@@ -1,1 +1,1 @@
-"""Trace files: how they are written and read, also those of earlier and later releases."""
+"""Reading and writing trace files, including those of other releases."""

@@ -1,10 +1,10 @@
-"""How values are written in trace files as JSON, and how many lists and digits are allowed.
+"""JSON encoding of values in trace files, with limits on lists and digits.
 
-No list of messages or fields is needed here: if a class of the protocol gets a new field, trace
-files have the field at once.  ``docs/trace-format.md`` shows how each type is written.
+Encoding is driven by type annotations, so a new field in a class of the protocol appears in trace
+files automatically.  ``docs/trace-format.md`` shows how each type is written.
 
-A trace file can come from anywhere.  Values that are slow to read, ambiguous or not in the format
-are refused, and the error names their place in the file.
+Trace files are untrusted input.  Values that are malformed, ambiguous or slow to parse are
+rejected, and the error names their location in the file.
 """
 
 import json
@@ -34,46 +34,46 @@ from poqi_traces.trace import TraceError
 T = TypeVar("T")
 
 Json: TypeAlias = "bool | int | float | str | list[Json] | dict[str, Json] | None"
-"""A value that JSON can express."""
+"""A JSON value."""
 
 
 class AnyValue(NamedTuple):
-    """A value of any type that is JSON already, and is written and read without conversion."""
+    """A wrapper for raw JSON, which is written and read without conversion."""
 
     json: Json
 
 
 MOST_CONTAINERS = 2_000_000
-"""The largest number of lists and objects in a trace file.  An empty list takes twenty times as
-much memory as its text."""
+"""The maximum number of lists and objects in a trace file.  Limited because an empty list takes
+twenty times as much memory as its text."""
 
 MOST_DIGITS = 1_000
-"""The largest number of digits that a number in a trace file can have."""
+"""The maximum number of digits of a number in a trace file."""
 
 LONGEST_TEXT = 100_000
-"""The largest number of characters that a string in a trace file can have."""
+"""The maximum length of a string in a trace file, in characters."""
 
 _OUTLINE = Repr()
 _OUTLINE.maxlevel = 1
 
 
 def outline(value: Json) -> str:
-    """Return a short text of ``value`` for an error message."""
+    """Return an abbreviated ``repr`` of ``value`` for an error message."""
     return _OUTLINE.repr(value)
 
 
 def unexpected(path: str, expected: str, found: Json) -> TraceError:
-    """Return the error for a value that is not what the format expects at this place."""
+    """Return the error "expected ..., found ..." for the value at ``path`` in the file."""
     return TraceError(f"{path}: expected {expected}, found {outline(found)}")
 
 
 def written(meta: Json, states: Iterable[tuple[object, ...]], loop: int | None = None) -> str:
-    """Return the text of a trace file, with one state in each line.
+    """Return the text of a trace file, with one state per line.
 
     Args:
         meta: the object ``#meta`` of the file.
         states: the states as named tuples, whose fields become the variables of the file.
-        loop: the number of the state to which a run without an end returns; None if the run ends.
+        loop: for a lasso, the index of the state where the cycle begins; None for a finite run.
     """
     variables: list[str] = []
     lines = []
@@ -107,7 +107,7 @@ def parse(text: str) -> Json:
 
 
 def _object(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
-    """Build an object from its fields.  A field that occurs twice is an error."""
+    """Build a dict from the fields of a JSON object, rejecting duplicate keys."""
     value = dict(pairs)
     if len(value) < len(pairs):
         raise TraceError(f"a field occurs twice in the object {outline(value)}")
@@ -115,7 +115,7 @@ def _object(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
 
 
 def _whole_number(text: str) -> int:
-    """Convert text to a whole number.  A number with too many digits is an error."""
+    """Parse an integer, rejecting more than :data:`MOST_DIGITS` digits."""
     if len(text) > MOST_DIGITS:
         raise TraceError(f"a number of {len(text)} digits is too long")
     return int(text)
@@ -136,11 +136,10 @@ def check_fields(value: Json, names: Collection[str], path: str) -> dict[str, Js
 
 
 def _known_fields(kind: type, value: Json, path: str) -> dict[str, Json]:
-    """Return those fields of ``value`` that the class ``kind`` has.
+    """Return the fields of the JSON object ``value`` that the class ``kind`` declares.
 
-    A field with a default can be missing, since an older PoQI did not know the field.  Unknown
-    fields are ignored, since a newer PoQI may have added them.  If a field changes its meaning, the
-    file has a new format number.
+    For compatibility with older and newer files, fields with a default may be missing, and unknown
+    fields are ignored.  Changing the meaning of a field requires a new format number.
     """
     if not isinstance(value, dict):
         raise unexpected(path, "an object", value)
@@ -175,7 +174,7 @@ def _without_none(hint: object) -> object | None:
 
 
 def encode(hint: object, value: object) -> Json:
-    """Convert ``value`` to JSON by its type annotation ``hint``."""
+    """Convert ``value`` to JSON according to its type annotation ``hint``."""
     if isinstance(value, AnyValue):
         return value.json
     if hint is int:
@@ -204,22 +203,22 @@ def encode(hint: object, value: object) -> Json:
             return {str(name): encode(parts[1], value[name]) for name in value}
         return {"#map": [[encode(int, at), encode(parts[1], value[at])] for at in sorted(value)]}
     if hint is float:
-        return str(float(str(value)))  # Also 1 is written as 1.0.
+        return str(float(str(value)))  # Normalises the integer 1 to "1.0".
     return _spelled(value)
 
 
 def _spelled(value: object) -> str:
-    """Return the text of a value; for a member of an enum, the text of the member's value."""
+    """Return ``str(value)``, or ``str(value.value)`` for an enum member."""
     return str(value.value if isinstance(value, Enum) else value)
 
 
 def decode(kind: type[T], value: Json, path: str) -> T:
     """Convert JSON to a value of the type ``kind``.
 
-    ``path`` is the place of the JSON in the file, for error messages.
+    ``path`` is the location of the JSON in the file, for error messages.
 
     Raises:
-        TraceError: the JSON is not of that type; the message names the place.
+        TraceError: the JSON is not of that type; the message names the location.
     """
     decoded = _decoded(kind, value, path)
     assert isinstance(decoded, kind)
@@ -261,7 +260,7 @@ def _decoded(hint: object, value: Json, path: str) -> object:
 
 
 def _variant(kinds: tuple[object, ...], value: Json, path: str) -> object:
-    """Convert JSON such as ``{"tag": "Sample", "value": ...}`` to a value of type ``Sample``."""
+    """Decode a tagged union, such as ``{"tag": "Sample", "value": ...}``, as one of ``kinds``."""
     tags = {"Label" if kind is int else getattr(kind, "__name__", ""): kind for kind in kinds}
     given = check_fields(value, ("tag", "value"), path)
     tag, inner = given["tag"], given["value"]
@@ -301,7 +300,7 @@ def _mapping(parts: tuple[object, ...], value: Json, path: str) -> object:
 
 
 def _fraction(text: str) -> Fraction:
-    # Fraction(text) would also accept "1e999999999", which takes for ever to calculate.
+    # Fraction(text) would also accept "1e999999999", which takes forever to calculate.
     numerator, _, denominator = text.partition("/")
     return Fraction(_whole_number(numerator), _whole_number(denominator or "1"))
 
@@ -312,14 +311,14 @@ _TEXTS: Mapping[object, tuple[Callable[[str], object], str]] = {
     float: (float, 'a finite number as text such as "0.25"'),
     Fraction: (_fraction, 'a fraction in lowest terms such as "1/2"'),
 }
-"""The types whose values are strings in a trace file, such as ``"1/2"`` for a fraction.  Each has a
-function that converts the string, and a description for error messages."""
+"""Type -> (parser, description for error messages), for types that trace files store as strings,
+such as ``"1/2"`` for a fraction."""
 
 
 def _from_text(hint: object, text: Json, path: str) -> object:
-    """Convert text to a value of type ``hint``.
+    """Parse text as a value of type ``hint``.
 
-    Text that PoQI would not write, such as ``2/4`` in place of ``1/2``, is an error.
+    Only the canonical spelling is accepted: ``1/2``, but not ``2/4``.
     """
     read: Callable[[str], object]
     if isinstance(hint, type) and issubclass(hint, Enum):

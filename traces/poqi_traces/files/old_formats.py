@@ -1,4 +1,4 @@
-"""How trace files in older formats are converted to the current format.
+"""Upgrade trace files from older formats to the current one.
 
 The rest of this package knows only the current format.  Releases have written the formats 2 and 5.
 """
@@ -29,13 +29,13 @@ def upgraded(document: _Object, schema: int) -> _Object:
 
 
 def _to_3(document: _Object) -> _Object:
-    """Convert format 2 to 3: give labels a tag if they are predictions, and add three settings."""
+    """Convert format 2 to 3: tag bare labels in predictions, and add three settings."""
     header = {"fault": "byzantine", "losses": 0, "partition": [], **_header(document)}
     return _with_header({name: _each(document[name], _tag_labels) for name in document}, header)
 
 
 def _tag_labels(value: _Object) -> _Object:
-    """Add the tag ``Label`` to labels in fields in which format 3 also allows softmax vectors."""
+    """Tag bare labels as ``Label`` in the fields where format 3 also allows softmax vectors."""
     for name in ("prediction", "final", "collected"):
         if name in value:
             given = value[name]
@@ -44,7 +44,7 @@ def _tag_labels(value: _Object) -> _Object:
 
 
 def _label(value: Json) -> Json:
-    """Add the tag ``Label`` to a label, and return softmax vectors, which have a tag, unchanged."""
+    """Tag a bare label as ``Label``; return an already tagged softmax vector unchanged."""
     is_number = type(value) is int or (isinstance(value, dict) and "#bigint" in value)
     return {"tag": "Label", "value": {"label": value}} if is_number else value
 
@@ -63,9 +63,9 @@ def _renamed(state: _Object) -> _Object:
 
 
 def _to_5(document: _Object) -> _Object:
-    """Convert format 4 to 5: store each ``BallotChange`` in full, and leave out some settings.
+    """Convert format 4 to 5: store each ``BallotChange`` in full, and drop obsolete settings.
 
-    A setting that PoQI no longer has is left out if it has the usual value of the profile.
+    An obsolete setting is kept if its value differs from the profile's default.
     """
     header = {"proofs": 0, **_header(document)}
     readings = header.get("readings")
@@ -90,7 +90,7 @@ def _convert_message(value: _Object, ballot_changes: dict[tuple[str, str], Json]
 
     Args:
         value: the object.  If it is a ballot change, it is also added to ``ballot_changes``.
-        ballot_changes: the ballot changes so far, by node and new ballot.
+        ballot_changes: ``(node, new ballot)`` -> message, for the ballot changes seen so far.
     """
     if value.keys() == {"node", "sample", "label"}:
         value["label"] = _label(value["label"])
@@ -106,10 +106,10 @@ def _convert_state(
 
     Args:
         value: the object.
-        ballot_changes: every ballot change in the file, by node and new ballot.  A state has only
-            parts of them in format 4, but the whole messages in format 5.
-        prepared: for each node, the evidence that it had prepared in its previous state.  This
-            function updates the entry of the node whose state is ``value``.
+        ballot_changes: ``(node, new ballot)`` -> message, for every ballot change in the file.
+            Used to expand the abbreviated ballot changes in a state of format 4.
+        prepared: node -> the evidence that it had prepared in its previous state.  Updated in
+            place.
     """
     ballots = value.get("ballots")
     if not isinstance(ballots, dict) or "candidates" not in ballots:
@@ -133,12 +133,12 @@ def _convert_state(
 
 
 def _whole_change(change: Json, ballot: str, known: Mapping[tuple[str, str], Json]) -> Json:
-    """Find the whole message of a ballot change in ``known``.
+    """Expand an abbreviated ballot change of format 4 to the full message.
 
     Args:
-        change: a part of the message: the sender, and the ballot of its lock.
+        change: the abbreviation: the sender, and the ballot of its lock.
         ballot: the ballot that the sender has entered.
-        known: every ballot change in the file, by node and new ballot.
+        known: ``(node, new ballot)`` -> message, for every ballot change in the file.
     """
     if not isinstance(change, dict) or "lock" in change:
         return change
@@ -151,7 +151,7 @@ _STEPS: Mapping[int, Callable[[_Object], _Object]] = {2: _to_3, 3: _to_4, 4: _to
 
 
 def _each(value: Json, change: Callable[[_Object], _Object]) -> Json:
-    """Apply ``change`` to every object in ``value``, to inner objects before outer objects."""
+    """Apply ``change`` to every JSON object nested in ``value``, innermost first."""
     if isinstance(value, dict):
         return change({name: _each(item, change) for name, item in value.items()})
     if isinstance(value, list):

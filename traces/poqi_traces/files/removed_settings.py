@@ -1,4 +1,4 @@
-"""Options that users could choose in earlier releases, with the value that always applies now.
+"""Options removed since earlier releases, with the values that always apply now.
 
 A run that was recorded with another value cannot be replayed, but it can still be shown.
 """
@@ -34,7 +34,7 @@ REMOVED_READINGS: Mapping[str, str] = {
     "broadcast_signatures": "growing",
     "relay_second": "yes",
 }
-"""The ``--reading`` options that were removed, each with the value that PoQI always uses now."""
+"""Removed ``--reading`` option -> the value that PoQI now always uses."""
 
 REMOVED_FROM_LITERAL: Mapping[str, str] = {
     "commit_to": "primary",
@@ -58,12 +58,12 @@ RENAMED_ANSWERS: Mapping[tuple[str, str], str] = {
     ("collect", "own"): "1",
     ("support", "f+1-absent"): "f+1",
 }
-"""New names for renamed values of ``--reading`` options, by the option and the old value.
+"""``(reading, old value)`` -> new value, for renamed values of ``--reading`` options.
 
 For example, ``collect=own`` is now called ``collect=1``.
 """
 
-# The setting ``loop`` is the number of the step from which on a run repeats for ever.
+# ``loop`` is the step at which the cycle of a lasso begins.
 NOT_READINGS = frozenset({"profile", "network", "fault", "partition", "property", "loop"})
 """The settings in ``Trace.unknown_settings`` that are not ``--reading`` options."""
 

@@ -1,8 +1,8 @@
-"""What nodes did and sent in a recorded run, if nodes of this version would act differently.
+"""Reconstruct what nodes did and sent in traces that this version cannot replay.
 
-A file has events and states, but not the messages that nodes sent.  To find the messages of a step,
-this version of PoQI takes the step again.  If it reaches another state than in the file, the
-messages are guessed from what the nodes decided and received.
+A file contains events and states, but not the messages that each step sent.  These are recovered by
+re-executing the step.  If the resulting state differs from the file, the messages are inferred from
+what the nodes decided and received.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -36,17 +36,17 @@ from poqi_traces.trace import Trace
 
 
 class RecordedSteps(NamedTuple):
-    """The steps in a trace file, and the first at which this version of PoQI acts differently."""
+    """The steps of a trace, and where this version of PoQI first departs from them."""
 
     steps: tuple[ExecutedStep, ...]
     departure: DepartureError | None
     """The first step at which this version of PoQI acts differently; None if there is none."""
     trace: Trace
-    """The trace.  Its configuration has the size of the quorum that the nodes in the file used."""
+    """The trace, configured with the quorum size that the recorded nodes used."""
 
     @property
     def caveat(self) -> str:
-        """A warning if this version of PoQI acts differently than the file says; else empty."""
+        """A warning if this version of PoQI does not reproduce the trace; otherwise empty."""
         if self.departure is None:
             return ""
         step, reason = self.departure.step, self.departure.reason
@@ -57,7 +57,7 @@ class RecordedSteps(NamedTuple):
 
 
 def recorded_steps(trace: Trace) -> RecordedSteps:
-    """Return the steps of ``trace``, even if nodes of this version of PoQI act differently."""
+    """Return the steps of ``trace``, reconstructing them if this version cannot replay it."""
     try:
         return RecordedSteps(replay(trace), None, trace)
     except DepartureError as departure:
@@ -87,10 +87,10 @@ def _steps(trace: Trace) -> list[ExecutedStep]:
 
 
 def _without_doubtful_outputs(steps: list[ExecutedStep]) -> list[ExecutedStep]:
-    """Remove from the outputs the messages that never arrive, and every ``IgnoredEvent``.
+    """Strip the steps' outputs of every ``IgnoredEvent`` and of messages that never arrive.
 
-    The outputs come from this version of PoQI.  In the version that recorded the run, nodes may
-    have sent other messages, and may have ignored other events.
+    The outputs were computed by this version of PoQI, and the recording version may have sent other
+    messages or ignored other events.
     """
     arrived = {
         (event.sender, event.message)
@@ -115,12 +115,9 @@ def _without_doubtful_outputs(steps: list[ExecutedStep]) -> list[ExecutedStep]:
 def _missing_messages(
     steps: Sequence[ExecutedStep], guessed: Collection[int]
 ) -> Iterator[tuple[int, Send]]:
-    """Yield each message that arrives although no step is known to have sent it.
+    """Yield ``(index of the probable sending step, message)`` for arrivals with no known send.
 
-    ``guessed`` has the indexes of the steps whose outputs are guessed.
-
-    Yields:
-        The index of the step that has probably sent the message, and the message.
+    ``guessed`` contains the indexes of the steps whose outputs are guessed.
     """
     sent: set[tuple[int, int, Message]] = set()
     last: dict[int, int] = {}
@@ -141,7 +138,7 @@ def _missing_messages(
 def _outputs_today(
     config: Config, delivery: Delivery, before: NodeState, after: NodeState
 ) -> tuple[Output, ...] | None:
-    """Return the outputs of the step between two states; None if this version acts differently."""
+    """Re-execute a recorded step, and return its outputs; None if it does not reach ``after``."""
     try:
         reached, outputs = core_step(config, before, delivery.event)
     except (ArithmeticError, AssertionError, LookupError, TypeError, ValueError):

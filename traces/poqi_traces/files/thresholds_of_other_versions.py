@@ -1,6 +1,6 @@
-"""How many votes and messages were enough when another version of PoQI recorded a run.
+"""Thresholds, such as the quorum size, in traces from other versions of PoQI.
 
-A recorded run is shown with the thresholds of its nodes, even if today's nodes need other numbers.
+A trace is shown with the thresholds that its nodes used, even if the current ones differ.
 """
 
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ from poqi_core.messages.events import Received
 from poqi_traces.trace import Trace
 
 QUORUM = "quorum in the file"
-"""The name under which :attr:`FormerConfig.unknown_settings` stores the size of a quorum."""
+"""The key for the recorded quorum size in :attr:`FormerConfig.unknown_settings`."""
 
 
 @dataclass(frozen=True)
@@ -21,14 +21,14 @@ class FormerConfig(Config):
     """The parameters of a run of another version of PoQI, which may have used other thresholds.
 
     Attributes:
-        unknown_settings: the settings that this version of PoQI does not know, and the thresholds
-            that it computes differently, each with its value in the trace file.
+        unknown_settings: ``(name, recorded value)`` pairs for settings that this version of PoQI
+            does not know, and for thresholds that it computes differently.
     """
 
     unknown_settings: tuple[tuple[str, str], ...] = ()
 
     def _count(self, reading: str, usual: int) -> int:
-        """Return the threshold called ``reading`` in the file, or ``usual`` if it is not there."""
+        """Return the recorded value of the threshold ``reading``, or ``usual`` if there is none."""
         answer = dict(self.unknown_settings).get(reading, "")
         return int(answer) if answer.isdecimal() else usual
 
@@ -39,7 +39,7 @@ class FormerConfig(Config):
 
     @cached_property
     def evidence_size(self) -> int:
-        """The least number of signed predictions that are enough for evidence."""
+        """The minimum number of signed predictions in valid evidence."""
         return self._count("evidence_size", super().evidence_size)
 
     @cached_property
@@ -49,10 +49,7 @@ class FormerConfig(Config):
 
     @cached_property
     def ballot_changes(self) -> int:
-        """The number of nodes that must announce a new ballot before its leader proposes evidence.
-
-        It is 0 with ``--reading lock=none``.
-        """
+        """The number of ballot changes that a new leader needs; 0 with ``--reading lock=none``."""
         usual = super().ballot_changes  # 0 if leaders ignore locks
         return self._count("ballot_changes", usual) if usual else 0
 
@@ -63,7 +60,7 @@ class FormerConfig(Config):
 
 
 def with_its_quorum(trace: Trace) -> Trace:
-    """Return ``trace`` with the size of the quorum that its nodes used, if any node committed."""
+    """Return ``trace`` with the quorum size inferred from its commits; unchanged if it has none."""
     counted, config = min(_quorums(trace), default=None), trace.run.config
     if counted in (None, config.quorum):
         return trace
@@ -76,7 +73,7 @@ def with_its_quorum(trace: Trace) -> Trace:
 
 
 def _quorums(trace: Trace) -> Iterator[int]:
-    """Yield the number of identical prepares that a node has, each time that a node commits."""
+    """Yield, for each commit in the trace, the number of identical prepares that triggered it."""
     for last, (delivery, nodes, _) in pairwise(trace.snapshots):
         assert delivery is not None, "all but the initial state have one"
         before, after = last.nodes[delivery.node], nodes[delivery.node]

@@ -1,8 +1,8 @@
-"""Read and write trace files: the facts at the top of a file, and how large a file can be.
+"""Read and write trace files: their header and maximum size.
 
 Files are in the Informal Trace Format (ADR-015 of Apalache): an object with ``#meta``, ``vars`` and
 ``states``.  Each state has the fields of :class:`~poqi_traces.trace.Snapshot`, and :class:`Header`
-has the rest of the run.  ``docs/trace-format.md`` describes the format.
+holds the rest of the run.  ``docs/trace-format.md`` describes the format.
 """
 
 import json
@@ -37,21 +37,21 @@ from poqi_traces.trace import Breach, Origin, Snapshot, Trace, TraceError
 AnyTrace = TypeVar("AnyTrace", bound=Trace | OwnTrace)
 
 LARGEST_FILE = 32 * 1024 * 1024
-"""The size of the largest trace file that is read, in bytes."""
+"""The maximum size of a trace file to read, in bytes."""
 
 _BYTES_IN_A_STATE = 900
-"""The smallest number of bytes that the state of a node takes in a trace file."""
+"""A lower bound on the size of one node's state in a trace file, in bytes."""
 
 MOST_NODES = 1_000
-"""The largest number of nodes in a trace file."""
+"""The maximum number of nodes in a trace file."""
 
 _ADR = "https://apalache-mc.org/docs/adr/015adr-trace.html"
 _HEADER = "#meta.poqi"
 _LATER_READINGS = {"outcome": "vote"}
-"""The ``--reading`` options that the release 0.2.0 does not know, each with its default.  Files
-leave these defaults out, so that 0.2.0 can replay the run."""
+"""Reading name -> default, for readings unknown to release 0.2.0.  Files omit these defaults so
+that 0.2.0 can replay the run."""
 _LONGEST_SETTING = 100
-"""The most characters that the name and the value of an unknown setting can have together."""
+"""The maximum combined length of an unknown setting's name and value, in characters."""
 
 
 class Header(NamedTuple):
@@ -87,11 +87,11 @@ def is_too_large(run: Run) -> bool:
 
 
 def write(trace: Trace) -> str:
-    """Return ``trace`` as the text of a trace file, with one state in each line.
+    """Return ``trace`` as the text of a trace file, with one state per line.
 
     Raises:
-        TraceError: the run begins with a later sample than 0, or with other rewards than usual.
-            The format has no fields for them.
+        TraceError: the run has a nonzero start sample or custom start rewards, which the format
+            cannot express.
     """
     header = _header_of(trace)
     if _run_without_deliveries(header)[0] != replace(trace.run, deliveries=()):
@@ -177,7 +177,7 @@ def read_stream(stream: BinaryIO, name: str) -> Trace:
 
 
 def read_any(stream: BinaryIO, name: str) -> Trace | OwnTrace:
-    """Read a trace of PoQI, or of a protocol that a user has written, from ``stream``.
+    """Read a trace of PoQI, or of a user's own protocol, from ``stream``.
 
     At most :data:`LARGEST_FILE` bytes are read.  ``name`` is the name of the file in error
     messages.
@@ -210,7 +210,7 @@ def from_text(text: str) -> Trace:
     """Parse the text of a trace file.
 
     Raises:
-        TraceError: the text is not a trace, or has a newer format; the message names the place.
+        TraceError: the text is not a trace, or has a newer format; the message names the location.
     """
     document = parse(text)
     if not isinstance(document, dict):
@@ -237,7 +237,7 @@ def from_text(text: str) -> Trace:
 
 
 def _check(snapshot: Snapshot, first: Snapshot, nodes: int, place: str) -> None:
-    """Check that a state has the same nodes as the initial one, and a value for each node."""
+    """Check that ``snapshot`` has the same nodes as ``first``, and complete per-node lists."""
     delivery, states, records = snapshot
     if states.keys() != first.nodes.keys() or records.keys() != first.records.keys():
         raise TraceError(f"{place}: it has other nodes than the initial state")
@@ -258,7 +258,7 @@ def _header(document: dict[str, Json]) -> Json:
 
 
 def _schema(document: dict[str, Json]) -> int:
-    """Return the number of the format of ``document``.
+    """Return the format number of ``document``.
 
     Raises:
         TraceError: this version of PoQI cannot read the format; the message says which version can.
@@ -280,7 +280,7 @@ def _schema(document: dict[str, Json]) -> int:
 
 
 def _run_without_deliveries(header: Header) -> tuple[Run, dict[str, str]]:
-    """Return the run that a header describes, and the settings that this PoQI does not know.
+    """Return ``(run, unknown settings)`` as described by ``header``.
 
     The run has no events yet, because they are not in the header.
 
@@ -366,7 +366,7 @@ def _predicted_by_honest(
 
 
 def _readings(header: Header) -> tuple[Readings, dict[str, str]]:
-    """Return the ``--reading`` options in a header, and those that this version does not know."""
+    """Return ``(readings, unknown)``: the header's known readings, and the rest as text by name."""
     readings, unknown = PROFILES.get(header.profile, Readings()), dict[str, str]()
     for name, value in header.readings.items():
         try:

@@ -1,6 +1,6 @@
-"""Values of a user's own protocol as JSON, in the notation of the Informal Trace Format.
+"""Values of a user's own protocol as Informal Trace Format (ITF) JSON.
 
-Other programs that show such files can then show the values, too.
+This encoding lets other ITF viewers display the values.
 """
 
 from collections.abc import Iterable, Mapping, Set
@@ -11,7 +11,7 @@ from poqi_traces.files.json_values import Json
 
 
 def itf_value(value: object) -> Json:
-    """Convert ``value`` to JSON.  It can be a number, a text, a container, or any object."""
+    """Convert any Python value to ITF JSON, falling back to ``str(value)``."""
     if value is None or isinstance(value, bool | str):
         return value
     if isinstance(value, Enum):

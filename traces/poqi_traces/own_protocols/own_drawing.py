@@ -18,7 +18,7 @@ _PARTS = re.compile(r", (?=\w+ = )")
 """The separator between the attributes of a process in the text of its state."""
 
 _SHORT = 8
-"""The largest number of letters in the short name of a process."""
+"""The maximum length of a process's short name, in characters."""
 
 
 def own_svg(trace: OwnTrace) -> str:
@@ -38,9 +38,9 @@ def own_html(trace: OwnTrace) -> str:
 
 
 def own_cards(run: ToldRun) -> Iterator[str]:
-    """Yield HTML for every state of each process: the initial state, and one for each of its steps.
+    """Yield an HTML card for each state of each process.
 
-    The page shows only the last state of each process, until readers select a step in the drawing.
+    Only the final states are visible until the reader selects a step in the drawing.
     """
     for lane, (name, state) in enumerate(run.begins):
         its = [(number, step) for number, step in enumerate(run.every, 1) if step.process == name]
@@ -53,7 +53,7 @@ def own_diagram(
 ) -> SequenceDiagram:
     """Draw ``trace``.
 
-    ``address`` returns the address to open if a reader clicks a step, given the number of the step.
+    ``address`` maps a step number to the URL that the step links to.
     """
     run = trace.run
     names = [name for name, _ in run.begins]
@@ -72,7 +72,7 @@ def own_diagram(
 
 
 def _name(name: str) -> tuple[str, str, str]:
-    """Return the name, the short name and the number of a process, as they stand above its lane."""
+    """Split a process name into ``(name, short name, number)`` for the heading of its lane."""
     kind, _, number = name.rpartition(" ")
     if not kind or not number.isdigit():
         return name, name[:4], ""

@@ -1,6 +1,6 @@
-"""The text of a run of a user's own protocol: the order of steps, marks for faults, the end.
+"""Text of a run of a user's own protocol: steps, fault marks, ending.
 
-Only the user's program knows what the states mean, so a trace has them as text.
+Only the user's program can interpret the states, so a trace stores them as text.
 """
 
 from collections.abc import Iterator, Mapping
@@ -12,7 +12,7 @@ from poqi_traces.files.json_values import AnyValue
 from poqi_traces.text.lists_in_words import counted, joined
 
 AT_REST = "nothing can change any more"
-"""The phrase for the end of a run after which only a fault could change anything."""
+"""The phrase for a quiescent final state, in which only a fault could change anything."""
 
 
 class ToldStep(NamedTuple):
@@ -22,13 +22,13 @@ class ToldStep(NamedTuple):
         process: the name of the process.
         event: what happens to the process.
         sends: the messages that the process sends for the first time.
-        shows: what an observer outside sees of the step; None if nothing.
+        shows: the externally visible output of the step, if any.
         faulty: True if the step is due to a fault, such as a crash or a message of a liar.
         changes: the changes in the state of the process.
-        upon: the numbers of the steps that sent the messages that this step needs.
-        liars: the names of the faulty processes that sent messages that this step needs.
+        upon: the numbers of the steps whose messages this step needs.
+        liars: the names of the faulty processes whose messages this step needs.
         state: the state of the process after the step.
-        again: the messages that the process has sent before, and sends again.
+        again: the messages that the process resends.
     """
 
     process: str
@@ -49,15 +49,14 @@ class ToldStep(NamedTuple):
 
 
 class ToldRun(NamedTuple):
-    """A run of a protocol that a user has written, as text.
+    """A run of a user's own protocol, as text.
 
     Attributes:
-        initial: the name and the initial state of each process that could also begin in another
-            state.
-        steps: the steps of the run, without those that repeat for ever.
-        final: the name and the state of each process after these steps.
-        for_ever: the steps that then repeat for ever, if the run has no end.
-        begins: the name and the initial state of every process.
+        initial: ``(name, initial state)`` of each process that has several possible initial states.
+        steps: the steps of the run; for a lasso, only those before the cycle.
+        final: ``(name, state)`` of each process after ``steps``.
+        for_ever: the cycle of a lasso, which repeats forever; empty for a finite run.
+        begins: ``(name, initial state)`` of every process.
         resting: True if nothing can change after the last step, as in a deadlock.
         values: the attributes of each process in the initial state and after each step.
     """
@@ -89,14 +88,13 @@ class ToldRun(NamedTuple):
 
     @property
     def every(self) -> tuple[ToldStep, ...]:
-        """All steps.  Steps that repeat for ever occur once."""
+        """All steps, including one pass through the cycle of a lasso."""
         return (*self.steps, *self.for_ever)
 
     def in_vain(self) -> Iterator[str]:
-        """Yield a sentence for each process that sent its last messages in vain.
+        """Yield a sentence for each process whose last messages were not used by any step.
 
-        This means that no step of the run needed these messages.  If the run is not stuck, there
-        is nothing to yield.
+        Yields nothing unless the run is stuck (``resting``).
         """
         if not self.resting:
             return
@@ -115,7 +113,7 @@ class ToldRun(NamedTuple):
 
 @dataclass(frozen=True)
 class OwnTrace:
-    """A run of a protocol that a user has written, and the property that the run violates.
+    """A run of a user's own protocol, and the property that the run violates.
 
     Attributes:
         violated: the name of the violated property; None if the trace only shows a run.
@@ -134,7 +132,7 @@ class OwnTrace:
 
     @property
     def headline(self) -> str:
-        """A summary of the trace in one line."""
+        """A one-line summary of the trace."""
         steps = counted(len(self.run.steps), "step")
         if self.violated is None:
             return f"a walk of {steps}"

@@ -1,6 +1,6 @@
-"""Write and read trace files of a user's own protocol, with their header and format version.
+"""Trace files of a user's own protocol: header, format version, reading and writing.
 
-They are in the Informal Trace Format, like traces of PoQI, but with other variables.
+Like PoQI's traces, they use the Informal Trace Format, but with different variables.
 """
 
 from collections.abc import Iterator, Mapping
@@ -13,7 +13,7 @@ from poqi_traces.own_protocols.own_run import OwnTrace, ToldRun, ToldStep
 from poqi_traces.trace import TraceError
 
 OWN = "own-protocol"
-"""The field of ``#meta`` that marks a trace of a protocol that a user has written."""
+"""The field of ``#meta`` that marks a trace of a user's own protocol."""
 
 SCHEMA = 1
 """The version of this file format."""
@@ -77,7 +77,7 @@ def _states(run: ToldRun) -> Iterator[_State]:
 
 
 def own_from_text(text: str) -> OwnTrace | None:
-    """Parse a trace file of a protocol that a user has written; None if it is any other trace.
+    """Parse a trace file of a user's own protocol; None if it is any other trace.
 
     Raises:
         TraceError: the file is damaged, or has a newer format.

@@ -1,1 +1,1 @@
-"""The words in which runs are described: messages, steps, settings and violations."""
+"""Text descriptions of runs: messages, steps, settings and violations."""

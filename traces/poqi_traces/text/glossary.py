@@ -1,4 +1,4 @@
-"""Explanations of words such as ``quorum``, for readers who do not know the protocol."""
+"""Glossary of terms such as ``quorum``, for readers new to the protocol."""
 
 import re
 from collections.abc import Mapping
@@ -28,14 +28,14 @@ GLOSSARY: Mapping[str, str] = {
     "timer": "the time after which a node stops waiting",
     "round": "a step in time: what is sent in one round arrives in the next",
 }
-"""The words of the protocol with their meanings, the most general ones first."""
+"""Protocol term -> its meaning, with the most general terms first."""
 
 _FORMS = {
     "classif(?:y|ies)": "sample",
     "votes? against the primary": "vote against the primary",
     "agrees with the proposal": "prediction",
 }
-"""Regular expressions for other phrases, each with the word in :data:`GLOSSARY` that explains it.
+"""Regular expression for a related phrase -> the term in :data:`GLOSSARY` that explains it.
 
 For example, a reader of "classifies" needs the explanation of "sample".
 """

@@ -1,7 +1,7 @@
-"""Labels as letters, such as A for label 0, and how many letters of a batch are shown.
+"""Labels as letters (A for label 0), and truncation of long batches.
 
-Labels after Z are numbers in parentheses.  A pattern such as ``?AB_`` has a letter for each node:
-``_`` for a node without an answer, and ``?`` for a faulty one.
+Labels after Z are numbers in parentheses.  A pattern such as ``?AB_`` has a character for each
+node: ``_`` if it abstains, and ``?`` if it is faulty.
 """
 
 import re
@@ -24,12 +24,12 @@ _ITEM = re.compile(r"\?|_|[A-Z]|\((?:\+0|[+-]?[1-9][0-9]{0,17}|0)\)")
 """A regular expression for one node in a pattern: a letter, ``(26)``, ``_`` or ``?``."""
 
 _MOST_LETTERS = 8
-"""The largest number of labels that are shown for one batch."""
+"""The maximum number of labels shown for one batch."""
 
 _MOST_NODES = 1_000
-"""The largest number of nodes for which evidence is shown with a letter for each node.
+"""The maximum number of nodes for which evidence is shown with one letter per node.
 
-Without this limit, a huge node number in a damaged file would give a huge text.
+Without this limit, a huge node number in a damaged file would produce a huge string.
 """
 
 
@@ -85,7 +85,7 @@ def _label(item: str) -> Label | None:
 def evidence_letters(evidence: Evidence) -> str:
     """Return the label of each node in ``evidence``, such as ``A-BB``; ``-`` for a missing node.
 
-    If the evidence names a node twice, or a node that does not exist, the result has only the
+    If the evidence names a node twice, or a node that does not exist, the result lists only the
     labels, in square brackets.
     """
     labels = {signed.node: letters(signed.label) for signed in evidence}

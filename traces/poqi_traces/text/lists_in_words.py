@@ -1,4 +1,4 @@
-"""Lists in sentences, such as ``nodes 0, 1 and 3``, and after how many items they are cut off."""
+"""Lists in sentences, such as ``nodes 0, 1 and 3``, and their truncation."""
 
 from collections.abc import Collection, Sequence
 
@@ -11,7 +11,7 @@ def counted(number: int, noun: str) -> str:
 
 
 def briefly(items: Sequence[str]) -> Sequence[str]:
-    """Return a long list with only its first items, and a last one such as ``... 8 more``."""
+    """Truncate a long list, replacing its tail with an item such as ``... 8 more``."""
     left = len(items) - _MOST_ITEMS
     return items if left <= 0 else [*items[:_MOST_ITEMS], f"... {left} more"]
 

@@ -1,4 +1,4 @@
-"""Descriptions of events and messages, such as ``node 0 -> node 1: pre-prepare A, view 0``."""
+"""Text of events and messages, such as ``node 0 -> node 1: pre-prepare A``."""
 
 import re
 from typing import assert_never
@@ -73,7 +73,7 @@ def lock_in_words(lock: PreparedCertificate) -> str:
 
 
 def message_in_short(message: Message) -> tuple[str, ...]:
-    """Return what ``message`` says in short: its labels, its evidence, or that it is a vote."""
+    """Summarise ``message`` as its labels, its evidence, or "a vote against the primary"."""
     match message:
         case Prepare() | Commit():
             return (labels_in_words(message.label, message.final),)
@@ -91,7 +91,7 @@ def message_in_short(message: Message) -> tuple[str, ...]:
 
 
 def name_in_words(form: type[Message]) -> str:
-    """Return the name of a type of messages, as in the paper, such as ``pre-prepare``."""
+    """Return the name of a message type as the paper spells it, such as ``pre-prepare``."""
     words: list[str] = re.findall("[A-Z][a-z]+", form.__name__)
     return "-".join(word.lower() for word in words if word not in ("Node", "Evidence"))
 
@@ -134,8 +134,8 @@ def message_in_words(message: Message, sender: int) -> str:
 def node_in_words(node: int, run: Run) -> str:
     """Return the number of a node, with its fault if it has one: ``1``, ``0 (Byzantine)``.
 
-    In traces of earlier versions, a faulty node can run the protocol twice, as two nodes with the
-    same number.  The second one is called ``0'``.
+    In traces of earlier versions, a faulty node can run as two copies.  The second copy of node 0
+    is shown as ``0'``.
     """
     if node in run.honest:
         return str(node)

@@ -1,4 +1,4 @@
-"""A run in the terminal: its colours, its parts, and the remark that some steps are left out."""
+"""Terminal output of a run: colours, sections, and the note on omitted steps."""
 
 import textwrap
 from collections.abc import Iterator, Sequence
@@ -22,10 +22,10 @@ _KEY = 14
 
 
 class Style(NamedTuple):
-    """The width of the text, and the escape sequences for its colours."""
+    """The line width and the colour escape sequences for terminal output."""
 
     width: int = 96
-    """The largest number of characters in a line."""
+    """The maximum line length, in characters."""
     faulty: str = ""
     fact: str = ""
     faint: str = ""
@@ -36,10 +36,7 @@ class Style(NamedTuple):
         return f"{colour}{text}{self.reset}" if colour else text
 
     def wrapped(self, first: str, rest: str, text: str) -> list[str]:
-        """Divide ``text`` into lines.
-
-        The first line begins with ``first``, and all other lines begin with ``rest``.
-        """
+        """Wrap ``text``, prefixing the first line with ``first`` and the others with ``rest``."""
         return textwrap.wrap(
             text,
             self.width,
@@ -59,9 +56,8 @@ ANSI = Style(faulty="\x1b[31m", fact="\x1b[1m", faint="\x1b[2m", reset="\x1b[0m"
 def show(trace: Trace, *, everything: bool = False, style: Style = PLAIN) -> str:
     """Describe ``trace`` as text.
 
-    If nodes of this version of PoQI act differently than in the trace, a sentence says so.
-
-    Only steps that the violation depends on are shown, unless ``everything`` is True.
+    Only steps that the violation depends on are shown, unless ``everything`` is True.  A warning is
+    included if this version of PoQI does not reproduce the trace.
     """
     executed = recorded_steps(trace)
     trace = executed.trace
@@ -88,7 +84,7 @@ def _header(trace: Trace, steps: Sequence[Step], caveat: str, style: Style) -> I
         yield ""
     for key, value in run_settings(trace).items():
         first = f"  {key:<{_KEY - 2}}"
-        if key == COMMAND:  # Users copy the command, so it stays in one line.
+        if key == COMMAND:  # Users copy the command, so it is not wrapped.
             yield first + value
         else:
             yield from style.wrapped(first, " " * _KEY, value)
@@ -138,7 +134,7 @@ def _violation(trace: Trace, style: Style) -> Iterator[str]:
 
 
 def _waiting(trace: Trace, style: Style) -> Iterator[str]:
-    """Describe what undecided nodes of a stuck run have received, and how much they still need."""
+    """Describe what each undecided node of a stuck run has received, and what it still needs."""
     if (
         trace.breach is None
         or trace.breach.property != "termination"

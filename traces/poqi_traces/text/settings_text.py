@@ -1,4 +1,4 @@
-"""The settings above the steps of a run, such as the network and the command that found it."""
+"""Settings shown above a run's steps, such as the network and command."""
 
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.readings import PAPER, PROFILES
@@ -14,7 +14,7 @@ COMMAND = "found by"
 
 
 def run_settings(trace: Trace) -> dict[str, str]:
-    """Return the settings of a run by name.  Settings without a value are left out."""
+    """Return the settings of a run as ``{name: text}``, omitting empty ones."""
     run, config = trace.run, trace.run.config
     known = {
         "property": "" if trace.breach is None else f"{trace.breach.property}: {meaning(trace)}",
@@ -33,7 +33,7 @@ def run_settings(trace: Trace) -> dict[str, str]:
 
 
 def _signs(run: Run) -> str:
-    """Explain the characters in the patterns of a run that do not stand for a label."""
+    """Return the legend for the symbols ``?`` and ``_`` in the patterns of a run."""
     silent = any(ABSTAINS in labels.values() for labels in run.predicted)
     return f"? is {run.fault.adjective}" + (", _ has no answer" if silent else "")
 

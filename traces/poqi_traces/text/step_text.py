@@ -1,4 +1,4 @@
-"""The text of what a step changed at a node, such as ``DECIDES A for sample 0``."""
+"""Text of what a step changed, such as ``DECIDES A for sample 0``."""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple, assert_never
@@ -58,7 +58,7 @@ class Step(NamedTuple):
     """The lock-step round, from 0."""
     node: int
     byzantine: int | None
-    """The faulty node that sent the received message; None if no faulty node sent a message."""
+    """The sender of the received message if that sender is faulty; otherwise None."""
     what: str
     """The event as text, such as "node 1 classifies sample 0 as A"."""
     changes: tuple[str, ...]
@@ -72,8 +72,7 @@ class Step(NamedTuple):
 def story(trace: Trace) -> tuple[Step, ...]:
     """Describe every step of ``trace``.
 
-    The text says what nodes did in the trace, even if nodes act differently in this version of
-    PoQI.
+    The text follows the recorded behaviour, even if this version of PoQI would act differently.
     """
     executed = recorded_steps(trace)
     return describe_steps(executed.trace, executed.steps)
@@ -121,8 +120,8 @@ def changes(
 ) -> Iterator[str]:
     """Describe what changed at a node between two states.
 
-    Each part of the description continues a sentence that begins with the node, such as "enters
-    view 1".  ``outputs`` are the outputs of the step between the states.
+    Yields phrases whose subject is the node, such as "enters view 1".  ``outputs`` are the outputs
+    of the step between the states.
     """
     for output in outputs:
         if isinstance(output, IgnoredEvent):
@@ -145,7 +144,7 @@ def changes(
 
 
 def _in_the_view(config: Config, before: NodeState, after: NodeState) -> Iterator[str]:
-    """Describe what the node has learned about its current view, if it stays in the view."""
+    """Describe what the node has learned in a step that stays within one view."""
     old, new = before.log, after.log
     is_primary = config.primary(after.view) == after.node
     if new.heard and not old.heard:
@@ -182,7 +181,7 @@ def _collected(config: Config, old: ViewLog, new: ViewLog) -> Iterator[str]:
 def _tallied(
     kind: str, config: Config, old: tuple[Tally, ...], new: tuple[Tally, ...]
 ) -> Iterator[str]:
-    """Say how many prepares or commits the node has for a label, if it has more than before."""
+    """Describe each tally of prepares or commits that changed from ``old`` to ``new``."""
     counted = {(tally.label, tally.final_label): tally.senders for tally in old}
     for tally in new:
         if counted.get((tally.label, tally.final_label)) != tally.senders:
@@ -192,7 +191,7 @@ def _tallied(
 
 
 def _votes(config: Config, kind: str, what: str, senders: int) -> str:
-    """Describe how many prepares or commits a node has counted, and how many are a quorum."""
+    """Describe progress towards a quorum, such as "has 2 of 3 commits for A (nodes 0 and 1)"."""
     nodes = node_names(nodes_of(senders))
     return f"has {senders.bit_count()} of {config.quorum} {kind} for {what} ({nodes})"
 
@@ -242,7 +241,7 @@ def _facts(config: Config, outputs: Sequence[Output]) -> Iterator[str]:
 
 
 def _view_or_sample(config: Config, before: NodeState, after: NodeState) -> Iterator[str]:
-    """Describe to which view or sample the node has moved on."""
+    """Describe the node's move to a new view or sample, if any."""
     if finished(config, after):
         if not finished(config, before):
             yield "has finished its last sample"
@@ -269,7 +268,7 @@ def _rewards(before: NodeState, after: NodeState) -> Iterator[str]:
 
 
 def _conflicts(before: NodeState, after: NodeState) -> Iterator[str]:
-    """Describe which labels of primaries the node has noted, to decide conflict samples later."""
+    """Describe the proposed labels that the node has just stored for deciding conflict samples."""
     if before.sample == after.sample and before.heard != after.heard:
         for node, (old, new) in enumerate(zip(before.heard, after.heard, strict=True)):
             if new is not None and old != new:
@@ -358,7 +357,7 @@ def _in_the_broadcast(config: Config, before: NodeState, after: NodeState) -> It
 
 
 def summary(config: Config, state: NodeState, record: Record) -> tuple[str, str, str]:
-    """Describe a node in three parts: its view and sample, its decisions, and the rewards."""
+    """Describe a node in three phrases: ``(view and sample, decisions, rewards)``."""
     decided = [f"{letter(label)} for sample {sample}" for sample, label in record.history]
     decided += [f"that sample {sample} has no label" for sample in record.undecided]
     step = f", ballot {state.ballots.ballot}" if config.has_ballots else ""
@@ -375,7 +374,7 @@ def summary(config: Config, state: NodeState, record: Record) -> tuple[str, str,
 def learned_in_view(config: Config, state: NodeState) -> tuple[str, ...]:
     """Describe what a node has learned since it entered its current view.
 
-    Each part of the description continues a sentence that begins with the node.
+    Returns phrases whose subject is the node, such as "predicts A".
     """
     blank = initial(config, state.node, state.view)._replace(
         sample=state.sample,

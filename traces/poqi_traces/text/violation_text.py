@@ -1,4 +1,4 @@
-"""The sentence that sums up a failed run, such as ``Node 0 lied, so node 1 decided A``."""
+"""One-sentence summary of a violation: ``Node 0 lied, so node 1 decided A``."""
 
 import re
 from collections.abc import Sequence
@@ -18,7 +18,7 @@ _LABELS = re.compile(r"(?:\blabels? |\bpredicted |: )-?\d+(?: and -?\d+)*")
 
 
 def headline(trace: Trace) -> str:
-    """Return a summary of ``trace`` in one line."""
+    """Return a one-line summary of ``trace``."""
     steps = counted(trace.steps, "step")
     if trace.breach is None:
         return f"a walk of {steps}"
@@ -82,7 +82,7 @@ def reason(trace: Trace) -> str:
 
 
 def with_letters(sentence: str) -> str:
-    """Write ``label A`` for ``label 0``, and so on, in a sentence about a violation."""
+    """Replace label numbers by letters in a violation's text: ``label 0`` becomes ``label A``."""
     return _LABELS.sub(
         lambda found: _NUMBER.sub(lambda number: letter(int(number[0])), found[0]), sentence
     )
