@@ -1,1 +1,1 @@
-"""Read models' answers from Python objects, texts and masks; ``poqi_runner`` reads CSV files."""
+"""Read models' answers from Python objects, texts and masks (CSV files: ``poqi_runner``)."""

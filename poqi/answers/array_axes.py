@@ -1,4 +1,4 @@
-"""Find out which axis of an array has the models, samples or classes; refuse too many models."""
+"""Infer the model, sample and class axes of an array; reject too many models."""
 
 from collections.abc import Hashable, Mapping, Sequence
 
@@ -8,26 +8,26 @@ from poqi.answers.dataframes import LabelledArray
 from poqi_runner.large_arrays import AnyArray
 
 _MODEL_AXES = {"model", "models", "node", "nodes", "network", "networks", "classifier"}
-"""Names that the axis of the models can have in an array of xarray, in lower case."""
+"""Lower-case names by which the model axis of an xarray array is recognized."""
 
 _CLASS_AXES = {"class", "classes", "label", "labels", "category", "categories"}
 
 _MANY_NODES = 100
-"""Largest number of models that is always accepted.  If an array seems to have more models, it
-needs at least as many samples; otherwise its axes were probably swapped."""
+"""Number of models above which an array is checked for swapped axes.  Such an array is rejected if
+it has more models than samples."""
 
 ALMOST_ONE = 0.01
-"""Largest difference between 1 and the sum of the probabilities of a sample."""
+"""Tolerance for testing whether the probabilities of a sample sum to 1."""
 
 _NEARLY_ALL = 0.9
-"""Numbers count as probabilities if they add up to 1 for more than this share of the samples.  The
-other samples may be damaged."""
+"""Scores count as probabilities if more than this fraction of the samples sum to 1, so a few
+corrupt samples are tolerated."""
 
 
 def in_order_of_axes(array: LabelledArray, like: LabelledArray | None = None) -> LabelledArray:
-    """Put the axis of the models first and the axis of the classes last.
+    """Transpose an array so that the model axis is first and the class axis is last.
 
-    ``like`` is an array that has the other axes in the wanted order; None to keep their order.
+    The remaining axes are ordered as in ``like``, or keep their order if ``like`` is None.
     """
     order = array.dims if like is None else like.dims
 
@@ -40,16 +40,16 @@ def in_order_of_axes(array: LabelledArray, like: LabelledArray | None = None) ->
 
 
 def models_in(array: LabelledArray) -> Mapping[Hashable, LabelledArray] | None:
-    """Split an array by model; return None if it has fewer than three axes, or unnamed models."""
+    """Split an array by model; return None if it has fewer than three axes or no model names."""
     names = array.coords.get(array.dims[0]) if len(array.dims) > 2 else None
     return None if names is None else dict(zip(np.asarray(names).tolist(), array, strict=True))
 
 
 def check_number_of_nodes(nodes: Mapping[str, AnyArray]) -> None:
-    """Refuse an array whose first axis seems to have the samples instead of the models.
+    """Reject an array whose model and sample axes seem to be swapped.
 
     Raises:
-        ValueError: there are very many models, and more of them than samples.
+        ValueError: there are more than ``_MANY_NODES`` models, and more models than samples.
     """
     shape = next(iter(nodes.values())).shape
     if len(nodes) > max(_MANY_NODES, *shape[:1]):
@@ -61,7 +61,7 @@ def check_number_of_nodes(nodes: Mapping[str, AnyArray]) -> None:
 
 
 def axes_of_probabilities(array: AnyArray) -> list[int]:
-    """Return the axes along which the numbers add up to 1, as probabilities of classes do."""
+    """Return the axes along which the values sum to 1, like class probabilities."""
     if array.min() < 0:
         return []
     return [
@@ -74,14 +74,13 @@ def axes_of_probabilities(array: AnyArray) -> list[int]:
 def with_classes_last(
     nodes: dict[str, AnyArray], classes: Sequence[Hashable]
 ) -> dict[str, AnyArray]:
-    """Move the axis of the classes to the end of each array.
+    """Move the class axis of each array to the end.
 
-    If the numbers are probabilities, the classes are on the axis along which the numbers add up to
-    1.  Otherwise they are on the axis whose length is the number of ``classes``.
+    For probabilities, the class axis is the one along which they sum to 1.  For other scores, it is
+    the axis of length ``len(classes)``.
 
     Raises:
-        ValueError: it is unclear whether the classes are on the last axis, or on the third axis
-            from the end, as in torch.
+        ValueError: the layout could be either channels-last or, as in torch, channels-first.
     """
     name, first = next(iter(nodes.items()))
     if first.ndim < 3 or any(node.shape != first.shape for node in nodes.values()):

@@ -1,6 +1,6 @@
-"""Accept tables of pandas, polars, pyarrow and similar packages.
+"""Accept data frames from pandas, polars, pyarrow and similar packages.
 
-No such package is imported.  Tables are recognized by the methods that they have.
+They are recognized by duck typing, so none of these packages is imported.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping
@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 
 class Cells(Protocol):
-    """Column of a table, or the names of its rows, such as a ``Series`` or ``Index`` of pandas."""
+    """Column or row index of a table, such as a pandas ``Series`` or ``Index``."""
 
     def __array__(self) -> NDArray[np.float64]: ...
 
@@ -19,9 +19,9 @@ class Cells(Protocol):
 
 
 class Frame(NamedTuple):
-    """Table of pandas, polars, pyarrow or a similar package.
+    """Package-independent form of a pandas, polars or pyarrow table.
 
-    ``row_names`` is None if the rows have no names, for example in polars.
+    ``row_names`` is None if the table has no row index, as in polars.
     """
 
     row_names: Cells | None
@@ -29,10 +29,7 @@ class Frame(NamedTuple):
 
     @property
     def possible_names(self) -> Iterator[object]:
-        """All values that can be names of samples.
-
-        These are the names of the rows, and all cells that are not floating-point numbers.
-        """
+        """All values that could be sample names: the row names and all non-float columns."""
         for cells in self.columns.values():
             if np.asarray(cells).dtype.kind != "f":
                 yield from cells.tolist() if isinstance(cells, np.ndarray) else cells
@@ -41,7 +38,7 @@ class Frame(NamedTuple):
 
 @runtime_checkable
 class LabelledArray(Protocol):
-    """Array of the package xarray, whose axes have names."""
+    """Structural type of an xarray array, whose axes have names."""
 
     @property
     def dims(self) -> tuple[Hashable, ...]:
@@ -49,27 +46,27 @@ class LabelledArray(Protocol):
 
     @property
     def coords(self) -> Mapping[Hashable, Cells]:
-        """Dict from the name of each axis to its coordinates, such as the names of the classes."""
+        """Axis name -> coordinates along that axis, such as the class names."""
 
     def transpose(self, *dims: Hashable) -> "LabelledArray":
         """Return the array with its axes in another order."""
 
     def to_pandas(self) -> object:
-        """Convert an array with one or two axes to a table of pandas."""
+        """Convert an array with one or two axes to a pandas object."""
 
     def __iter__(self) -> Iterator["LabelledArray"]: ...
 
 
 @runtime_checkable
 class _Lazy(Protocol):
-    """Query whose result is a table, such as a ``LazyFrame`` of polars."""
+    """Lazy query that evaluates to a table, such as a polars ``LazyFrame``."""
 
     def collect(self) -> object: ...
 
 
 @runtime_checkable
 class _Series(Protocol):
-    """Single column of pandas with an index that names the rows."""
+    """Structural type of a pandas ``Series``: one column with a row index."""
 
     @property
     def index(self) -> Cells: ...
@@ -79,7 +76,7 @@ class _Series(Protocol):
 
 @runtime_checkable
 class _ArrowTable(Protocol):
-    """``Table`` or ``RecordBatch`` of pyarrow."""
+    """Structural type of a pyarrow ``Table`` or ``RecordBatch``."""
 
     @property
     def column_names(self) -> list[str]: ...
@@ -89,7 +86,7 @@ class _ArrowTable(Protocol):
 
 @runtime_checkable
 class _DataFrame(Protocol):
-    """``DataFrame`` of pandas, polars, modin or cuDF."""
+    """Structural type of a pandas, polars, modin or cuDF ``DataFrame``."""
 
     @property
     def columns(self) -> Iterable[Hashable]: ...
@@ -98,7 +95,7 @@ class _DataFrame(Protocol):
 
 
 def as_frame(outputs: object) -> Frame | None:
-    """Convert a table of any package to a :class:`Frame`; return None if it is not a table.
+    """Convert any supported table to a :class:`Frame`; return None for other objects.
 
     Raises:
         ValueError: several columns have the same name.
@@ -134,10 +131,10 @@ def as_frame(outputs: object) -> Frame | None:
 
 
 def _frame_of_mapping(outputs: Mapping[Hashable, object]) -> Frame | None:
-    """Convert a dict to a table; return None if the dict describes boxes around objects.
+    """Convert a dict to a table; return None if it is empty or describes bounding boxes.
 
-    The dict has either one answer for each sample, such as ``{"photo 1": "cat"}``, or several
-    columns, such as ``{"cat": [0.9, 0.2], "dog": [0.1, 0.8]}``.
+    The dict maps either samples to answers, as in ``{"photo 1": "cat"}``, or column names to
+    columns, as in ``{"cat": [0.9, 0.2], "dog": [0.1, 0.8]}``.
     """
     if "boxes" in outputs or not outputs:
         return None

@@ -1,4 +1,4 @@
-"""Read masks from PNG, TIFF and BMP pictures, in which each pixel has the number of its class."""
+"""Read segmentation masks from PNG, TIFF and BMP pictures of class numbers."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -12,26 +12,25 @@ from poqi_runner.large_arrays import AnyArray
 from poqi_runner.models_and_labels.files_in_folder import in_natural_order
 
 _ENDINGS = (".png", ".tif", ".tiff", ".bmp")
-"""Endings of picture files that store each pixel exactly, which JPEG does not."""
+"""File extensions of lossless picture formats.  JPEG would alter the class numbers."""
 
 _CLASS_MODES = ("1", "L", "P", "I", "I;16")
-"""Colour modes of the package Pillow in which a pixel is a single whole number."""
+"""Pillow modes in which each pixel is a single integer."""
 
 
 def masks_in_pictures(paths: Sequence[Path]) -> dict[str, AnyArray]:
     """Read the masks of each model from pictures.
 
     Args:
-        paths: a picture or a folder of pictures for each model; or one folder that has a folder
-            for each model.
+        paths: one picture or folder of pictures per model; or a single folder with one subfolder
+            per model.
 
     Returns:
-        The masks of each model by its name.  The shape is (rows, columns) for a single picture, and
-        (pictures, rows, columns) for a folder.  The dict is empty if there are no pictures.
+        Model name -> masks, of shape (rows, columns) for a single picture or (pictures, rows,
+        columns) for a folder.  Empty if there are no pictures.
 
     Raises:
-        DataError: a picture has colours, the sizes differ, or models have pictures with different
-            names.
+        DataError: a picture is in colour, the sizes differ, or the models' file names differ.
     """
     if len(paths) == 1 and paths[0].is_dir():
         if _pictures_of(paths[0]):
@@ -58,7 +57,7 @@ def masks_in_pictures(paths: Sequence[Path]) -> dict[str, AnyArray]:
 
 
 def hold_pictures(paths: Sequence[Path]) -> bool:
-    """Return whether any path is a picture, or a folder with pictures in it or its subfolders."""
+    """Return whether any path is a picture, or contains one directly or in a subfolder."""
     folders = [path for path in paths if path.is_dir()]
     inner = [path for folder in folders for path in folder.iterdir()]
     return any(map(_pictures_of, [*paths, *inner]))
@@ -74,10 +73,10 @@ def _pictures_of(path: Path) -> list[Path]:
 
 
 def mask_in(source: Path) -> AnyArray:
-    """Read a mask from a picture, or all masks in a folder of pictures as one array.
+    """Read one mask from a picture, or a stack of masks from a folder of pictures.
 
     Raises:
-        DataError: there is no picture, a picture has colours, or the sizes differ.
+        DataError: there is no picture, a picture is in colour, or the sizes differ.
     """
     pictures = _pictures_of(source)
     if not pictures:

@@ -1,4 +1,4 @@
-"""Match the samples of all models by name, and refuse models with different numbers of samples."""
+"""Align the models' samples by name; reject different numbers of samples."""
 
 from collections.abc import Hashable, Mapping, Sequence
 from itertools import chain
@@ -13,9 +13,9 @@ from poqi_runner.large_arrays import AnyArray
 
 
 class MatchedAnswers(NamedTuple):
-    """Answers of all models as arrays whose first axis has the same samples in the same order.
+    """Answers of all models, as arrays that are aligned along the first (sample) axis.
 
-    ``samples`` has the names of the samples; it is empty if they have none.
+    ``samples`` lists the sample names, and is empty if the samples are unnamed.
     """
 
     nodes: dict[str, AnyArray]
@@ -23,10 +23,10 @@ class MatchedAnswers(NamedTuple):
 
 
 def matched_answers(given: GivenAnswers) -> MatchedAnswers | None:
-    """Convert the answers of each model to an array, with the samples in the same order.
+    """Convert each model's answers to an array, and align the arrays by sample.
 
-    If the table of a model has no row for a sample, the answer counts as missing.  The result is
-    None if a table has several columns of answers, such as a column for each class.
+    A sample that is absent from a model's table counts as a missing answer.  Return None if a table
+    has several answer columns, such as one per class.
 
     Raises:
         ValueError: only some models name their samples, or a model names a sample twice.
@@ -49,20 +49,20 @@ def matched_answers(given: GivenAnswers) -> MatchedAnswers | None:
     first, *others = named.values()
     if len(named) == len(nodes) and all(other == first for other in others):
         tables = {id(node.row_names) for node in given.nodes.values() if isinstance(node, Frame)}
-        # In one table for all models each row is a sample, even if two rows have the same name.
+        # If all models share one table, they are aligned already, even with duplicate row names.
         if len(set(first)) == len(first) or len(tables) == 1 < len(nodes):
             return MatchedAnswers(nodes, tuple(first))
     return _by_name(nodes, named)
 
 
 def _by_name(nodes: Mapping[str, AnyArray], named: Mapping[str, list[Hashable]]) -> MatchedAnswers:
-    """Put the answers of all models in the same order of samples.
+    """Align the answers of all models by sample name (an outer join).
 
-    ``named`` has the names of each model's samples, in the order of the model's answers.
+    ``named`` maps each model to its sample names, in the order of its answers.
 
     Raises:
-        ValueError: only some models name their samples, or a model names a sample twice, or a model
-            names none of the samples of the first model.
+        ValueError: only some models name their samples, a model names a sample twice, or a model
+            has no sample in common with the first model.
     """
     texts = {
         name: [without_zero_decimals(str(sample)) for sample in names]
@@ -98,7 +98,7 @@ def check_shapes(nodes: Mapping[str, AnyArray]) -> None:
     """Check that the arrays of all models have the same shape.
 
     Raises:
-        ValueError: the array of a model has another shape than the first one, or is empty.
+        ValueError: the shapes differ, or an array is empty.
     """
     first, *_ = nodes
     for name, answers in nodes.items():
@@ -112,7 +112,7 @@ def check_shapes(nodes: Mapping[str, AnyArray]) -> None:
 
 
 def check_names(samples: Sequence[Hashable], number: int) -> None:
-    """Check that there are as many names of samples as there are samples, or none at all.
+    """Check that ``samples`` contains exactly ``number`` names, or is empty.
 
     Raises:
         ValueError: there are too many or too few names.

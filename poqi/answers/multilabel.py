@@ -1,6 +1,6 @@
-"""Read tags, which are several labels for one sample: as Python sets, or as probabilities.
+"""Read multi-label answers (tags), given as Python sets or as probabilities.
 
-The models vote on each label separately: does the sample have it or not?
+The models take a separate yes/no vote on each label.
 """
 
 from collections.abc import Hashable, Mapping, Sequence
@@ -18,7 +18,7 @@ from poqi_runner.large_arrays import AnyArray
 
 
 def are_label_sets(given: GivenAnswers) -> bool:
-    """Return whether the answers of a model are Python sets of labels."""
+    """Return whether any model answers with Python sets of labels."""
     return any(
         isinstance(cell, set | frozenset)
         for node in given.nodes.values()
@@ -32,15 +32,13 @@ def read_label_sets(
     labels: Sequence[Hashable],
     samples: Sequence[Hashable],
 ) -> NodeAnswers:
-    """Find out which labels each model gives each sample.
+    """Convert multi-label answers to a yes/no vote on each label of each sample.
 
-    A model gives a set of labels for each sample; or an array (samples, labels) of 0 and 1, of
-    probabilities or of logits.  ``labels`` and ``samples`` are needed if the answers do not name
-    them.
+    A model gives either one set of labels per sample, or an array (samples, labels) of 0/1 values,
+    probabilities or logits.  ``labels`` and ``samples`` supply names that the answers lack.
 
     Returns:
-        For each model, sample and label whether the sample has the label: 1, 0, or -1 if the model
-        does not say.
+        Votes of shape (models, samples, labels): 1 for yes, 0 for no, -1 for an abstention.
 
     Raises:
         ValueError: models have different labels or samples.
@@ -53,7 +51,7 @@ def read_label_sets(
             f"answers of shape {numbers.shape[1:]} do not fit kind='multilabel'; give an array "
             "(samples, labels) for each model, or sets of labels"
         )
-    # One model can answer with 0 and 1, and another one with logits.
+    # Choose the threshold per model, as one may answer with 0 and 1, and another with logits.
     are_logits = np.array([not np.isin(one[~np.isnan(one)], (0, 1)).all() for one in numbers])
     scores = numbers[are_logits]
     if np.nanmin(scores, initial=0) >= 0 and np.nanmax(scores, initial=0) <= 1:
@@ -76,10 +74,10 @@ def read_label_sets(
 
 
 def _numbers_of(given: GivenAnswers) -> tuple[MatchedAnswers, tuple[Hashable, ...]]:
-    """Convert the answers of each model to an array (samples, labels).
+    """Convert each model's answers to an array (samples, labels).
 
     Returns:
-        The arrays, and the names of the labels; no names if the answers are arrays without names.
+        ``(arrays, label names)``.  The names are empty if the answers are plain arrays.
     """
     matched = matched_answers(given)
     if matched is None:
@@ -95,7 +93,7 @@ def _numbers_of(given: GivenAnswers) -> tuple[MatchedAnswers, tuple[Hashable, ..
 
 
 def _sets(name: str, node: AnyArray) -> list[frozenset[Hashable] | None]:
-    """Return the labels of each sample as sets; None where the model ``name`` has no answer.
+    """Return one model's set of labels for each sample, or None where it abstains.
 
     Raises:
         ValueError: an answer is not a set.
@@ -111,9 +109,9 @@ def _sets(name: str, node: AnyArray) -> list[frozenset[Hashable] | None]:
 def _as_array(
     held: Sequence[frozenset[Hashable] | None], label_columns: Mapping[Hashable, int]
 ) -> NDArray[np.float64]:
-    """Convert sets of labels to an array (samples, labels), with 1 for each label in a set.
+    """Encode sets of labels as a multi-hot array (samples, labels).
 
-    A missing answer is None, and becomes NaN.  ``label_columns`` has the column of each label.
+    A missing answer (None) becomes a row of NaN.  ``label_columns`` maps each label to its column.
     """
     marked = np.zeros((len(held), len(label_columns)))
     for row, labels in zip(marked, held, strict=True):
@@ -125,15 +123,15 @@ def _as_array(
 
 
 def _from_tables(given: GivenAnswers) -> tuple[MatchedAnswers, tuple[Hashable, ...]]:
-    """Convert tables with a column for each label to an array (samples, labels) for each model.
+    """Convert each model's table, with one column per label, to an array (samples, labels).
 
-    Columns and rows are matched by their names, so they can have another order in each table.
+    Rows and columns are matched by name, so their order may differ between tables.
 
     Returns:
-        The arrays, and the names of the labels.
+        ``(arrays, label names)``.
 
     Raises:
-        ValueError: a table has other columns than the first one.
+        ValueError: the tables have different columns.
     """
     frames = {name: node for name, node in given.nodes.items() if isinstance(node, Frame)}
     names = tuple(next(iter(frames.values())).columns)

@@ -1,4 +1,4 @@
-"""The common type to which votes, scores, texts and masks are converted before the models vote."""
+"""Common representation of votes, scores, texts and masks: the input of a vote."""
 
 from collections.abc import Hashable
 from typing import NamedTuple
@@ -8,21 +8,19 @@ from numpy.typing import NDArray
 
 
 class NodeAnswers(NamedTuple):
-    """Answers of all models to the same samples, with each class given by its number.
+    """Answers of all models to the same samples, encoded as class numbers.
 
     Attributes:
-        labels: the number of the class that each model answers, or -1 if it has no answer; int64,
-            shape (models, samples).  Masks have further axes for the pixels.
+        labels: each model's class number, or -1 if it abstains; int64, shape (models, samples).
+            Masks have additional axes for the pixels.
         nodes: the names of the models; empty if the user gave none.
-        classes: the name of each class, in the order of the numbers; empty if classes have no
-            names.
+        classes: the class names, indexed by class number; empty if the classes are unnamed.
         samples: the names of the samples; empty if the user gave none.
-        warnings: a sentence for each answer that the user may have meant differently.
-        vectors: the scores of each class; shape (models, samples and pixels, classes).  None if the
-            user gave no scores, or the caller did not ask for them.
-        labels_of_sets: the names of all labels, if a sample can have several labels.  Then
-            ``labels`` has a last axis for the labels, with 1 where the sample has the label, and 0
-            where it does not.
+        warnings: messages about answers that may have been misinterpreted.
+        vectors: the class scores; shape (models, samples or pixels, classes).  None if the user
+            gave no scores, or the caller did not ask for them.
+        labels_of_sets: the label names of a multi-label task; otherwise empty.  In such a task,
+            ``labels`` has an extra last axis with a 0 or 1 for each label.
     """
 
     labels: NDArray[np.int64]

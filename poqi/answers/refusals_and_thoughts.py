@@ -1,4 +1,4 @@
-"""Recognize refusals such as "I don't know" in a model's text, and remove its reasoning."""
+"""Detect refusals such as "I don't know" in a model's text, and strip its reasoning."""
 
 import re
 
@@ -9,15 +9,15 @@ NO_ANSWER = re.compile(
     r"\b(can ?not|can't|could not|couldn't|unable|don't know|do not know|not sure|no idea|refuse|"
     r"not able|won't|impossible to)\b"
 )
-"""Words with which a language model refuses to answer."""
+"""Phrases with which a language model refuses to answer."""
 
 REFUSAL = re.compile(
     rf"{NO_ANSWER.pattern}|^i(?:'m| am) sorry\b|\bas an ai\b|^(?:n/a|unknown)$|^error: "
 )
-"""Words with which a language model refuses to answer, or a program says that it has failed."""
+"""Broader pattern than ``NO_ANSWER``: also matches apologies, "n/a" and error messages."""
 
 _MOST_WORDS = 3
-"""Largest number of words in the name of a class.  A longer text is a sentence, which can be a
+"""Maximum number of words in a class name.  A longer text counts as a sentence, and may be a
 refusal such as "this cannot be determined"."""
 
 
@@ -27,5 +27,5 @@ def without_thoughts(text: str) -> str:
 
 
 def is_sentence(text: str) -> bool:
-    """Return whether a vote is too long to be the name of a class, so that it can be a refusal."""
+    """Return whether a vote is too long for a class name, and so might be a refusal."""
     return len(text.split()) > _MOST_WORDS

@@ -1,6 +1,6 @@
-"""Find out which answer a language model's text names, if the user lists all possible answers.
+"""Match a language model's text against the user's list of possible answers.
 
-:func:`match_option` does this for one text.  Users can pass a function of their own instead.
+:func:`match_option` handles one text.  Users can pass their own function instead.
 """
 
 import re
@@ -16,32 +16,32 @@ from poqi.answers.votes import answer_text
 from poqi_runner.large_arrays import AnyArray
 
 Options: TypeAlias = Sequence[str] | Sequence[Sequence[str]] | Mapping[Hashable, Sequence[str]]
-"""Possible answers: one list for all questions, or a list for each question.  The lists are in the
-order of the questions, or in a dict by the name of the question."""
+"""Possible answers: one list shared by all questions, or one list per question (in question order,
+or in a dict keyed by question name)."""
 
 Match: TypeAlias = Callable[[str, Sequence[str]], str | None]
-"""Function that returns the option that a text names, or None if the text names none."""
+"""Function ``(text, options)`` that returns the option named in the text, or None."""
 
 _CONCLUSION = re.compile(r"\b(?:answer|option|choice)(?: is| would be)?\b[\s:=]*|\\boxed\{")
-"""Words after which a text gives its answer, such as "the answer is"."""
+"""Phrases that introduce the final answer, such as "the answer is"."""
 
 NEGATION = re.compile(r"(?:\b(?:not|never|neither|nor|than|instead of)|n't)(?: [\w']+){0,3} $")
-"""Negation at the end of the text before an option, such as "it is not " before "Paris".  The
-option is then not the answer."""
+"""Negation that rules out the option after it, as in "it is not Paris".  The pattern is applied to
+the text before the option."""
 
 AROUND = " .,;:!?()[]{}"
 """Spaces and punctuation that are ignored before and after an answer."""
 
 _SHORT = 2
-"""Options of up to this many letters, such as ``A`` or ``no``, can also be ordinary words.  They
-are recognized only between punctuation marks, as in "My answer: A."."""
+"""Maximum length of options that could be mistaken for ordinary words, such as ``A`` or ``no``.
+Such options match only between punctuation marks, as in "My answer: A."."""
 
 
 def match_option(answer: str, options: Sequence[str]) -> str | None:
     """Return the option that a text names; None if it names several or none, or is a refusal.
 
-    Upper case and punctuation are ignored.  If the text says "the answer is", the words after that
-    are searched first.
+    Case and punctuation are ignored.  The words after a phrase such as "the answer is" take
+    precedence.
 
     Example:
         >>> match_option("The answer is Paris.", ["Paris", "Rome"])
@@ -64,13 +64,13 @@ def match_option(answer: str, options: Sequence[str]) -> str | None:
 
 
 def plain_text(text: str) -> str:
-    """Convert a text to lower case, and remove quotation marks and the marks of Markdown."""
+    """Convert a text to lower case, and strip quotation marks and Markdown markup."""
     text = normalize("NFKC", text).casefold().replace("\N{RIGHT SINGLE QUOTATION MARK}", "'")
     return re.sub(r"[^\S\n]+", " ", re.sub(r"[*_`\"#\u201c\u201d]", "", text)).strip()
 
 
 def _named(text: str, options: Sequence[str]) -> tuple[set[str], str]:
-    """Return the options that a text names without a negation, and the text without any options."""
+    """Return the options that a text names without negation, and the text with options masked."""
     named = set()
     for option in sorted(options, key=len, reverse=True):  # Find "New York" before "York".
         word = plain_text(option).strip(AROUND)
@@ -88,10 +88,10 @@ def _named(text: str, options: Sequence[str]) -> tuple[set[str], str]:
 
 
 class ChosenOptions(NamedTuple):
-    """Options that the texts of all models name.
+    """Free-text answers of all models, reduced to the options that they name.
 
     Attributes:
-        given: for each model the option that it names for each question, or None.
+        given: each model's option for each question, or None.
         options: all possible options.
         questions: the names of the questions; empty if they have none.
     """
@@ -102,10 +102,10 @@ class ChosenOptions(NamedTuple):
 
 
 class Texts(NamedTuple):
-    """Texts of all models.
+    """Free-text answers of all models.
 
     Attributes:
-        nodes: the text of each model for each question; "" if it has no answer.
+        nodes: model name -> its text for each question, or "" for a missing answer.
         questions: the names of the questions; empty if they have none.
     """
 
@@ -114,9 +114,9 @@ class Texts(NamedTuple):
 
 
 def texts_of(given: GivenAnswers, questions: Sequence[Hashable] = ()) -> Texts:
-    """Convert the answers of all models to texts.
+    """Convert the answers of all models to strings, aligned by question.
 
-    ``questions`` are needed if the tables of the models do not name them.
+    ``questions`` supplies the question names if the models' tables lack them.
 
     Raises:
         ValueError: a model has several columns, or models answer different numbers of questions.
@@ -143,13 +143,13 @@ def choose_options(
     match: Match = match_option,
     questions: Sequence[Hashable] = (),
 ) -> ChosenOptions:
-    """Replace the text of each model by the option that the text names.
+    """Replace each text by the option that it names.
 
-    ``questions`` are needed if the tables of the models do not name them.
+    ``questions`` supplies the question names if the models' tables lack them.
 
     Raises:
-        ValueError: a model has several columns, or there are more or fewer lists of options than
-            questions.
+        ValueError: a model has several columns, or the number of option lists differs from the
+            number of questions.
     """
     texts = texts_of(given, questions)
     questions, number = texts.questions, len(next(iter(texts.nodes.values())))
@@ -164,7 +164,7 @@ def choose_options(
     known: dict[tuple[str, tuple[str, ...]], str | None] = {}
 
     def chosen(answer: str, among: Sequence[str]) -> str | None:
-        """Return the option that a text names; the same text is searched only once."""
+        """Return the option that a text names, caching the result."""
         asked = answer, tuple(among)
         if asked not in known:
             known[asked] = match(answer, among) if answer.strip() else None
@@ -172,7 +172,7 @@ def choose_options(
 
     nodes = {name: as_cells([*map(chosen, held, lists)]) for name, held in texts.nodes.items()}
     silent = [name for name, node in nodes.items() if not any(map(bool, node.tolist()))]
-    if silent and number > 1:  # To refuse a single question is not suspicious.
+    if silent and number > 1:  # Refusing a single question is not suspicious.
         warn(f"{silent[0]} names none of the options in any of its answers", stacklevel=4)
     return ChosenOptions(
         GivenAnswers(nodes, given.are_named),

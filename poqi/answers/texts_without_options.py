@@ -1,7 +1,7 @@
-"""Find the answer in a text such as "I think it is Paris", if the user lists no possible answers.
+"""Extract the answer from free text when the user lists no possible answers.
 
-The texts of the other models show what can be an answer.  If one model writes only "Paris", then
-"The capital is Paris." has the answer "paris", too.
+The other models' texts supply the candidates.  If one model writes just "Paris", then "The capital
+is Paris." also counts as "paris".
 """
 
 import re
@@ -21,29 +21,29 @@ from poqi.answers.texts_with_options import (
 _CONCLUSION = re.compile(
     r"\b(?:answer|option|choice|result|solution)(?:'s| is| was| would be|:)[\s:]*|\\boxed\{"
 )
-"""Words after which a text gives its answer, such as "the answer is"."""
+"""Phrases that introduce the final answer, such as "the answer is"."""
 
 _INTRODUCTION = re.compile(
     r"^(?:(?:so|thus|hence|therefore),? )?(?:i (?:think|believe|guess|would say) (?:that )?)?"
     r"(?:it|that|this)(?:'s| is| was| would be) "
 )
-"""Words before an answer, such as "I think it is", that are left out."""
+"""Lead-in that is stripped from an answer, such as "I think it is"."""
 
 _ARTICLE = re.compile(r"^(?:an?|the) (?=.)")
-"""Article at the beginning of an answer.  Answers are compared without their articles."""
+"""Leading article, which is ignored when answers are compared."""
 
 _THOUSANDS = re.compile(r"(?<=\d),(?=\d{3}(?!\d))")
-"""Comma that separates thousands, as in "1,000".  Such commas are removed."""
+"""Thousands separator, as in "1,000", which is ignored when answers are compared."""
 
 _BEFORE = re.compile(r"(?: (?:is|are|was|were)|'s|(?<=[a-z]):| =) (?:an? |the )?")
-"""Words and signs that can stand before the answer in a sentence, such as "is" or "="."""
+"""Words and symbols that can precede the answer in a sentence, such as "is" or "="."""
 
 _AFTER = re.compile(
     r"(?<=\w{4})\.(?=\s)|[;!?](?=\s)|\n| \(| (?:is|are|was|were|because)\b(?! not\b)"
     r"|(?<=^yes)[,.]|(?<=^no)[,.](?! \d)"
 )
-"""Words and signs that can stand after the answer in a sentence, such as "because" or ";".  A full
-stop after a short word does not count, as it can belong to an abbreviation such as "St."."""
+"""Words and symbols that can follow the answer in a sentence, such as "because" or ";".  A full
+stop after a short word is excluded, as it may end an abbreviation such as "St."."""
 
 
 def stated_answer(text: str) -> str:
@@ -66,13 +66,12 @@ def stated_answer(text: str) -> str:
 
 
 def _shorter(text: str, answers: Container[str]) -> str | None:
-    """Find a known answer at the beginning or the end of a longer text.
+    """Find one of the known ``answers`` at the start or end of a longer text.
 
-    The text must come without its introduction, such as "I think it is".
+    Any lead-in, such as "I think it is", must have been stripped already.
 
     Returns:
-        The known answer; None if the text does not begin or end with one; "" if the text has two
-        known answers or negates one.
+        The answer found; None if there is none; "" if the text names several or negates one.
     """
     named = {text[: after.start()] for after in _AFTER.finditer(text)}
     for before in _BEFORE.finditer(text):
@@ -85,9 +84,9 @@ def _shorter(text: str, answers: Container[str]) -> str | None:
 
 
 def read_free_texts(given: GivenAnswers, questions: Sequence[Hashable] = ()) -> ChosenOptions:
-    """Replace the text of each model by its answer, spelled in the same way for all models.
+    """Replace each text by the answer that it states, with one common spelling per answer.
 
-    ``questions`` are needed if the tables of the models do not name them.
+    ``questions`` supplies the question names if the models' tables lack them.
 
     Raises:
         ValueError: a model has several columns, or models answer different numbers of questions.
@@ -104,7 +103,7 @@ def read_free_texts(given: GivenAnswers, questions: Sequence[Hashable] = ()) -> 
     for given_answers in zip(*stated.values(), strict=True):
         for name, answer in zip(stated, given_answers, strict=True):
             key = _shorter(answer, {*given_answers} - {""})
-            if key is None:  # Perhaps a model gives only this answer to another question.
+            if key is None:  # Fall back on the answers given to other questions.
                 key = _shorter(answer, spellings) or answer
             chosen[name].append(spellings[key].most_common(1)[0][0] if key else None)
     names = dict.fromkeys(answer for answers in chosen.values() for answer in answers if answer)

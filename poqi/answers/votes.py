@@ -1,4 +1,4 @@
-"""Decide which votes are for the same class, such as "Cat" and "cat", and refuse unknown classes.
+"""Encode votes as class numbers, merging "Cat" and "cat"; reject unknown classes.
 
 A missing vote becomes -1.
 """
@@ -17,7 +17,7 @@ from poqi_runner.file_formats.number_parsing import without_zero_decimals
 from poqi_runner.large_arrays import AnyArray
 
 Answers: TypeAlias = AnyArray
-"""Array with the votes of a model: texts, numbers or Python objects."""
+"""Array of one model's votes: strings, numbers or Python objects."""
 
 
 _BESIDE = re.compile(r"^(?:the )?answer(?: is|:) |^[*_`\"'(]+|(?<=\w)[.,;:!?*_`\"']+$")
@@ -25,14 +25,13 @@ _BESIDE = re.compile(r"^(?:the )?answer(?: is|:) |^[*_`\"'(]+|(?<=\w)[.,;:!?*_`\
 
 
 class Votes(NamedTuple):
-    """Votes of all models, with each class given by its number.
+    """Votes of all models, encoded as class numbers.
 
     Attributes:
-        labels: the class that each model votes for, or -1 if it has no vote; int64.  The first axis
-            has the models, and the others have the samples or pixels.
-        classes: the name of each class, in the order of the numbers; empty if classes have no
-            names.
-        warnings: a sentence for each vote that the user may have meant differently.
+        labels: each model's class number, or -1 for a missing vote; int64, shape (models, samples).
+            Masks have additional axes for the pixels.
+        classes: the class names, indexed by class number; empty if the classes are unnamed.
+        warnings: messages about votes that may have been misinterpreted.
     """
 
     labels: NDArray[np.int64]
@@ -41,12 +40,12 @@ class Votes(NamedTuple):
 
 
 class _Distinct(NamedTuple):
-    """Different votes of a model.
+    """Distinct votes of one model, like the result of ``numpy.unique``.
 
     Attributes:
-        values: each different vote once.
+        values: the distinct votes.
         indexes: for each sample or pixel, the index of its vote in ``values``.
-        texts: each vote in ``values`` as a text; None for a missing vote.
+        texts: the string form of each entry of ``values``; None for a missing vote.
     """
 
     values: list[Hashable]
@@ -55,17 +54,15 @@ class _Distinct(NamedTuple):
 
 
 def numbered_votes(nodes: Mapping[str, Answers], classes: Sequence[Hashable] = ()) -> Votes:
-    """Give each class a number, and convert the votes of all models to these numbers.
+    """Encode the votes of all models as class numbers.
 
-    Votes that are whole numbers from 0 on keep their value.  The votes ``1``, ``1.0`` and ``"1"``
-    are for the same class, and so are ``"Cat"`` and ``"cat"``, unless one model uses both
-    spellings.
-
-    The arrays of all models must have the same shape.
+    Non-negative integer votes keep their value.  ``1``, ``1.0`` and ``"1"`` are the same class.  So
+    are ``"Cat"`` and ``"cat"``, unless a single model uses both spellings.  All arrays must have
+    the same shape.
 
     Raises:
-        ValueError: a vote is neither a text nor a number, or is not one of the ``classes``; or it
-            is unclear whether -1 is a class or a missing vote.
+        ValueError: a vote is neither a string nor a number, a vote is not in ``classes``, or -1
+            could mean either a class or a missing vote.
     """
     if not classes and all(answers.dtype.kind in "iu" for answers in nodes.values()):
         labels = np.stack([*nodes.values()])
@@ -110,7 +107,7 @@ def numbered_votes(nodes: Mapping[str, Answers], classes: Sequence[Hashable] = (
 
 
 def _around_others(answers: Sequence[str]) -> tuple[str, ...]:
-    """Return a warning if a vote is a sentence that has another vote in it."""
+    """Return a warning if one vote is a sentence that contains another vote as a word."""
     for text in answers:
         if is_sentence(text) and {*re.findall(r"\w+", text)} & {*answers} - {text}:
             return (
@@ -121,10 +118,10 @@ def _around_others(answers: Sequence[str]) -> tuple[str, ...]:
 
 
 def _distinct(name: str, answers: Answers) -> _Distinct:
-    """Find the different votes of the model ``name``.
+    """Find the distinct votes of the model ``name``.
 
     Raises:
-        ValueError: a vote is neither a text nor a number.
+        ValueError: a vote is neither a string nor a number.
     """
     if answers.dtype.kind in "biuf":
         found, indexes = np.unique(answers, return_inverse=True)
@@ -144,11 +141,11 @@ def _distinct(name: str, answers: Answers) -> _Distinct:
 
 
 def answer_text(value: Hashable) -> str | None:
-    """Convert a vote to the text by which votes are compared; return None for a missing vote."""
+    """Normalize a vote to a string for comparison; return None for a missing vote."""
     try:
         if value is None or value != value:
             return None
-    except TypeError:  # pandas.NA has neither True nor False as the result of a comparison.
+    except TypeError:  # A comparison with pandas.NA has no truth value.
         return None
     return without_zero_decimals(str(value).strip()) or None
 
@@ -156,10 +153,11 @@ def answer_text(value: Hashable) -> str | None:
 def _spelled_alike(
     nodes: Mapping[str, Iterable[str | None]],
 ) -> tuple[dict[str, str], tuple[str, ...]]:
-    """Treat votes such as "Cat" and "cat" as equal, unless one model uses both spellings.
+    """Merge votes that differ only in case, unless a single model uses both spellings.
 
     Returns:
-        A dict from each text to its common spelling, and a warning if a model uses two spellings.
+        ``(keys, warnings)``: a dict from each vote to its canonical spelling, and a warning if a
+        model uses two spellings.
     """
     keys: dict[str, str] = {}
     apart: dict[str, tuple[str, str, str]] = {}
@@ -197,17 +195,16 @@ def _alike_as_texts(answers: Iterable[str]) -> tuple[str, ...]:
 def _numbered(
     given: Mapping[str, Hashable], classes: Sequence[Hashable]
 ) -> tuple[dict[str, int], tuple[Hashable, ...]]:
-    """Give each class a number.
+    """Assign a number to each class.
 
-    ``given`` has the different votes, with their texts as keys.
+    ``given`` maps the string form of each distinct vote to its original value.
 
     Returns:
-        A dict from the text of each vote to the number of its class, and the names of the classes
-        in the order of their numbers.
+        ``(numbers, names)``: a dict from each key of ``given`` to its class number, and the class
+        names, indexed by number.
 
     Raises:
-        ValueError: a vote is not one of the ``classes``, or it is unclear whether -1 is a class or
-            a missing vote.
+        ValueError: a vote is not in ``classes``, or -1 could mean either a class or a missing vote.
     """
     if classes:
         return _named(given, classes), tuple(classes)
@@ -226,9 +223,9 @@ def _numbered(
 
 
 def _named(given: Mapping[str, Hashable], classes: Sequence[Hashable]) -> dict[str, int]:
-    """Return a dict from the text of each vote to the index of its class.
+    """Map each vote in ``given`` to the index of its class in ``classes``.
 
-    Votes can be the names of the classes, such as "cat", or their indexes, such as 0.
+    Votes can be class names, such as "cat", or class indexes, such as 0.
 
     Raises:
         ValueError: a vote is neither a name nor an index of a class.
@@ -251,7 +248,7 @@ def _named(given: Mapping[str, Hashable], classes: Sequence[Hashable]) -> dict[s
 
 
 def _numbers_first(text: str) -> tuple[bool, float, str]:
-    """Return a sort key that puts numbers before words, and the smallest number first."""
+    """Return a sort key that puts numbers first, in ascending order, and then words."""
     try:
         return False, float(text), text
     except ValueError:

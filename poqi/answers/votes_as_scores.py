@@ -1,4 +1,4 @@
-"""Convert votes to scores, with limits on the number of classes and on the memory."""
+"""Convert votes to one-hot scores, with limits on classes and memory."""
 
 from typing import NamedTuple
 
@@ -8,44 +8,39 @@ from numpy.typing import NDArray
 from poqi_core.messages.prediction import ABSTAINS
 
 _MOST_CLASSES = 100
-"""Largest number of classes for which every class gets a score.  If there are more, as with open
-questions, each sample has scores only for the classes that models vote for, and for a few others
-that liars could choose."""
+"""Maximum number of classes for full one-hot encoding.  With more classes, as in open questions,
+each sample keeps only the classes that received votes, plus a few that liars could choose."""
 
 _MOST_SCORES = 1 << 28
-"""Largest number of scores that are created from votes; they need 2 GB of memory."""
+"""Maximum total number of one-hot scores, which amounts to 2 GB."""
 
 
 class VoteScores(NamedTuple):
-    """Scores of models that are certain of their votes.
+    """Votes encoded as one-hot scores.
 
     Attributes:
-        vectors: 1 for the class that a model votes for, and 0 for all others.  If a vote is
-            missing, all classes have the same score.  float64, shape (models, samples, classes).
-        kept: the numbers of the classes that have scores, in ascending order; shape (samples,
-            classes).  None if all classes have scores.
+        vectors: one-hot rows, or uniform rows for missing votes; float64, shape (models, samples,
+            classes).
+        kept: the class number behind each score of each sample, in ascending order; shape (samples,
+            classes).  None if no classes were dropped.
     """
 
     vectors: NDArray[np.float64]
     kept: NDArray[np.int64] | None
 
     def classes_at(self, indexes: NDArray[np.int64]) -> NDArray[np.int64]:
-        """Convert indexes of scores to the numbers of their classes; -1 stays -1.
+        """Convert score indexes, of shape (..., samples), to class numbers; -1 stays -1.
 
-        For example, if a sample has scores only for the classes 3 and 7, index 1 means class 7.
-
-        ``indexes`` has an index for each sample; shape (..., samples).
+        For example, if a sample keeps only the classes 3 and 7, index 1 means class 7.
         """
         if self.kept is None:
             return indexes
         return np.where(indexes < 0, indexes, self.kept[np.arange(len(self.kept)), indexes])
 
     def indexes_of(self, labels: NDArray[np.int64]) -> NDArray[np.int64]:
-        """Convert numbers of classes to the indexes of their scores; -1 stays -1.
+        """Convert class numbers, of shape (..., samples), to score indexes; -1 stays -1.
 
-        For example, if a sample has scores only for the classes 3 and 7, class 7 has index 1.
-
-        ``labels`` has a class for each sample; shape (..., samples).
+        For example, if a sample keeps only the classes 3 and 7, class 7 has index 1.
         """
         return labels if self.kept is None else _indexes_in(self.kept, labels)
 
@@ -53,15 +48,13 @@ class VoteScores(NamedTuple):
 def scores_of_votes(
     votes: NDArray[np.int64], classes: int = 2, truth: NDArray[np.int64] | None = None
 ) -> VoteScores:
-    """Convert votes to scores: 1 for the class that a model votes for, and 0 for all others.
+    """Encode votes as one-hot scores.
 
     Args:
-        votes: the class that each model votes for, -1 if the vote is missing; shape (models,
-            samples).
-        classes: the smallest number of classes in the result.  There are more if there are votes
-            for them.
-        truth: the true class of each sample; None if it is unknown.  The result has a score for
-            this class even if no model votes for it.
+        votes: each model's class number, or -1 for a missing vote; shape (models, samples).
+        classes: the minimum number of classes in the result.
+        truth: the true class of each sample, or None.  The true class gets a score even if no model
+            votes for it.
 
     Raises:
         ValueError: the scores would need too much memory.
@@ -81,17 +74,16 @@ def scores_of_votes(
 
 
 def _kept_classes(labels: NDArray[np.int64]) -> NDArray[np.int64]:
-    """Choose the classes of each sample that get a score.
-
-    These are the classes that models vote for, and a few others, which liars could choose.
+    """Choose the classes to keep for each sample: those with votes, and a few spares for liars.
 
     Args:
-        labels: the votes, and perhaps the true classes; shape (models, samples).
+        labels: the votes, optionally with the true classes as an extra row; shape (models,
+            samples).
 
     Returns:
         The numbers of the chosen classes in ascending order; shape (samples, classes).
     """
-    # In a tie the lowest number wins, so liars gain nothing with higher numbers of other classes.
+    # The spares are the lowest unused classes: these win ties, so liars gain nothing from others.
     number = len(labels) + 2
     ascending = np.sort(labels, axis=0)
     is_new = ascending >= 0

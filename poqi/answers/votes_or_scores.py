@@ -1,4 +1,4 @@
-"""Decide whether numbers from a Python program are votes, or scores for each class."""
+"""Infer whether numbers passed from Python are votes or class scores."""
 
 from collections.abc import Hashable, Mapping, Sequence
 
@@ -18,17 +18,17 @@ from poqi_runner.large_arrays import AnyArray
 from poqi_runner.table_layouts.probabilities_or_logits import sum_to
 
 KINDS = ("votes", "probabilities", "logits")
-"""Kinds of answers that lead to one class for each sample."""
+"""Values of ``kind`` that yield one class per sample."""
 
 
 _FEW = 100
-"""Number of rows that are searched first for a number with decimals.  Nearly all scores have
-decimals in these rows, so the search seldom goes on."""
+"""Number of leading rows to test first, such as for non-integer values.  These rows usually settle
+the test, which saves a scan of the whole array."""
 
 
 _FEWEST_COUNTED = 12
-"""Smallest number of samples in which counts of votes are recognized.  Counts add up to the same
-total in each sample, but with fewer samples the totals can be equal by chance."""
+"""Minimum number of samples for detecting vote counts.  Counts have the same total in every sample,
+but with fewer samples the totals can be equal by chance."""
 
 
 def read_answers(
@@ -39,17 +39,14 @@ def read_answers(
     *,
     with_vectors: bool = False,
 ) -> NodeAnswers:
-    """Return the class that each model answers for each sample.
+    """Return each model's class for each sample: its vote, or the argmax of its scores.
 
-    If models answer with scores, this is the class with the highest score.
-
-    ``kind`` is ``votes``, ``probabilities`` or ``logits``; None to find it out.  ``classes`` and
-    ``samples`` are needed if the tables do not name them.  ``with_vectors`` is true to return the
-    scores, too, if there are any.
+    ``kind`` is ``votes``, ``probabilities``, ``logits``, or None to infer it.  ``classes`` and
+    ``samples`` supply names that the tables lack.  With ``with_vectors``, the result also includes
+    the scores, if any.
 
     Raises:
-        ValueError: models have different samples or classes, or the answers can have several
-            meanings.
+        ValueError: models have different samples or classes, or the answers are ambiguous.
     """
     matched = matched_answers(given)
     if matched is None:
@@ -67,17 +64,18 @@ def read_answers(
 
 
 def _without_single_axis(answers: AnyArray) -> AnyArray:
-    """Remove the second axis of an array (samples, 1), and convert a single answer to an array."""
+    """Reshape an array of shape (samples, 1), or a scalar, to one dimension."""
     if not answers.ndim:
         return answers.reshape(1)
     return answers[:, 0] if answers.ndim == 2 and answers.shape[1] == 1 else answers
 
 
 def _are_votes(nodes: Mapping[str, AnyArray]) -> bool:
-    """Return whether the answers are votes, and not scores for each class.
+    """Return whether the answers are votes rather than class scores.
 
     Raises:
-        ValueError: the answers are whole numbers that can be either.
+        ValueError: the answers could be either, mix strings with floats, or are numbers stored as
+            strings.
     """
     arrays = [*nodes.values()]
     if any(array.dtype.kind not in "biuf" for array in arrays):
@@ -123,13 +121,13 @@ def _are_votes(nodes: Mapping[str, AnyArray]) -> bool:
 
 
 def _are_numbers_as_text(array: AnyArray) -> bool:
-    """Return whether all cells are numbers that are written as text, such as ``"0.3"``."""
+    """Return whether all cells are numeric strings, such as ``"0.3"``."""
     cells = set(array.ravel().tolist())
     return all(isinstance(cell, str) and is_number_or_missing(cell) for cell in cells)
 
 
 def _are_of_one_network(arrays: Sequence[AnyArray]) -> bool:
-    """Return whether the arrays are the rows or columns of one model's table of probabilities."""
+    """Return whether the arrays look like the rows or columns of one model's probabilities."""
     if any(array.dtype.kind != "f" or array.shape != arrays[0].shape for array in arrays):
         return False
     rows = np.stack(arrays).astype(np.float64)
@@ -140,23 +138,23 @@ def _are_of_one_network(arrays: Sequence[AnyArray]) -> bool:
 
 
 def _are_counts(arrays: Sequence[AnyArray]) -> bool:
-    """Return whether each array can be the vote counts of one class.
+    """Return whether the arrays look like vote counts, with one array per class.
 
     For example, if five people label each sample, the counts of all classes add up to 5.
     """
     if any(array.shape != arrays[0].shape for array in arrays) or len(arrays) < 3:
         return False
-    for part in (slice(_FEW), slice(None)):  # Most votes differ in the first rows already.
+    for part in (slice(_FEW), slice(None)):  # The first rows usually rule out counts.
         rows = np.stack([array[part] for array in arrays], axis=-1).reshape(-1, len(arrays))
         if len(rows) < _FEWEST_COUNTED or (rows.sum(axis=1) != rows[0].sum()).any():
             return False
-    # Votes such as (0, 1, 2) and (2, 0, 1) also have the same total.
+    # Permuted votes such as (0, 1, 2) and (2, 0, 1) also have equal totals, but are not counts.
     rows.sort(axis=1)
     return bool((rows != rows[0]).any())
 
 
 def _is_whole(array: AnyArray) -> bool:
-    """Return whether an array has only whole numbers and NaN, which stands for a missing answer."""
+    """Return whether an array contains only integers and NaN (missing answers)."""
     if array.dtype.kind != "f":
         return True
     for part in (array[:_FEW], array):
@@ -166,10 +164,7 @@ def _is_whole(array: AnyArray) -> bool:
 
 
 def _is_one_total(rows: AnyArray) -> bool:
-    """Return whether all rows add up to the same number, such as the votes of 100 decision trees.
-
-    Rows with only zeros are ignored.
-    """
+    """Return whether all non-zero rows have the same sum, like the vote counts of 100 trees."""
     totals = rows.sum(axis=1)
     return bool(np.isin(totals, (0, totals.max(initial=1))).all())
 
@@ -197,10 +192,10 @@ def _from_votes(
 
 
 def _with_two_classes(nodes: Mapping[str, AnyArray], kind: str | None) -> dict[str, AnyArray]:
-    """Convert a single score for each sample to scores of two classes.
+    """Expand binary scores, one per sample, to scores for two classes.
 
-    The score belongs to the second class.  Arrays with scores for each class are returned
-    unchanged.
+    The given score is that of the positive (second) class.  Arrays that already have a class axis
+    are returned unchanged.
 
     Raises:
         ValueError: it is unclear whether the numbers are scores.
