@@ -1,4 +1,4 @@
-"""Compute the votes and results of ``poqi.agree``, and find models that probably lie.
+"""Voting and results of ``poqi.agree``, and detection of lying models.
 
 Simulated attacks by lying models are in ``poqi_runner``.
 """

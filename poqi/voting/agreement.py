@@ -1,4 +1,4 @@
-"""Result of :func:`poqi.agree`: the class ``Agreement`` with its attributes and methods."""
+"""Class ``Agreement``, the result of :func:`poqi.agree`."""
 
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class Evidence(NamedTuple):
-    """What the honest nodes of the protocol agree on before they compute the labels.
+    """Signed answers on which the honest nodes agree before they compute the labels.
 
     Attributes:
         config: the parameters of the protocol, such as the number of nodes.
@@ -37,30 +37,28 @@ class Evidence(NamedTuple):
 
 @dataclass(frozen=True, eq=False, repr=False)
 class Agreement:
-    """Result of a vote of several models: the class of each sample.
+    """Result of a vote: the agreed class of each sample.
 
-    For masks each pixel has the role of a sample.
+    For masks, each pixel counts as a sample.
 
     Attributes:
         labels: the agreed class of each sample as a number, or -1 if the models do not agree;
             int64, shape (samples,).
         predictions: the class that each model gives each sample, or -1 if it has no answer; int64,
             shape (models, samples).
-        histories: the decisions of each honest model in their order.  A decision has a ``sample``
-            and a ``label``.
+        histories: model number -> that model's decisions in order, for honest models only.  A
+            decision has a ``sample`` and a ``label``.
         disagreements: the samples for which honest models decided different classes.  This happens
             only with the published protocol, or if more models lie than the protocol tolerates.
-        faulty: the models that lie, as numbers in ascending order.
-        decided_by: for each sample the rule of the protocol that gave its class: ``consensus``,
-            ``experts`` or ``most honest``.  Samples without an agreed class have ``undecided`` or
-            ``disagreement``.
+        faulty: the numbers of the lying models, in ascending order.
+        decided_by: the rule that decided each sample: ``consensus``, ``experts`` or
+            ``most honest``; or else ``undecided`` or ``disagreement``.
         nodes: the names of the models; empty if they have none.
         classes: the names of the classes; empty if they are numbers.
         samples: the names of the samples; empty if they have none.
         evidence: the signed answers from which the agreed classes were computed.
-        labels_of_sets: the names of all labels, if a sample can have several.  Arrays then have a
-            last axis for the labels, with 1 where the sample has the label, and 0 where it does
-            not.
+        labels_of_sets: the label names of a multi-label task; otherwise empty.  In such a task, the
+            arrays have an extra last axis with a 0 or 1 for each label.
     """
 
     labels: NDArray[np.int64]
@@ -98,28 +96,27 @@ class Agreement:
 
     @property
     def undecided(self) -> NDArray[np.int64]:
-        """The samples on which the models do not agree, as numbers in ascending order."""
+        """The indexes of the samples without an agreed answer, in ascending order."""
         return np.flatnonzero(self.labels == UNDECIDED)
 
     @property
     def support(self) -> NDArray[np.int64]:
-        """The number of models that gave the agreed answer of each sample; 0 if there is none."""
+        """For each sample, the number of models that gave the agreed answer; 0 if undecided."""
         return self._certainty.support.reshape(self.labels.shape)
 
     @property
     def tied(self) -> NDArray[np.bool_]:
-        """True for samples whose answer is a tie, so that the votes alone do not settle it.
+        """True for samples whose answer the votes alone do not determine.
 
-        A tie is settled by the rewards of the models, and by which model proposes first.  Both
-        depend on earlier samples, so a tie can get another answer if the samples come in another
-        order.  With ``independent=True``, earlier samples do not matter: of all models whose
-        answers have enough votes, the first one decides.
+        Ties are broken by the models' rewards and by which model proposes first.  Both depend on
+        earlier samples, so reordering the samples can change a tied answer.  With
+        ``independent=True``, the first model whose answer has enough votes wins.
         """
         return self._certainty.tied.reshape(self.labels.shape)
 
     @property
     def holds_if_one_lies(self) -> NDArray[np.bool_]:
-        """True for samples whose agreed answer stays the same whatever any single model answers."""
+        """True for samples whose agreed answer no single liar could change."""
         return self._certainty.holds.reshape(self.labels.shape)
 
     @property
@@ -168,18 +165,19 @@ class Agreement:
         return svg_of(self)
 
     def save(self, path: str | Path) -> None:
-        """Write the agreed answers, or a picture, to a file; a file of that name is replaced.
+        """Write the agreed answers or a picture to a file, overwriting any existing file.
 
-        Args:
-            path: the file.  The file name extension decides what is written.  ``.csv`` and
-                ``.parquet`` are the table of :meth:`to_frame`.  ``.npz`` has the arrays ``labels``,
-                ``support``, ``tied`` and ``holds_if_one_lies``, also for masks.  ``.svg`` and
-                ``.png`` are the picture of :meth:`svg`; PNG needs ``pip install 'poqi[pictures]'``.
-                ``.html`` is the picture with a table of the first samples.
+        The extension of ``path`` selects the content:
+
+        - ``.csv``, ``.parquet``: the table of :meth:`to_frame`.
+        - ``.npz``: the arrays ``labels``, ``support``, ``tied`` and ``holds_if_one_lies``; also
+          works for masks.
+        - ``.svg``, ``.png``: the picture of :meth:`svg`.  PNG needs
+          ``pip install 'poqi[pictures]'``.
+        - ``.html``: the picture, with a table of the first samples.
 
         Raises:
-            ValueError: the name has another extension, or the answers are masks and the file is a
-                table.
+            ValueError: the extension is not supported, or a table is requested for masks.
             OSError: the file cannot be written.
         """
         save_agreement(self, Path(path))

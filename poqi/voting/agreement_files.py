@@ -1,6 +1,6 @@
-"""Write agreed answers to tables, arrays or pictures, for example for ``--save-labels``.
+"""Write agreed answers as tables, arrays or pictures, as for ``--save-labels``.
 
-The file name extension decides the format.
+The file extension selects the format.
 """
 
 import csv
@@ -25,21 +25,20 @@ if TYPE_CHECKING:
     from poqi.voting.numbers import AgreedNumbers
 
 _SAMPLE = "sample"
-"""Usual name of the column with the names of the samples."""
+"""Default header of the column with the sample names."""
 
 _ENDINGS = {"masks": (".npy", ".npz"), "numbers": (".csv",), "multilabel": (".csv", ".parquet")}
-"""File name extensions that ``--save-labels`` accepts for masks, numbers and tags."""
+"""Kind of answers -> file extensions that ``--save-labels`` accepts for that kind."""
 
 
 def save_agreement(agreement: "Agreement", path: Path) -> None:
-    """Write agreed classes to a file, or a picture that shows which models agree.
+    """Write the agreed classes, or a heatmap of pairwise agreement, to a file.
 
-    The file name extension decides what is written: a table (``.csv``, ``.parquet``), arrays
-    (``.npz``) or the picture (``.svg``, ``.png``, ``.html``).
+    The extension selects the content: a table (``.csv``, ``.parquet``), arrays (``.npz``) or the
+    heatmap (``.svg``, ``.png``, ``.html``).
 
     Raises:
-        ValueError: the name has another extension, or the answers are masks and the file is a
-            table.
+        ValueError: the extension is not supported, or a table is requested for masks.
         OSError: the file cannot be written.
     """
     if path.suffix == ".png":
@@ -91,7 +90,7 @@ def check_table(path: Path) -> None:
 
 
 def warnings_about_labels(readings: Readings) -> Iterator[str]:
-    """Yield a warning if the protocol does not guarantee the labels that are saved."""
+    """Yield a warning if the labels come from the published protocol, which a liar can break."""
     if readings.agree_on == "label":
         yield (
             "a liar can break the published protocol, which gave these labels; for labels that "
@@ -100,7 +99,7 @@ def warnings_about_labels(readings: Readings) -> Iterator[str]:
 
 
 def check_ending(path: Path, kind: str) -> None:
-    """Check that ``--save-labels`` can write masks, numbers or tags to a file with this extension.
+    """Check that ``--save-labels`` supports the extension of ``path`` for this kind of answers.
 
     ``kind`` is ``masks``, ``numbers`` or ``multilabel``.
 
@@ -113,12 +112,10 @@ def check_ending(path: Path, kind: str) -> None:
 
 
 def agreed_labels(path: Path, agreement: "Agreement", columns: Mapping[str, ColumnRole]) -> bytes:
-    """Return the content of a file with a row for each sample and its agreed class.
+    """Serialize the agreed class of each sample as CSV or Parquet, by the extension of ``path``.
 
-    The first column has the names of the samples.  This column has the same name as in the user's
-    table, so that the two tables can be joined.
-
-    The file name extension decides the format: Parquet or CSV.
+    The first column contains the sample names.  Its header is copied from the user's table, so that
+    the two tables can be joined.
     """
     samples = [*(agreement.samples or range(len(agreement.labels)))]
     table: dict[str, list[Hashable]] = {
@@ -135,7 +132,7 @@ def agreed_labels(path: Path, agreement: "Agreement", columns: Mapping[str, Colu
 
 
 def agreed_masks_or_tags(path: Path, agreement: "Agreement") -> bytes:
-    """Return the content of a file with agreed masks, or with the agreed tags of each sample."""
+    """Serialize agreed masks or multi-label answers in the format that ``path`` selects."""
     if path.suffix == ".npz":
         return _arrays(agreement)
     if agreement.labels_of_sets:
@@ -148,16 +145,16 @@ def agreed_masks_or_tags(path: Path, agreement: "Agreement") -> bytes:
 
 
 def agreed_numbers(path: Path, result: "AgreedNumbers") -> bytes:
-    """Return the content of a file with the agreed numbers, and how far lies can move them."""
+    """Serialize a table of the agreed numbers and their lower and upper bounds."""
     samples = result.samples or range(len(result.answers))
     numbers = (one.tolist() for one in (result.answers, result.lowest, result.highest))
     return _table(path, dict(zip(AGREED_NUMBERS, (samples, *numbers), strict=True)))
 
 
 def _name_of_samples(columns: Mapping[str, ColumnRole]) -> str:
-    """Return the name of the column with the names of the samples in the user's table.
+    """Return the header of the sample-name column in the user's table.
 
-    The result is ``sample`` if there is no such column, or if its name cannot be used.
+    Fall back on ``sample`` if that column is absent or unnamed, or clashes with a result column.
     """
     for name, role in columns.items():
         if role is ColumnRole.SAMPLE and not is_unnamed(name) and name not in AGREED_LABELS:
@@ -166,9 +163,9 @@ def _name_of_samples(columns: Mapping[str, ColumnRole]) -> str:
 
 
 def _table(path: Path, columns: Mapping[str, Sequence[object]]) -> bytes:
-    """Convert a table to Parquet if the file name ends in ``.parquet``, and otherwise to CSV.
+    """Serialize a table as Parquet if ``path`` ends in ``.parquet``, and otherwise as CSV.
 
-    A cell that is None stays empty.
+    None becomes an empty cell.
     """
     if path.suffix.lower() == ".parquet":
         from pyarrow import BufferOutputStream, parquet, table
@@ -184,7 +181,7 @@ def _table(path: Path, columns: Mapping[str, Sequence[object]]) -> bytes:
 
 
 def _arrays(agreement: "Agreement") -> bytes:
-    """Return the content of an ``.npz`` file with the agreed classes, and how sure each is."""
+    """Serialize the agreed classes and their certainty in ``.npz`` format."""
     stream = io.BytesIO()
     np.savez_compressed(
         stream,

@@ -1,4 +1,4 @@
-"""Colours of agreed answers in a notebook, and a picture of how often two models agree."""
+"""Colours of agreed answers in notebooks, and a heatmap of pairwise agreement."""
 
 from base64 import b64encode
 from html import escape
@@ -14,16 +14,16 @@ if TYPE_CHECKING:
     from poqi.voting.agreement import Agreement
 
 _CELL, _LETTER, _GAP = 44, 7.5, 10
-"""Side of a cell, width of a letter, and margin of the picture, all in pixels."""
+"""Cell size, letter width and margin of the heatmap, in pixels."""
 
 _CAPTION = "How often two models give the same answer"
 
 _AGREES, _DIFFERS, _TIE = "#d7f0dc", "#f9d2d0", "#fdf0c2"
-"""Background colours: of an answer that equals the agreed answer, of other answers, and of ties."""
+"""Background colours for answers that match the agreed answer, answers that differ, and ties."""
 
 
 def shares_of_equal_answers(labels: NDArray[np.int64]) -> NDArray[np.float64]:
-    """Return for each pair of models the share of samples to which both give the same answer.
+    """Return, for each pair of models, the share of samples on which the two agree.
 
     Args:
         labels: the answer of each model, -1 if it has none; shape (models, samples).
@@ -43,7 +43,7 @@ def shares_of_equal_answers(labels: NDArray[np.int64]) -> NDArray[np.float64]:
 
 
 def svg_of(agreement: "Agreement") -> str:
-    """Draw a square with a cell for each pair of models, darker the more often the two agree."""
+    """Draw a models-by-models heatmap as SVG; darker cells mean more frequent agreement."""
     names = names_of_nodes(agreement)
     margin = 2 * _GAP + _LETTER * max(map(len, names))
     side = margin + _CELL * len(names) + _GAP
@@ -75,7 +75,7 @@ def svg_of(agreement: "Agreement") -> str:
 
 
 def html_of(agreement: "Agreement") -> str:
-    """Write a coloured table of the first samples, and the picture of which models agree."""
+    """Return HTML with a coloured table of the first samples and the agreement heatmap."""
     header, *rows = [[""]] if is_mask(agreement) else rows_of(agreement)
     lines = ["<tr>" + "".join(f"<th>{escape(cell)}</th>" for cell in header) + "</tr>"]
     for sample, agreed, votes, *answers in rows:

@@ -1,4 +1,4 @@
-"""Print the first agreed answers, and convert all of them to a table of pandas or polars."""
+"""Print the first agreed answers; convert all to a pandas or polars table."""
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from itertools import islice
@@ -18,11 +18,11 @@ if TYPE_CHECKING:
     from poqi.voting.agreement import Agreement
 
 _SHOWN = 10
-"""Largest number of samples, and of models, in the printed table."""
+"""Maximum number of samples, and of models, in the printed table."""
 
 
 def text_of(agreement: "Agreement") -> str:
-    """Return an agreement as text, which ``repr`` prints.
+    """Format an agreement for ``repr``.
 
     The text says how sure the answers are, lists the first samples, and tells how often each model
     differs from the agreed answers.
@@ -42,7 +42,7 @@ def is_mask(agreement: "Agreement") -> bool:
 
 
 def summary_of(agreement: "Agreement") -> Iterator[str]:
-    """Yield sentences on how many samples the models agree on, and how sure the answers are."""
+    """Yield sentences that count the agreed, tied and undecided samples."""
     nodes, total = len(agreement.predictions), agreement.labels.size
     decided = agreement.labels != UNDECIDED
     alone = decided & (agreement.support < min(nodes, 2))
@@ -98,10 +98,10 @@ def rows_of(agreement: "Agreement") -> Iterator[list[str]]:
 
 
 def columns_of_table(agreement: "Agreement") -> dict[str, Sequence[object]]:
-    """Return the columns of a table that has a row for each sample.
+    """Return the columns of the per-sample result table, except for the sample names.
 
-    The column with the names of the samples is not included.  If samples can have several labels,
-    each label has a column: 1 if the sample has the label, 0 if not, and None if undecided.
+    In a multi-label task, each label gets a column: 1 if the sample has the label, 0 if not, and
+    None if undecided.
 
     Raises:
         ValueError: the answers are masks.
@@ -132,10 +132,9 @@ def columns_of_table(agreement: "Agreement") -> dict[str, Sequence[object]]:
 def make_frame(
     package: str, samples: Sequence[Hashable], columns: Mapping[str, Sequence[object]]
 ) -> "DataFrame":
-    """Create a table of pandas or polars with a row for each sample.
+    """Create a data frame with one row per sample.
 
-    ``package`` is ``pandas`` or ``polars``.  ``samples`` has the names of the samples,
-    or is empty if they have none.
+    ``package`` is ``pandas`` or ``polars``.  If ``samples`` is empty, the rows are numbered.
 
     Raises:
         ValueError: the package is not supported.
@@ -150,7 +149,7 @@ def make_frame(
     from pandas import DataFrame, Index, Series
 
     index = Index(samples)
-    if index.nlevels == 1:  # An index with several levels has a name for each, which stays.
+    if index.nlevels == 1:  # A MultiIndex cannot take a single name.
         index = index.rename("sample")
     # Without dtype=object pandas would turn integers beside None into floats.
     held = {
@@ -166,7 +165,7 @@ def names_of_nodes(agreement: "Agreement") -> tuple[str, ...]:
 
 
 def _named(agreement: "Agreement", labels: NDArray[np.int64]) -> list[Hashable]:
-    """Return the class of each label; None for the label -1, which means undecided."""
+    """Convert class numbers to class names; -1 (no answer) becomes None."""
     classes = _classes(agreement)
     return [None if label == UNDECIDED else classes[label] for label in labels.tolist()]
 

@@ -1,7 +1,7 @@
-"""Let models agree on boxes around objects in pictures, with a class and a score for each box.
+"""Vote on bounding boxes from object detectors, with their classes and scores.
 
-Boxes of different models that overlap are grouped.  The models then vote on each group: which
-object is there, if any?  A model without a box in the group votes that nothing is there.
+Overlapping boxes of different models are grouped, and the models vote on the class of each group.
+A model without a box in the group votes for "nothing".
 """
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
@@ -22,15 +22,18 @@ from poqi.voting.vote import Rules, vote
 from poqi_core.messages.prediction import ABSTAINS
 
 _OVERLAP = 0.5
-"""Smallest overlap (intersection over union) of two boxes that count as boxes around one object."""
+"""Minimum intersection over union (IoU) at which two boxes count as the same object."""
 
 _SHOWN = 10
-"""Largest number of boxes in the printed table."""
+"""Maximum number of boxes in the printed table."""
 
 Detections: TypeAlias = dict[str, NDArray[np.float64] | list[Hashable] | list[int] | list[bool]]
-"""Boxes of one model in one picture, in the format of torchvision: ``boxes``, an array (number, 4)
-with the left, top, right and bottom edge of each; ``labels``, their classes; and perhaps ``scores``
-from 0 to 1."""
+"""Boxes in one picture, in torchvision's format.
+
+- ``boxes``: the left, top, right and bottom edges; shape (boxes, 4).
+- ``labels``: the class of each box.
+- ``scores`` (optional): the confidence of each box, from 0 to 1.
+"""
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -38,13 +41,16 @@ class AgreedBoxes:
     """Boxes on which models agree.  ``repr`` prints the first ten.
 
     Attributes:
-        answers: a dict for each picture.  ``boxes`` is an array (number, 4) with the median of each
-            edge, and ``labels`` has the classes.  ``support`` is the number of models that have
-            such a box of this class.  ``holds_if_one_lies`` is true if the class stays the same
-            whatever any single model answers.  If the models give ``scores``, the agreed boxes have
-            them, too: the highest score that at least half of the models reach.
-        vote: the votes on the groups of overlapping boxes.  The name of a group is its picture and
-            its number.
+        answers: one dict per picture.  Each value has one entry per agreed box:
+
+            - ``boxes``: the median of each edge; shape (boxes, 4).
+            - ``labels``: the class.
+            - ``support``: the number of models that detected the box with this class.
+            - ``holds_if_one_lies``: true if no single liar could change the class.
+            - ``scores``, if the models give any: the highest score that at least half of the models
+              reach.
+        vote: the vote on the groups of overlapping boxes.  Each group is a sample named
+            ``(picture index, group number)``.
         samples: the names of the pictures; empty if they have none.
     """
 
@@ -89,8 +95,8 @@ class Boxes(NamedTuple):
 def agree_on_boxes(given: GivenAnswers, samples: Sequence[Hashable], rules: Rules) -> AgreedBoxes:
     """Let models agree on the objects in each picture.
 
-    ``given`` has the boxes of each model in each picture, or None where it has no answer.
-    ``samples`` are needed if the answers do not name the pictures.
+    ``given`` contains each model's boxes for each picture, or None where the model abstains.
+    ``samples`` supplies the picture names if the answers lack them.
 
     Raises:
         ValueError: an answer is not a dict with ``boxes`` and ``labels``, or a box is not valid.
@@ -141,10 +147,10 @@ def agree_on_boxes(given: GivenAnswers, samples: Sequence[Hashable], rules: Rule
 
 
 class _AgreedBox(NamedTuple):
-    """Agreed box.
+    """One box on which the models agree.
 
     Attributes:
-        item: the number of its group of overlapping boxes, on which the models voted.
+        item: the index of the box's group in the vote.
         edges: the left, top, right and bottom edge.
         score: the agreed score; NaN if the models give none.
     """
@@ -159,8 +165,8 @@ def _score(boxes: Boxes, own: Sequence[int], nodes: int) -> float:
 
     Args:
         boxes: the boxes of all models in the picture.
-        own: the boxes that were combined to the agreed box, as indices in ``boxes``.  A model
-            without such a box counts with score 0.
+        own: the indexes in ``boxes`` of the boxes that were merged into the agreed box.  A model
+            without such a box counts as score 0.
         nodes: the number of models that have an answer for the picture.
     """
     ascending = sorted([*boxes.scores[own].tolist(), *[0.0] * (nodes - len(own))])
@@ -188,7 +194,7 @@ def _detections(
 def _boxes_in(names: Sequence[str], picture: Sequence[object]) -> Boxes:
     """Collect the boxes of all models in one picture.
 
-    ``picture`` has the answer of each model for the picture, or None.
+    ``picture`` contains each model's answer for the picture, or None.
 
     Raises:
         ValueError: an answer is not a dict with ``boxes`` and ``labels``, or a box is not valid.
@@ -224,29 +230,29 @@ def _boxes_in(names: Sequence[str], picture: Sequence[object]) -> Boxes:
 
 
 def grouped_boxes(boxes: Boxes) -> list[list[int]]:
-    """Group boxes around the same object, with at most one box of each model in a group.
+    """Group boxes that show the same object, with at most one box per model in each group.
 
-    The box that overlaps the boxes of most models is grouped first.
+    Grouping is greedy, starting with the box that overlaps boxes of the most models.
 
     Returns:
-        The groups.  Each group lists its boxes as indices in ``boxes``.
+        The groups, each as a list of indexes into ``boxes``.
     """
     matches = _overlapping_boxes(boxes)
     left = [True] * len(matches)
 
     def group_of(box: int) -> tuple[tuple[int, float, int], list[int]]:
-        """Find the group that a box forms with overlapping boxes that are not in a group yet.
+        """Form a candidate group from ``box`` and each other model's best ungrouped match.
 
         Returns:
-            A sort key, and the boxes of the group as indices in ``boxes``.  Of all possible groups,
-            the group with the smallest key must be formed first.
+            ``(key, group)``: a sort key, and the group as indexes into ``boxes``.  The candidate
+            with the smallest key is accepted first.
         """
         best: dict[int, tuple[int, float]] = {}
         for node, other, fit in matches[box]:
             if left[other]:
                 best.setdefault(node, (other, fit))
         total = sum(fit for _, fit in best.values())
-        # Otherwise a liar could split a group of honest models with a box between their boxes.
+        # Largest group first, or a liar could split honest boxes by placing a box between them.
         return (-len(best), -total, box), sorted([box, *(other for other, _ in best.values())])
 
     groups = []
@@ -268,12 +274,11 @@ def grouped_boxes(boxes: Boxes) -> list[list[int]]:
 
 
 def _overlapping_boxes(boxes: Boxes) -> list[list[tuple[int, int, float]]]:
-    """Find for each box the boxes of other models that overlap it.
+    """Find, for each box, the overlapping boxes of other models.
 
     Returns:
-        A list for each box, with an entry for each overlapping box, the best fit first.  An entry
-        has the number of the other model, the index of its box in ``boxes``, and how well the two
-        boxes fit: their overlap, plus 1 if they have the same class.
+        One list of ``(model number, box index, fit)`` per box, best fit first.  ``fit`` is the
+        intersection over union, plus 1 if the classes match.
     """
     overlap = _overlaps(boxes.edges)
     numbers = {label: number for number, label in enumerate(dict.fromkeys(boxes.labels))}

@@ -1,7 +1,6 @@
-"""How sure the agreed answers are: their support, ties, and whether one lie could change them.
+"""Certainty of agreed answers: support, ties, and whether one lie could change them.
 
-Only the number of votes for each class matters.  So all samples on which the votes are split alike,
-such as 4 to 1, are computed once.
+Only the vote counts matter, so each split of the votes, such as 4 to 1, is computed once.
 """
 
 from collections import Counter
@@ -20,19 +19,20 @@ from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.node.step_outputs import Decided
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 
-# The protocol can halve the large reward several times, and it is still more than all other rewards
-# together.
+# The large reward must outweigh all others together, even after the protocol has halved it a few
+# times.
 _LARGE_REWARD, _SMALL_REWARD = Fraction(10**6), Fraction(1)
-"""Rewards of one favoured model and of each other model, to test whether rewards decide a tie."""
+"""Rewards of a favoured model and of every other model, for testing whether rewards decide a
+vote."""
 
 
 class Certainty(NamedTuple):
-    """How sure the agreed answer of each sample is, in arrays of shape (samples,).
+    """Certainty of each sample's agreed answer, as arrays of shape (samples,).
 
     Attributes:
         support: the number of models that gave the agreed answer; 0 if there is none.
         tied: true if the votes alone do not settle the answer.
-        holds: true if the answer stays the same whatever any single model answers.
+        holds: true if no single liar could change the answer.
     """
 
     support: NDArray[np.int64]
@@ -41,7 +41,7 @@ class Certainty(NamedTuple):
 
 
 def certainty_of(config: Config, labels: NDArray[np.int64], agreed: NDArray[np.int64]) -> Certainty:
-    """Count the votes for each agreed answer, and find out whether one lie could change it.
+    """Compute each agreed answer's support, whether it is tied, and whether it survives one lie.
 
     Args:
         config: the parameters of a protocol in which nodes agree on signed answers.
@@ -49,7 +49,7 @@ def certainty_of(config: Config, labels: NDArray[np.int64], agreed: NDArray[np.i
         agreed: the agreed answers, -1 if there is none; shape (samples,).
     """
     support = np.where(agreed >= 0, (labels == agreed).sum(axis=0), 0)
-    # Count for each model how many give its answer.  Sorting makes samples with equal counts equal.
+    # The sorted vote counts identify a sample's split of the votes, so equal splits can be merged.
     alike = np.stack([np.where(one >= 0, (labels == one).sum(axis=0), 0) for one in labels])
     alike.sort(axis=0)
     first, inverse = distinct_columns(np.vstack([alike, support]))
@@ -62,10 +62,7 @@ def certainty_of(config: Config, labels: NDArray[np.int64], agreed: NDArray[np.i
 
 
 def _tied_and_holds(config: Config, votes: Counter[Label], agreed: Label) -> tuple[bool, bool]:
-    """Return whether an agreed answer is tied, and whether it is safe from a lie of any one model.
-
-    An answer is safe if it stays the same whatever any single model answers.
-    """
+    """Return ``(tied, holds)`` for one sample, as defined in :class:`Certainty`."""
     if agreed == ABSTAINS:
         return False, False
     own = votes[agreed]
@@ -80,27 +77,24 @@ def _tied_and_holds(config: Config, votes: Counter[Label], agreed: Label) -> tup
 
 
 def _in_order(votes: Iterable[int]) -> tuple[int, ...]:
-    """Sort numbers of votes in descending order."""
+    """Sort vote counts in descending order."""
     return tuple(sorted(votes, reverse=True))
 
 
 def _wins_alone(config: Config, own: int, others: tuple[int, ...]) -> bool:
-    """Return whether the class with ``own`` votes wins whatever the rewards of the models are.
+    """Return whether a class with ``own`` votes wins regardless of the models' rewards.
 
-    ``others`` has the number of votes for each other class.
+    ``others`` contains the vote counts of the other classes.
     """
     return own not in others and _winning(config, _in_order((own, *others))) == {own}
 
 
 @lru_cache(maxsize=1 << 14)
 def _winning(config: Config, votes: tuple[int, ...]) -> frozenset[int]:
-    """Return the numbers of votes with which a class can win.
+    """Find the classes that can win under some rewards, and return their vote counts.
 
-    Which class wins can depend on the rewards that the models have earned with earlier samples.  So
-    each class is tried under the best conditions: a model that votes for the class has nearly all
-    rewards, and is the first to propose a label.
-
-    ``votes`` has the number of votes for each class, in descending order.
+    ``votes`` contains the count of each class, in descending order.  Each class is tried in its
+    best case: one of its voters holds nearly all rewards and proposes first.
     """
     answers = [label for label, number in enumerate(votes) for _ in range(number)]
     answers += [ABSTAINS] * (config.nodes - len(answers))

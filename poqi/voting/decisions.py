@@ -1,7 +1,7 @@
 """Compute the labels that the nodes decide, without simulating their messages.
 
-This is possible if each node, even a lying one, tells all others the same answer.  Then all nodes
-know the same signed answers, and the protocol computes the labels from these answers.
+The messages can be skipped if no node equivocates.  All nodes then hold the same signed answers,
+from which the protocol computes the labels.
 """
 
 import gc
@@ -22,10 +22,10 @@ UNDECIDED = -1
 """Label of a sample on which the nodes do not agree."""
 
 _RULE_NAMES = [*(rule.value for rule in DecisionRule), "undecided"]
-"""Names of the rules that can decide a sample, and the word for a sample without a decision."""
+"""Names of the decision rules, followed by "undecided" at index -1."""
 
 _RULE_INDEXES = {name: index for index, name in enumerate(_RULE_NAMES[:-1])}
-"""Index in ``_RULE_NAMES`` of each rule that can decide a sample, such as ``consensus``."""
+"""Decision rule, such as ``consensus`` -> its index in ``_RULE_NAMES``."""
 
 
 class Decisions(NamedTuple):
@@ -46,9 +46,8 @@ def decide(config: Config, answers: NodeAnswers, independent: bool | None) -> De
     Args:
         config: the parameters of a protocol in which nodes agree on signed answers.
         answers: the answers of all models.
-        independent: True to decide each sample as if it were the first one, so that no model has
-            earned rewards before; False to decide them one after another; None means True for
-            masks, and False for other answers.
+        independent: True to start each sample with the initial rewards; False to carry rewards over
+            from sample to sample.  None means True for masks only.
     """
     if independent is None:
         independent = answers.labels.ndim > 2 and not answers.labels_of_sets
@@ -57,11 +56,11 @@ def decide(config: Config, answers: NodeAnswers, independent: bool | None) -> De
 
 
 def decide_in_turn(config: Config, labels: NDArray[np.int64]) -> Decisions:
-    """Decide the samples one after another.  Nodes keep the rewards from earlier samples.
+    """Decide the samples in order, carrying rewards over from one to the next.
 
-    ``labels`` has the answer of each node, -1 if it has none; shape (nodes, samples).
+    ``labels`` contains each node's answer, or -1 if it abstains; shape (nodes, samples).
     """
-    # The garbage collector would take longer than the computation, which creates many objects.
+    # Pause garbage collection: with so many new objects, it would take longer than the computation.
     collects = gc.isenabled()
     gc.disable()
     try:
@@ -91,9 +90,9 @@ def _decide_in_turn(config: Config, labels: NDArray[np.int64]) -> Decisions:
 
 
 def decide_each(config: Config, labels: NDArray[np.int64]) -> Decisions:
-    """Decide each sample as if it were the first one, so that no node has earned rewards before.
+    """Decide each sample independently, starting from the initial rewards.
 
-    ``labels`` has the answer of each node, -1 if it has none; shape (nodes, samples).
+    ``labels`` contains each node's answer, or -1 if it abstains; shape (nodes, samples).
     """
     start = initial(config, 0)
     first, inverse = distinct_columns(labels)
@@ -109,17 +108,14 @@ def decide_each(config: Config, labels: NDArray[np.int64]) -> Decisions:
 def distinct_columns(
     rows: NDArray[np.int64],
 ) -> tuple[NDArray[np.int64], NDArray[np.int64]]:
-    """Find the different columns of an array, so that equal columns are processed only once.
-
-    Args:
-        rows: whole numbers from -1 on; shape (rows, columns).
+    """Deduplicate the columns of a two-dimensional array of integers >= -1.
 
     Returns:
-        Two arrays of indices, ``first`` and ``inverse``.  ``rows[:, first]`` has each different
-        column once, and ``rows[:, first][:, inverse]`` is the whole array again.
+        ``(first, inverse)``, as from ``numpy.unique``: ``rows[:, first]`` contains the distinct
+        columns, and ``rows[:, first][:, inverse]`` equals ``rows``.
     """
     base = int(rows.max(initial=0)) + 2
-    if base ** len(rows) < 1 << 62:  # With one number for each column, sorting is much faster.
+    if base ** len(rows) < 1 << 62:  # Packing each column into one integer speeds up sorting.
         columns = np.zeros(rows.shape[1], dtype=np.int64)
         for row in rows:
             columns = columns * base + row + 1

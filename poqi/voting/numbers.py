@@ -1,4 +1,4 @@
-"""Let models agree on the median of their numbers, and compute how far lies can move it."""
+"""Agree on the median of the models' numbers, and bound the effect of lies."""
 
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
@@ -21,11 +21,11 @@ if TYPE_CHECKING:
     from pandas import DataFrame
 
 _SHOWN = 10
-"""Largest number of samples, and of models, in the printed table."""
+"""Maximum number of samples, and of models, in the printed table."""
 
 
 class Medians(NamedTuple):
-    """Medians of the numbers of all models; NaN where too few models answer.
+    """Median of each sample, with its range under f liars; NaN where too few models answer.
 
     Attributes:
         medians: the median for each sample.
@@ -44,7 +44,7 @@ def medians_of(numbers: NDArray[np.float64], faults: int, least: int = 1) -> Med
     Args:
         numbers: the answers of each model, NaN if it has none; shape (models, samples).
         faults: f, the number of models that may lie.
-        least: the smallest number of models that must answer a sample.
+        least: the minimum number of models that must answer a sample.
     """
     ascending = np.sort(numbers, axis=0)  # Missing answers, which are NaN, come last.
     answered = np.count_nonzero(~np.isnan(numbers), axis=0)
@@ -61,7 +61,7 @@ def medians_of(numbers: NDArray[np.float64], faults: int, least: int = 1) -> Med
 
 @dataclass(frozen=True, eq=False, repr=False)
 class AgreedNumbers:
-    """Numbers on which models agree.
+    """Agreed numbers: the result of :func:`poqi.agree` with ``kind="numbers"``.
 
     ``repr`` prints the first ten numbers, each with the range in which it stays if f models lie.
 
@@ -99,13 +99,13 @@ class AgreedNumbers:
         return make_frame(package, self.samples, self._columns())
 
     def save(self, path: str | Path) -> None:
-        """Write the table of :meth:`to_frame` to a file; a file of that name is replaced.
+        """Write the table of :meth:`to_frame` to a file, overwriting any existing file.
 
         Args:
             path: the file, whose name must end in ``.csv`` or ``.parquet``.
 
         Raises:
-            ValueError: the name has another extension, or each answer consists of several numbers.
+            ValueError: the extension is not supported, or each answer consists of several numbers.
             OSError: the file cannot be written.
         """
         samples = self.samples or range(len(self.answers))
@@ -150,12 +150,12 @@ def agree_on_numbers(
 ) -> AgreedNumbers:
     """Let models agree on the median of their numbers.
 
-    Of the rules, only f and the smallest number of answers matter here.  ``samples`` are needed if
-    the answers do not name the samples.
+    ``rules`` supplies f and ``min_support``, the minimum number of answers per sample.  ``samples``
+    supplies the sample names if the answers lack them.
 
     Raises:
-        ValueError: a model has several columns, or answers that are not numbers; or there are too
-            few models to tolerate f liars.
+        ValueError: a model has several columns or non-numeric answers, there are too few models for
+            f liars, or ``rules`` asks for an attack or the published protocol.
     """
     matched = matched_answers(given)
     if matched is None:
@@ -177,7 +177,7 @@ def agree_on_numbers(
 
 
 def _numbers(name: str, answers: AnyArray) -> NDArray[np.float64]:
-    """Return the numbers that the model ``name`` answers; NaN where it has no answer.
+    """Convert one model's answers to floats, with NaN for missing answers.
 
     Raises:
         ValueError: an answer is not a number.

@@ -33,11 +33,10 @@ def table_of_differences(
     agreed: NDArray[np.int64],
     classes: Sequence[Hashable],
 ) -> str:
-    """Write a table that says how often each model differs from the agreed answers, and how.
+    """Format a table of each model's disagreement rate and its most frequent confusion.
 
-    A poisoned model often answers one class instead of another.
-
-    ``predictions`` has the shape (models, samples).  Missing answers are -1.
+    A frequent confusion of two classes hints at poisoning.  ``predictions`` has shape (models,
+    samples), with -1 for missing answers.
     """
     decided = agreed != UNDECIDED
     found = []

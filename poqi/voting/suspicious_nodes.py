@@ -1,9 +1,11 @@
-"""How PoQI finds models that lie or were poisoned, without true labels, and how sure it must be.
+"""Detect lying or poisoned models without true labels; thresholds for reporting them.
 
-Each model is compared with the majority of the other models.  Honest models that are only weak must
-not be reported.  So a model is suspicious in two cases only.  Either its answers have nothing to do
-with the samples, or it knows most classes but answers one class instead of another, as if it had
-learned wrong labels.
+Each model is compared with the majority of the others.  To avoid reporting honest but weak models,
+only two cases count as suspicious:
+
+- The model's answers are no better than chance.
+- The model is accurate on most classes, but systematically replaces one class by another, as after
+  label poisoning.
 """
 
 from collections import Counter
@@ -17,50 +19,51 @@ from numpy.typing import NDArray
 from poqi_core.messages.prediction import ABSTAINS
 
 _MOST_SAMPLES = 10_000
-"""Approximate largest number of samples that are compared.  If there are more samples, only every
-second or third one is taken, and so on."""
+"""Approximate maximum number of samples to compare.  Larger sets are subsampled evenly."""
 
 _SURE = 0.95
-"""Smallest probability of being faulty at which a model is reported."""
+"""Minimum probability of being faulty at which a model is reported."""
 
 _CHANCE = 0.05
-"""Value of Cohen's kappa below which the answers of a model are hardly better than chance.  Kappa
-is 0 for a model that guesses, and 1 for a model that always agrees with the others."""
+"""Threshold on Cohen's kappa below which a model counts as guessing.  Kappa is 0 for random
+answers, and 1 for perfect agreement with the other models."""
 
 _REPLACED = 0.6
-"""Smallest share of a class's samples that must get the same wrong answer from a model before the
-model counts as poisoned."""
+"""Threshold for poisoning: a model must give the same wrong answer for at least this share of a
+class's samples."""
 
 _NATURAL = 0.3
-"""Limit above which two classes count as easy to confuse.
+"""Threshold above which a confusion of two classes counts as natural rather than as poisoning.
 
-Suppose that a model often answers "cat" for dogs.  If more than this share of the other models'
-mistakes with dogs are also "cat", the mistake is natural, and does not show that the model is
-poisoned.
+For example, answering "cat" for dogs is natural if "cat" makes up more than this share of the other
+models' mistakes on dogs.
 """
 
 
 _WEAK = 0.8
-"""Smallest accuracy of a poisoned model in the classes for which it has learned no wrong labels.  A
-model that is less accurate there counts as weak, and not as poisoned."""
+"""Minimum accuracy that a model needs on its unaffected classes to count as poisoned.  Below this,
+the model is merely weak."""
 
 _RARE = 3
-"""If one class is more than this many times as frequent as another, mixing them up is not
-suspicious.  Weak models often answer a frequent class instead of a rare one."""
+"""Class-frequency ratio above which a confusion is not suspicious.
+
+Weak models favour frequent classes, so answering "cat" for dogs is ignored if cats are more than
+this many times as frequent as dogs.
+"""
 
 _AS_SURELY = 0.85
-"""How often a model may repeat one wrong answer for a class, relative to its usual accuracy.
+"""Threshold for poisoning: the rate of one confusion, as a fraction of the model's accuracy.
 
-For example, a model is right for 90 % of the other samples.  Then the limit is 0.85 * 90 % = 77 %.
-If the model answers "cat" for more than 77 % of the dogs, it counts as poisoned, even if cats and
-dogs look alike.
+For example, a model with 90 % accuracy on the other classes has a threshold of 0.85 * 90 % = 77 %.
+If it answers "cat" for more than 77 % of the dogs, it counts as poisoned, even if cats and dogs
+look alike.
 """
 
 _ANSWERS_FOR_ONE_MORE_MISTAKE = 200
-"""Number of answers for which one additional mistake is assumed.
+"""Number of answers per pseudo-count that is added to the other models' mistakes, for smoothing.
 
-For example, if the other models have given 400 answers for dogs, two mistakes are added to those
-that they really made.
+For example, if the other models gave 400 answers for dogs, two mistakes are added to their real
+ones.
 """
 
 
@@ -70,7 +73,7 @@ class Suspect(NamedTuple):
     Attributes:
         node: the number of the model, from 0.
         probability: the probability that the model is faulty, from 0.95 to 1.
-        reason: what is suspicious, as the end of a sentence.
+        reason: a clause for the report, such as "it answers 8 instead of 3, 40 of 40 times".
     """
 
     node: int
@@ -86,7 +89,7 @@ class Suspect(NamedTuple):
 
 
 class _Comparison(NamedTuple):
-    """Answers of a model, and of the majority of the other models.
+    """One model's answers, paired with the majority answers of the other models.
 
     Samples on which the other models have no majority are left out.
 
@@ -104,7 +107,7 @@ def suspicious_nodes(
 ) -> tuple[Suspect, ...]:
     """Return the models that probably lie or were poisoned, the most suspicious one first.
 
-    ``labels`` has the class that each model answers, -1 if it has none; shape (models, samples).
+    ``labels`` contains each model's class, or -1 if it abstains; shape (models, samples).
     """
     labels = labels[:, :: max(1, labels.shape[1] // _MOST_SAMPLES)]
     known, inverse = np.unique(labels, return_inverse=True)
@@ -134,7 +137,7 @@ def suspicious_nodes(
 
 
 def _compare(labels: NDArray[np.int64]) -> Iterator[_Comparison]:
-    """Yield for each model its answers, together with the answers of the other models' majority."""
+    """Yield each model's answers, paired with the majority answers of the other models."""
     answered = labels != ABSTAINS
     alike = np.stack([(labels == one).sum(axis=0) for one in labels])
     alike[~answered] = 0
@@ -149,14 +152,14 @@ def _compare(labels: NDArray[np.int64]) -> Iterator[_Comparison]:
 
 
 def _by_chance(one: _Comparison, agrees: float) -> float:
-    """Estimate the probability that a model only guesses, from Cohen's kappa.
+    """Estimate from Cohen's kappa the probability that a model is merely guessing.
 
     ``agrees`` is the share of samples for which the model agrees with the others' majority.
     """
     number = len(one.own)
     classes = max(one.own.max(), one.others.max()) + 1
     answers, truth = (np.bincount(labels, minlength=classes) for labels in one)
-    # One more sample with agreement and one without keep the estimate careful with few samples.
+    # Laplace smoothing keeps the estimate conservative when there are few samples.
     expected = (float(answers @ truth) / number + 1) / (number + 2)
     kappa = (agrees - expected) / (1 - expected)
     deviation = sqrt(max(agrees * (1 - agrees), expected * (1 - expected)) / number)
@@ -166,12 +169,11 @@ def _by_chance(one: _Comparison, agrees: float) -> float:
 def _mix_ups(
     one: _Comparison, others: Sequence[_Comparison], classes: int
 ) -> Iterator[tuple[float, int, int, int, int]]:
-    """Find classes for which a model answers another class, while the other models do not do so.
+    """Find classes that one model systematically confuses, and rate each as a sign of poisoning.
 
     Yields:
-        For a model that answers "cat" for dogs: the probability that it was poisoned, the number of
-        the class cat, the number of the class dog, how often it answers "cat" for a dog, and the
-        number of dogs.
+        ``(probability of poisoning, answered class, majority class, confusions, samples)``.  For
+        example, ``(0.99, cat, dog, 38, 40)`` if the model answers "cat" for 38 of 40 dogs.
     """
     asked_for = np.bincount(one.others, minlength=classes).tolist()
     pairs, times = np.unique(one.others * classes + one.own, return_counts=True)
@@ -189,14 +191,14 @@ def _mix_ups(
     in_place_of = Counter(own for _, own, _ in replaced)
     for common, own, number in replaced:
         asked = asked_for[common]
-        # Skip a class that the model answers whenever it does not know the right one.
+        # Skip a fallback class, which the model answers whenever it is unsure.
         if in_place_of[own] > 1 or asked_for[own] > _RARE * asked or classes < 3:
             continue
         mistakes = np.concatenate(
             [other.own[(other.others == common) & (other.own != common)] for other in others]
         )
         alike = int(np.count_nonzero(mistakes == own))
-        # In an easy class the other models make too few mistakes for a comparison.
+        # Add assumed mistakes, as the others make too few on an easy class for a comparison.
         answers = sum(int(np.count_nonzero(other.others == common)) for other in others)
         assumed = answers // _ANSWERS_FOR_ONE_MORE_MISTAKE
         # If the other models make no mistakes, all wrong classes are equally likely.
@@ -207,9 +209,9 @@ def _mix_ups(
 
 
 def _probability_above(share: float, times: int, of: int) -> float:
-    """Estimate how probable it is that an event has a probability above ``share``.
+    """Return the posterior probability that an event's true rate exceeds ``share``.
 
-    The event has happened ``times`` times, and could have happened ``of`` times.
+    The event occurred ``times`` times in ``of`` trials.  The prior is uniform.
     """
     if times > of:
         return 1.0

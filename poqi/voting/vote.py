@@ -1,4 +1,4 @@
-"""Rules of a vote: how many liars it tolerates, and how many models must support an answer."""
+"""Rules of a vote: liars tolerated, and minimum support for an answer."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
@@ -19,20 +19,19 @@ from poqi_runner.simulation.evaluation import simulation_of
 from poqi_runner.simulation.evaluation_settings import Settings, check_settings
 
 _NODES_FOR_EACH_FAULT = {"hardened": 3, "synchronous": 2}
-"""For each protocol, a number k: the protocol needs k * f + 1 nodes to tolerate f faulty nodes."""
+"""Profile -> k, where the protocol needs k * f + 1 nodes to tolerate f faulty nodes."""
 
 
 class Rules(NamedTuple):
     """Rules of a vote, as the user chose them.
 
     Attributes:
-        faulty: the models that lie, as numbers in ascending order.
-        faults: f, the largest number of lying models that the vote must tolerate; None for the
-            largest f with N >= 3f+1.
+        faulty: the numbers of the lying models, in ascending order.
+        faults: f, the maximum number of liars to tolerate; None for the largest f with N >= 3f+1.
         attack: how the models in ``faulty`` lie; None if they only send their own answers.
         profile: the name of the protocol, such as ``hardened``.
         seed: the seed of random lies.
-        min_support: the smallest number of models that must support the agreed answer.
+        min_support: the minimum number of models that must support the agreed answer.
         independent: True to decide each sample as if it were the first; None to do so only for the
             pixels of masks.
     """
@@ -69,10 +68,7 @@ class Rules(NamedTuple):
 
 
 class _Histories(Mapping[int, tuple[Entry, ...]]):
-    """Decisions of each honest node, by the number of the node.
-
-    They can be long, so they are computed only when somebody reads them.
-    """
+    """Honest node number -> its decisions, computed lazily because they can be long."""
 
     def __init__(self, nodes: Iterable[int], read: Callable[[int], tuple[Entry, ...]]) -> None:
         self._nodes = tuple(nodes)
@@ -100,7 +96,7 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
     ``answers`` must include the scores.
 
     Raises:
-        ValueError: the rules do not fit the number of models, or each other.
+        ValueError: the rules contradict each other, or need more models.
     """
     nodes, readings = len(answers.labels), profile_named(rules.profile)
     faults = rules.tolerated_faults(nodes)
@@ -154,7 +150,7 @@ def _simulated(settings: Settings, answers: NodeAnswers) -> Agreement:
     """Simulate all messages between the nodes, and return the labels that the nodes decide.
 
     Raises:
-        ValueError: an answer is missing, and the published protocol cannot do without it.
+        ValueError: a vote is missing under the published protocol, which has no abstentions.
     """
     is_vote = answers.vectors is None
     if settings.readings.agree_on == "label" and is_vote and (answers.labels < 0).any():
@@ -177,7 +173,7 @@ def _simulated(settings: Settings, answers: NodeAnswers) -> Agreement:
         decided = runs[node].history
         if scores.kept is None:
             return decided
-        # If there are many classes, the simulation gives them new numbers for each sample.
+        # With many classes, each sample's classes were renumbered; restore the original numbers.
         return tuple(Entry(one.sample, int(scores.kept[one.sample, one.label])) for one in decided)
 
     return Agreement(
@@ -199,8 +195,7 @@ def _check_support(rules: Rules, nodes: int, readings: Readings) -> None:
     """Check that ``min_support`` is possible with this number of models and this protocol.
 
     Raises:
-        ValueError: ``min_support`` is larger than the number of models, or the protocol does not
-            have this option.
+        ValueError: ``min_support`` is out of range, or is above 1 with the published protocol.
     """
     if not 1 <= rules.min_support <= nodes:
         raise ValueError(f"min_support must be from 1 to {nodes}, the number of models")
