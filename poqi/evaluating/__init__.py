@@ -1,1 +1,1 @@
-"""What ``poqi evaluate``, ``certify`` and ``robustness`` read from files, and compute."""
+"""Input files and computations of ``poqi evaluate``, ``certify`` and ``robustness``."""

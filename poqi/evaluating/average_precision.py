@@ -1,4 +1,4 @@
-"""Rate detected boxes by how well they fit the true ones: mAP and AP50, as for COCO."""
+"""Average precision of detected boxes: COCO's mAP and AP50."""
 
 import io
 from collections.abc import Mapping
@@ -16,11 +16,9 @@ from poqi_runner.file_origin import Json
 class Precision(NamedTuple):
     """Average precision of detected boxes over all classes, from 0 to 1.
 
-    A detected box is right if it overlaps a true box enough.
-
     Attributes:
-        mean: mAP, the mean of the values for minimum overlaps from 50 to 95 %.
-        at_half: AP50, the value for a minimum overlap of 50 %.
+        mean: mAP, averaged over intersection-over-union (IoU) thresholds from 50 to 95 %.
+        at_half: AP50, at an IoU threshold of 50 %.
     """
 
     mean: float
@@ -28,17 +26,16 @@ class Precision(NamedTuple):
 
 
 class TrueBoxes:
-    """True boxes, from a file of annotations in the format of COCO."""
+    """Ground-truth boxes from a COCO annotation file."""
 
     def __init__(self, path: Path, *, with_ids: bool) -> None:
         """Read the true boxes.
 
-        ``with_ids`` is true if the models identify classes by COCO ids, and false if they can use
-        ids or names.
+        With ``with_ids``, the models identify classes by COCO id only; otherwise by id or name.
 
         Raises:
-            DataError: the file is not in the format of COCO; or pycocotools is not installed; or a
-                number is the id of one class and the name of another.
+            DataError: the file is not in COCO format, pycocotools is not installed, or a number is
+                both the id of one class and the name of another.
         """
         try:
             from pycocotools.coco import COCO
@@ -70,10 +67,10 @@ class TrueBoxes:
         """Compute the average precision of detected boxes.
 
         Args:
-            found: the boxes with their scores in each picture, by the name of the picture.
+            found: picture name -> the detected boxes, with their scores.
 
         Raises:
-            DataError: the file of true boxes lacks a picture or a class that a model names.
+            DataError: a model names a picture or class that the annotations lack.
         """
         from pycocotools.cocoeval import COCOeval
 
@@ -102,10 +99,10 @@ class TrueBoxes:
     def _known(self, known: Mapping[str, Json], name: str, kind: str) -> Json:
         """Return the COCO id of a picture or a class.
 
-        ``known`` has the ids by name.  ``kind`` is "picture" or "class", for the error message.
+        ``known`` maps names to ids.  ``kind`` is "picture" or "class", for the error message.
 
         Raises:
-            DataError: the file of true boxes does not have this picture or class.
+            DataError: the annotations do not contain ``name``.
         """
         if name not in known:
             raise DataError(

@@ -1,7 +1,7 @@
-"""Let models agree on boxes in files: the report, its warnings, and the file of agreed boxes.
+"""Vote on bounding boxes in files: report, warnings, and file of agreed boxes.
 
-Each file has a row for each box, like the files of the COCO challenge.  The agreed boxes are
-written in the format of the models' files, so the same programs can read them.
+Each file has one row per box, as in COCO results.  The agreed boxes are written in the same format
+as the input, so that the same tools can read them.
 """
 
 import argparse
@@ -43,14 +43,13 @@ class _BoxFiles(NamedTuple):
     """Boxes of all models, as read from files.
 
     Attributes:
-        models: the boxes of each model in each picture, by the names of the model and the picture.
-        columns: the names of the columns in the first file.
-        ending: the ending that the file of agreed boxes must have, such as ``.json``.
-        pictures: the names of all pictures.  The key is the name as a text, such as ``"7"``, and
-            the value is the name as in the files, such as the number 7.
-        classes: the names of all classes, in the same form as ``pictures``.
-        truth: the file with the true boxes; None if there is none.
-        warnings: a sentence for each file that is left out, with the reason.
+        models: model name -> picture name -> boxes.
+        columns: the column names in the first file.
+        ending: the required extension of the output file, such as ``.json``.
+        pictures: picture name as a string -> its original value, such as ``"7"`` -> 7.
+        classes: class name as a string -> its original value.
+        truth: the file with the true boxes, or None.
+        warnings: one message per skipped file, with the reason.
     """
 
     models: dict[str, dict[str, Detections]]
@@ -66,7 +65,7 @@ def evaluate_boxes(arguments: argparse.Namespace) -> int:
     """Let models agree on the boxes in files, print a report, and return the exit status.
 
     Raises:
-        CommandError: options or files do not make sense.
+        CommandError: an option or a file is invalid.
     """
     path: Path | None = arguments.save_labels
     if arguments.json:
@@ -105,7 +104,7 @@ def evaluate_boxes(arguments: argparse.Namespace) -> int:
 
 
 _NOTHING: Detections = {"boxes": np.empty((0, 4)), "labels": [], "scores": np.empty(0)}
-"""Boxes of a model in a picture where it has not detected anything."""
+"""Empty detections, for a picture in which a model found nothing."""
 
 
 def _read(plan: OutputsPlan) -> _BoxFiles:
@@ -171,7 +170,7 @@ def _by_picture(parts: Sequence[DetectorBoxes]) -> dict[str, Detections]:
 
 
 def _warnings_about_names(models: Mapping[str, Mapping[str, Detections]]) -> Iterator[str]:
-    """Yield a warning for each model whose pictures or classes do not occur in any other model."""
+    """Yield a warning for each model that shares no picture, or no class, with the others."""
     for kind, named in (
         ("picture", {name: {*found} for name, found in models.items()}),
         (
@@ -192,7 +191,7 @@ def _warnings_about_names(models: Mapping[str, Mapping[str, Detections]]) -> Ite
 
 
 def _report(found: Mapping[str, Mapping[str, Detections]], truth: TrueBoxes | None) -> str:
-    """Write how many boxes each model has, and its average precision if true boxes are known."""
+    """Format a table of each model's box count and, given ``truth``, its average precision."""
     rows = [["", "boxes", "pictures", *(["mAP", "AP50"] if truth else [])]]
     for name, boxes in found.items():
         numbers = [len(one["labels"]) for one in boxes.values()]
@@ -204,9 +203,9 @@ def _report(found: Mapping[str, Mapping[str, Detections]], truth: TrueBoxes | No
 
 
 def _file_content(agreed: Mapping[str, Detections], files: _BoxFiles) -> str:
-    """Return the content of a file with the agreed boxes, in the format of the models' files.
+    """Serialize the agreed boxes in the format of the input files.
 
-    Each box has one more field: the number of models that have detected the box.
+    An extra field gives the number of models that detected each box.
     """
     columns, rows = files.columns, list[dict[str, Json]]()
     for picture, found in agreed.items():

@@ -1,4 +1,4 @@
-"""Find the samples for which liars can cause a wrong label, or prevent any decision."""
+"""Certification: find samples where liars can force a wrong label or block a decision."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -28,10 +28,10 @@ from poqi_runner.simulation.aggregation_rules import (
 from poqi_runner.simulation.votes_of_networks import argmax_labels, labels_or_abstentions
 
 PROFILES_TO_CERTIFY = ("paper", "hardened")
-"""Protocols for which PoQI can compute what liars can achieve."""
+"""Profiles that ``poqi certify`` supports."""
 
 _PIECE = 1 << 20
-"""Number of scores of each model that are processed at a time.  More would need much memory."""
+"""Number of scores per model that are processed in one chunk, to limit memory use."""
 
 Placement = tuple[int, ...]
 """Numbers of the models that lie, in ascending order."""
@@ -39,12 +39,12 @@ Placement = tuple[int, ...]
 
 @dataclass(frozen=True)
 class CertificationRequest:
-    """Models and samples for which the command computes what liars can achieve.
+    """Input of a certification: the models' outputs, the true labels, and who may lie.
 
     Attributes:
         labels: the true labels of the samples.
         faults: f, the number of lying models that the protocol tolerates.
-        placements: the choices of lying models to compute.
+        placements: the sets of lying models to try.
     """
 
     outputs: Outputs
@@ -61,16 +61,16 @@ class CertificationRequest:
 
 @dataclass(frozen=True, eq=False)
 class PossibleHarm:
-    """What lying models can achieve, as arrays of shape (choices of lying models, samples).
+    """Worst-case harm by liars, as boolean arrays of shape (placements, samples).
+
+    ``blocked`` and ``conflict`` are None for a central vote on one machine.
 
     Attributes:
-        certified: true if the sample can only get its true label.
-        breakable: true if the sample can get a wrong label.
-        differ: true if honest nodes can decide different labels.
-        blocked: true if an honest node can be prevented from ever deciding; None if one machine
-            combines all answers.
-        conflict: true if nodes can give up voting, and choose a label by rewards; None if one
-            machine combines all answers.
+        certified: the sample can only get its true label.
+        breakable: the sample can get a wrong label.
+        differ: honest nodes can decide different labels.
+        blocked: an honest node can be prevented from ever deciding.
+        conflict: every primary can be rejected, so that rewards determine the label.
     """
 
     certified: NDArray[np.bool_]
@@ -81,9 +81,7 @@ class PossibleHarm:
 
 
 def certify_protocol(request: CertificationRequest, readings: Readings) -> PossibleHarm:
-    """Compute for each sample whether lying models can cause a wrong label, or other harm.
-
-    All nodes except the liars follow a protocol.
+    """Compute the worst-case harm to each sample under the protocol that ``readings`` selects.
 
     Raises:
         QuestionError: the checker cannot compute the result for these rules.
@@ -92,7 +90,7 @@ def certify_protocol(request: CertificationRequest, readings: Readings) -> Possi
     kind = RepairedProtocol if repaired else PublishedProtocol
     protocol = kind(request.outputs.nodes, request.faults, readings)
     with TaskProgress("comparing the answers of the networks"):
-        # In the published protocol every model must answer; equal scores are for the first class.
+        # The published protocol has no abstentions, so uniform scores count for the first class.
         answers = request.answers if repaired else argmax_labels(request.outputs.vectors)
         distinct, inverse = np.unique(answers.T, axis=0, return_inverse=True)
         where = inverse.reshape(-1)
@@ -115,8 +113,8 @@ def certify_protocol(request: CertificationRequest, readings: Readings) -> Possi
         """Find the classes that honest nodes can decide for each pattern of answers.
 
         Args:
-            patterns_and_classes: patterns such as ``?AAB`` if the first model lies, each with the
-                classes that A and B stand for.
+            patterns_and_classes: pairs of a pattern, such as ``?AAB``, and the classes that its
+                letters stand for.
 
         Returns:
             True for each class that nodes can decide; shape (patterns, classes).
@@ -144,7 +142,7 @@ def _worst_cases(
 ) -> dict[Pattern, WorstCase]:
     """Compute what liars can achieve for each pattern of answers.
 
-    Patterns such as ``?AAB`` and ``?BBA``, which differ only by the names of the classes, are
+    Patterns that are equal up to a permutation of the classes, such as ``?AAB`` and ``?BBA``, are
     computed once.
     """
     known = {}
@@ -158,11 +156,10 @@ def _worst_cases(
 
 
 def certify_aggregations(request: CertificationRequest) -> Iterator[tuple[str, PossibleHarm]]:
-    """Compute for each sample whether liars can cause a wrong label if one machine counts votes.
+    """Compute the worst-case harm for the baselines in which one machine aggregates all answers.
 
     Yields:
-        The name of the rule by which the machine combines the answers, such as "majority voting",
-        and the result.
+        ``(rule name, harm)`` for majority voting and for the weighted average.
     """
     weights = (request.answers == request.labels.values).sum(axis=1).astype(np.float64)
     for name, attained in (
@@ -180,13 +177,10 @@ def _certified_in_pieces(
     name: str,
     attained: Callable[[NDArray[np.float64], Placement], NDArray[np.bool_]],
 ) -> PossibleHarm:
-    """Compute whether liars can cause wrong labels if one machine combines all answers.
+    """Compute the worst-case harm for one aggregation rule, in chunks of samples to save memory.
 
-    Only some samples are processed at a time, to save memory.
-
-    ``name`` is the rule by which the machine combines the answers, such as "majority voting".
-    ``attained`` takes the scores of all models, and the numbers of those that lie, and returns
-    which classes can win.
+    ``name`` is the rule's name, such as "majority voting".  ``attained(scores, liars)`` returns
+    which classes can win under the rule.
     """
     vectors, truth = request.outputs.vectors, request.labels.values
     samples = request.outputs.samples
@@ -204,16 +198,15 @@ def _certified_in_pieces(
 def _compared_with_truth(
     decidable: Iterable[NDArray[np.bool_]], truth: NDArray[np.int64]
 ) -> NDArray[np.bool_]:
-    """Compare the classes that samples can get with their true labels.
+    """Compare the labels that each sample can get with its true label.
 
     Args:
-        decidable: the classes that each sample can get, for each choice of lying models; shape
-            (samples, classes).
+        decidable: one boolean array (samples, classes) per placement, marking the possible labels.
         truth: the true labels.
 
     Returns:
-        An array of shape (3, choices, samples): whether a sample can only get its true label,
-        whether it can get a wrong label, and whether it can get several labels.
+        The arrays ``certified``, ``breakable`` and ``differ`` of :class:`PossibleHarm`, stacked;
+        shape (3, placements, samples).
     """
     harm = []
     for classes in decidable:
@@ -224,5 +217,5 @@ def _compared_with_truth(
 
 
 def every_placement(nodes: int, faulty: int) -> Sequence[Placement]:
-    """List all choices of ``faulty`` lying models among ``nodes`` models."""
+    """List all ways to choose ``faulty`` liars among ``nodes`` models."""
     return list(combinations(range(nodes), faulty))

@@ -1,4 +1,4 @@
-"""Functions :func:`poqi.certify` and :func:`poqi.robustness`: the harm that liars can do."""
+"""Functions :func:`poqi.certify` and :func:`poqi.robustness`: worst-case harm by liars."""
 
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
@@ -25,8 +25,7 @@ class Certification:
     Attributes:
         certified: true for samples that get their true label whatever the liars do; bool, shape
             (samples,).
-        breakable: true for samples that get a wrong label if the liars choose the right lies; bool,
-            shape (samples,).
+        breakable: true for samples that the liars can give a wrong label; bool, shape (samples,).
         faults: f, the number of models that lie.
         nodes: the number of models.
     """
@@ -53,22 +52,21 @@ def certify(
     kind: str | None = None,
     classes: Sequence[Hashable] = (),
 ) -> Certification:
-    """Find out for each sample whether lying models can cause a wrong label.
+    """Determine for each sample whether lying models can cause a wrong label.
 
-    A liar can send anything, and can tell each of the other models something else.  Liars can also
-    delay the messages of other models.  The command ``poqi certify`` does the same.
+    Liars can send anything, equivocate, and delay the messages of other models.  The command
+    ``poqi certify`` does the same computation.
 
     Args:
         answers: the answers of each model, as for :func:`poqi.agree`.
         truth: the true label of each sample.
         faults: f, the number of models that lie.  Every choice of f models is tried.
         profile: the protocol, ``hardened`` or ``paper``.
-        kind: ``votes``, ``probabilities`` or ``logits``; None to find out from the answers.
+        kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
         classes: the names of the classes; empty if the answers contain them.
 
     Raises:
-        ValueError: the answers or labels do not make sense, or there are too few models for f
-            liars.
+        ValueError: the answers or labels are invalid, or there are too few models for f liars.
 
     Example:
         >>> import poqi
@@ -102,11 +100,11 @@ def robustness(
     Args:
         answers: the answers of each model, as for :func:`poqi.agree`; at least three models.
         truth: the true label of each sample.
-        kind: ``votes``, ``probabilities`` or ``logits``; None to find out from the answers.
+        kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
         classes: the names of the classes; empty if the answers contain them.
 
     Raises:
-        ValueError: the answers or labels do not make sense, or there are fewer than three models.
+        ValueError: the answers or labels are invalid, or there are fewer than three models.
     """
     outputs, labels = _outputs_of(answers, truth, kind, classes)
     if outputs.nodes < 3:
@@ -117,10 +115,10 @@ def robustness(
 def _outputs_of(
     answers: Networks, truth: Sequence[Hashable], kind: str | None, classes: Sequence[Hashable]
 ) -> tuple[Outputs, TrueLabels]:
-    """Convert answers and true labels to the types that the commands get when they read files.
+    """Convert answers and true labels from Python to the types that the file readers produce.
 
     Raises:
-        ValueError: a true label is missing, or there are more or fewer labels than samples.
+        ValueError: a true label is missing, or the numbers of labels and samples differ.
     """
     given = answers_by_model(answers)
     read = read_answers(given, kind, classes, with_vectors=True)

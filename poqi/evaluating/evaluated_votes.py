@@ -1,4 +1,4 @@
-"""Convert votes and true labels to the types that evaluations use, and warn of missing votes."""
+"""Convert votes and true labels for evaluation; warn about missing votes."""
 
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -26,11 +26,11 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, eq=False, kw_only=True)
 class VoteOutputs(Outputs):
-    """Outputs of models that vote.  The class of a vote has the score 1, and other classes 0.
+    """Outputs of models that give votes instead of scores, encoded as one-hot scores.
 
     Attributes:
-        scores: the scores that stand for the votes.  If there are many classes, a sample has scores
-            only for a few of them, such as the classes that models vote for.
+        scores: the one-hot scores.  If there are many classes, each sample keeps only a few
+            classes, such as those that received votes.
         total_classes: the number of classes in the whole data set.
     """
 
@@ -44,14 +44,13 @@ def as_outputs(
     truth: Sequence[Hashable] | None,
     first: int | None = None,
 ) -> tuple[Outputs, TrueLabels | None]:
-    """Convert answers and true labels to the types in which outputs of models are evaluated.
+    """Convert answers and true labels to the input types of an evaluation.
 
-    ``truth`` has the true label of each sample; None if they are unknown.  ``first`` is the number
-    of samples to take, from the first one on; None for all.
+    ``truth`` contains each sample's true label, or is None if these are unknown.  Only the
+    ``first`` samples are kept, or all if ``first`` is None.
 
     Returns:
-        The outputs, and the true labels, with -1 for a missing label; None in place of the labels
-        if they are unknown.
+        ``(outputs, labels)``.  A missing label is -1, and ``labels`` is None if ``truth`` is None.
     """
     votes, vectors = answers.labels, answers.vectors
     names, labels = tuple(map(str, answers.classes)), None
@@ -82,13 +81,13 @@ def as_outputs(
 def _numbered(
     truth: Sequence[Hashable], names: tuple[str, ...]
 ) -> tuple[tuple[str, ...], NDArray[np.int64]]:
-    """Convert true labels to numbers of classes.
+    """Encode the true labels as class numbers.
 
-    ``names`` are the classes that models answer; empty if classes are numbers.
+    ``names`` lists the classes that the models use, and is empty if the classes are unnamed.
 
     Returns:
-        The names of all classes, also of classes that no model answers; and for each sample the
-        number of its true class, or -1 if it is missing.
+        ``(names, labels)``: ``names`` extended by the classes that occur only in ``truth``, and
+        each sample's class number, or -1 if its label is missing.
     """
     known: tuple[Hashable, ...] = names
     if known:
@@ -100,16 +99,13 @@ def _numbered(
 
 
 def predicted_classes(outputs: Outputs) -> NDArray[np.int64]:
-    """Return the class that each model answers for each sample; -1 where a model has no answer.
-
-    The result has shape (models, samples).
-    """
+    """Return each model's class for each sample, or -1 if none; shape (models, samples)."""
     found = labels_or_abstentions(outputs.vectors)
     return outputs.scores.classes_at(found) if isinstance(outputs, VoteOutputs) else found
 
 
 def warnings_about_missing_votes(outputs: Outputs, readings: Readings) -> Iterator[str]:
-    """Yield a warning if votes are missing, but the protocol needs a vote of every model."""
+    """Yield a warning if votes are missing and the protocol does not support abstentions."""
     are_votes = isinstance(outputs, VoteOutputs)
     if are_votes and readings.agree_on == "label" and (predicted_classes(outputs) < 0).any():
         yield (
@@ -119,9 +115,9 @@ def warnings_about_missing_votes(outputs: Outputs, readings: Readings) -> Iterat
 
 
 def warnings_about_true_labels(outputs: Outputs, labels: TrueLabels) -> tuple[str, ...]:
-    """Return warnings about models that are right only by chance, or seem to have swapped classes.
+    """Return warnings about models with chance-level accuracy or apparently permuted classes.
 
-    For example, a model has swapped classes if it answers class 3 whenever the true class is 5.
+    An example of permuted classes is a model that answers 3 whenever the true class is 5.
     """
     true, classes = labels.values, outputs.classes
     if isinstance(outputs, VoteOutputs):
@@ -134,10 +130,10 @@ def warnings_about_true_labels(outputs: Outputs, labels: TrueLabels) -> tuple[st
 def with_all_classes(
     evaluation: Evaluation, outputs: Outputs, labels: TrueLabels | None
 ) -> Evaluation:
-    """Convert the classes in an evaluation back to their numbers in the whole data set.
+    """Restore the data set's original class numbers in an evaluation.
 
-    If there are many classes, each sample is evaluated with only a few of them, to save memory.  In
-    the evaluation, these few classes have new numbers, beginning with 0.
+    To save memory, votes with many classes are evaluated on only a few classes per sample,
+    renumbered from 0.
     """
     if not isinstance(outputs, VoteOutputs):
         return evaluation
@@ -153,8 +149,8 @@ def with_all_classes(
 
 
 def agreement_of(outputs: Outputs, evaluation: Evaluation) -> "Agreement":
-    """Convert an evaluation to the type ``Agreement``, which tells how sure each label is."""
-    # Imported only here, so that evaluations whose labels are not saved start faster.
+    """Convert an evaluation to an ``Agreement``, which provides the certainty of each label."""
+    # Lazy import, so that evaluations start faster unless they save labels.
     from poqi.voting.agreement import Agreement, Evidence
 
     settings, agreed = evaluation.settings, evaluation.agreed

@@ -1,4 +1,4 @@
-"""Read files of masks, numbers or tags: which columns are models, and which are true answers."""
+"""Read files of masks, numbers or tags; detect model and truth columns."""
 
 from collections.abc import Hashable, Mapping
 from types import MappingProxyType
@@ -31,7 +31,7 @@ from poqi_runner.table_layouts.column_roles import (
 )
 
 _OF_NUMBERS = ("numbers", "multilabel")
-"""Values of ``--kind`` for files with measured numbers or scores, and not with names of classes."""
+"""Values of ``--kind`` whose cells are parsed as numbers rather than as class names."""
 
 
 class AnswerFiles(NamedTuple):
@@ -39,11 +39,9 @@ class AnswerFiles(NamedTuple):
 
     Attributes:
         given: the answers of each model.
-        truth: the true answers; None if no file has them.  A table if samples can have several
-            labels.
-        columns: the content of each column except the answers, such as the names of the samples.
-        are_classes: True if the numbers in the answers are certainly classes, as in masks that are
-            pictures.
+        truth: the true answers, or None if no file contains them; a table for multi-label answers.
+        columns: column name -> role, such as sample names, for the columns that are not answers.
+        are_classes: True if the answers are known to be class numbers, as in mask pictures.
     """
 
     given: GivenAnswers
@@ -53,12 +51,12 @@ class AnswerFiles(NamedTuple):
 
 
 def read_answer_files(plan: OutputsPlan, progress: ReadProgress) -> AnswerFiles:
-    """Read the answers of all models, from one table of all models or from a file for each model.
+    """Read the answers of all models, from one shared table or from one file per model.
 
     ``progress`` is called with the number of files read so far, and their total.
 
     Raises:
-        DataError: a file is missing or damaged, or can be read in several ways.
+        DataError: a file is missing, corrupt or ambiguous.
     """
     if plan.kind == "masks" and (masks := masks_in_pictures(plan.paths)):
         truth: AnyArray | Frame | None = None if plan.true is None else mask_in(plan.true)
@@ -101,7 +99,7 @@ def read_answer_files(plan: OutputsPlan, progress: ReadProgress) -> AnswerFiles:
 
 
 def _chosen(nodes: Mapping[str, AnyArray | Frame], plan: OutputsPlan) -> GivenAnswers:
-    """Return the answers of the models that the options choose, in the order of ``--nodes``."""
+    """Return the answers of the selected models, in the order given by ``--nodes``."""
     names = choose_nodes([*nodes], plan.wanted, plan.unwanted, plan.paths[0])
     return GivenAnswers({name: nodes[name] for name in names}, are_named=True)
 
@@ -109,7 +107,7 @@ def _chosen(nodes: Mapping[str, AnyArray | Frame], plan: OutputsPlan) -> GivenAn
 def _roles_of_others(
     columns: Mapping[Hashable, Cells], options: TableOptions
 ) -> dict[Hashable, ColumnRole]:
-    """Find the columns with true answers, and the columns to ignore, in a table of all models."""
+    """Find the ground-truth columns and the unused columns in a table of all models."""
     roles: dict[Hashable, ColumnRole] = {}
     for name in columns:
         wanted = not options.usecols or name in options.usecols

@@ -1,4 +1,4 @@
-"""Let models agree on masks, numbers or tags in files, and compare them with the truth."""
+"""Vote on masks, numbers or tags in files, and compare with the truth."""
 
 import argparse
 from collections.abc import Sequence
@@ -28,13 +28,13 @@ from poqi_runner.models_and_labels.node_choice import faulty_numbers
 
 
 def evaluate_masks_or_numbers(arguments: argparse.Namespace) -> int:
-    """Let models agree on the masks, numbers or tags in files, and print a report.
+    """Run ``poqi evaluate`` on masks, numbers or multi-label answers, and print the report.
 
     Returns:
         The exit status of the command.
 
     Raises:
-        CommandError: options or files do not make sense.
+        CommandError: an option or a file is invalid.
     """
     kind, path = arguments.kind, arguments.save_labels
     if arguments.json:
@@ -53,7 +53,7 @@ def evaluate_masks_or_numbers(arguments: argparse.Namespace) -> int:
         if kind == "numbers":
             result = agree_on_numbers(files.given, rules, plan.samples)
         elif kind == "multilabel":
-            # Reading the true labels as one more model matches the names of samples and labels.
+            # Treat the truth as one more model, to align its samples and labels by name.
             every = files.given.nodes if truth is None else {**files.given.nodes, "truth": truth}
             read = read_label_sets(GivenAnswers(every, are_named=True), plan.classes, plan.samples)
             truth = None if truth is None else read.labels[-1]
@@ -83,10 +83,10 @@ def evaluate_masks_or_numbers(arguments: argparse.Namespace) -> int:
 
 
 def rules_of(arguments: argparse.Namespace, nodes: Sequence[str]) -> Rules:
-    """Return the rules of the vote that the options choose.
+    """Build the rules of the vote from the command-line options.
 
     Raises:
-        CommandError: an option is not for this kind of answers, or needs another option.
+        CommandError: ``--reading`` is given, or ``--attack`` is given without ``--faulty-nodes``.
         poqi_runner.data_errors.DataError: ``--faulty-nodes`` names an unknown model, or names one
             twice.
     """
@@ -107,12 +107,12 @@ def rules_of(arguments: argparse.Namespace, nodes: Sequence[str]) -> Rules:
 def _comparison_with_truth(
     result: Agreement | AgreedNumbers, nodes: list[str], truth: object
 ) -> str:
-    """Return a table that tells how often the agreed answers and each model are right.
+    """Format a table with the accuracy of the agreed answers and of each model.
 
-    For numbers the table has the mean error.  The text is empty if the true answers are unknown.
+    For numbers, the table shows the mean absolute error.  Return "" if ``truth`` is None.
 
     Raises:
-        ValueError: the true answers have another shape.
+        ValueError: the true and the agreed answers differ in shape.
     """
     if truth is None:
         return ""

@@ -1,4 +1,4 @@
-"""Options of ``evaluate``, ``certify`` and ``robustness`` that say which files to read, and how."""
+"""Input file options of ``evaluate``, ``certify`` and ``robustness``."""
 
 import argparse
 from contextlib import suppress
@@ -17,14 +17,14 @@ VOTES = ("votes", "texts")
 """Values of ``--kind`` for answers that are votes for classes."""
 
 MASKS_AND_NUMBERS = ("masks", "numbers", "multilabel")
-"""Values of ``--kind`` for masks, measured numbers, and samples with several labels."""
+"""Values of ``--kind`` for masks, numeric answers and multi-label answers."""
 
 ONLY_FOR_EVALUATE = (*MASKS_AND_NUMBERS, "boxes", *FORMS)
 """Values of ``--kind`` that only the command ``poqi evaluate`` accepts."""
 
 
 def add_outputs_options(parser: argparse.ArgumentParser, *, samples: int | None = None) -> None:
-    """Declare the options that choose the outputs of models and the true labels.
+    """Declare the options that select the models' outputs and the true labels.
 
     ``samples`` is the default number of samples; None for all.
     """
@@ -109,10 +109,10 @@ def _header(text: str) -> int:
 
 
 def plan_of(arguments: argparse.Namespace) -> OutputsPlan:
-    """Collect from the options which files to read, and how to read them.
+    """Build the plan of which files to read, and how, from the command-line options.
 
     Raises:
-        CommandError: a file is missing, or ``--classes`` does not make sense.
+        CommandError: a file is missing, or ``--classes`` is invalid.
     """
     classes = _classes(arguments)
     return OutputsPlan(
@@ -140,9 +140,7 @@ def plan_of(arguments: argparse.Namespace) -> OutputsPlan:
 
 
 def _classes(arguments: argparse.Namespace) -> tuple[str, ...]:
-    """Return the names of the classes from the option ``--classes``.
-
-    The value of the option is either a list of names, or a file with a name in each line.
+    """Parse ``--classes``: a comma-separated list of names, or a file with one name per line.
 
     Raises:
         CommandError: the value is a single word, and no file has this name.
@@ -150,7 +148,7 @@ def _classes(arguments: argparse.Namespace) -> tuple[str, ...]:
     given: str | None = arguments.classes
     if given is None:
         return ()
-    with suppress(OSError):  # A long list of names is too long for a path.
+    with suppress(OSError):  # A list of names can exceed the maximum path length.
         if Path(given).is_file():
             return tuple(lines_in(Path(given), arguments.encoding))
     names = _names(given) or []
@@ -181,7 +179,7 @@ def _paths(arguments: argparse.Namespace) -> tuple[Path, ...]:
 
 
 def _names(listing: str | None) -> list[str] | None:
-    """Split a list of names at its commas; return None if the option was not given."""
+    """Split a comma-separated list; return None if the option was not given."""
     if listing is None:
         return None
     return [name.strip() for name in listing.split(",") if name.strip()]

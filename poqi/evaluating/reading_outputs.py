@@ -1,4 +1,4 @@
-"""Read models' scores or votes, and the true labels, from the files that the user names."""
+"""Read models' scores or votes, and the true labels, from the user's files."""
 
 import argparse
 from contextlib import suppress
@@ -45,7 +45,7 @@ def outputs_and_labels(arguments: argparse.Namespace) -> tuple[Outputs, TrueLabe
 
 
 def outputs_and_any_labels(arguments: argparse.Namespace) -> tuple[Outputs, TrueLabels | None]:
-    """Read the outputs of models, and the true labels; None in place of the labels if unknown.
+    """Read the models' outputs and the true labels; the labels are None if there are none.
 
     Raises:
         CommandError: options contradict each other.
@@ -98,9 +98,9 @@ def _read(arguments: argparse.Namespace, plan: OutputsPlan) -> tuple[Outputs, Tr
 
 
 def _fitting_kind(plan: OutputsPlan, failure: DataError) -> str | None:
-    """Guess which ``--kind`` the user should give for files without scores; None if unclear.
+    """Guess which ``--kind`` to suggest for files that do not contain scores; None if unclear.
 
-    ``failure`` is the error that came when the files were read as scores.
+    ``failure`` is the error that reading the files as scores raised.
     """
     if isinstance(failure, NoFilesError):
         return "masks" if hold_pictures(plan.paths) else None

@@ -1,4 +1,4 @@
-"""Compute for ``poqi robustness`` how many samples still get the right label if models lie."""
+"""Compute accuracy with one or two lying models, for ``poqi robustness``."""
 
 from dataclasses import dataclass, replace
 from typing import NamedTuple
@@ -26,20 +26,18 @@ SAMPLES = 1000
 """Default number of samples.  With seven models they take about 4 seconds."""
 
 MOST_LIARS = 2
-"""Largest number of models that lie together."""
+"""Maximum number of simultaneous liars that is evaluated."""
 
 
 class RobustnessRow(NamedTuple):
-    """Shares of the samples that get the right label if certain models lie.
+    """Accuracy, from 0 to 1, with one particular set of liars.
 
     Attributes:
         liars: the numbers of the lying models, in ascending order; empty if nobody lies.
-        random_lies: the share of samples with the right label if the liars answer at random.
-        guaranteed: the share of samples for which the right label is certain, whatever the liars
-            send and in whatever order messages arrive.  None if there are more liars than the
-            protocol tolerates.
-        majority_vote: the share of samples for which a majority vote on a trusted machine certainly
-            gives the right label, whatever the liars answer.
+        random_lies: the accuracy if the liars answer at random.
+        guaranteed: the worst-case accuracy over all lies and message orders.  None if there are
+            more liars than the protocol tolerates.
+        majority_vote: the worst-case accuracy of a majority vote on a trusted machine.
     """
 
     liars: Placement
@@ -50,17 +48,15 @@ class RobustnessRow(NamedTuple):
 
 @dataclass(frozen=True, repr=False)
 class Robustness:
-    """Result of ``poqi robustness``: how many samples get the right label although models lie.
-
-    Printed in Python, it is a table.
+    """Result of ``poqi robustness``: accuracy with up to two liars.  ``repr`` prints a table.
 
     Attributes:
         names: the names of the models.
         samples: the number of samples.
         faults: f, the number of lying models that the protocol tolerates.
         readings: the rules of the protocol.
-        rows: a row for the case that nobody lies, a row for each model as the only liar, and a row
-            for the worst pair of liars.
+        rows: one row without liars, one for each model as the only liar, and one for the worst
+            pair.
     """
 
     names: tuple[str, ...]
@@ -93,7 +89,7 @@ class Robustness:
 
     @property
     def scope(self) -> str:
-        """Sentence that says for which samples, rules and liars the figures hold."""
+        """Sentence that states which samples, rules and liars the figures cover."""
         harm = "a majority vote" if self.rows[-1].guaranteed is None else "the guarantee"
         changed = ", ".join(changes_of(self.readings, HARDENED))
         return (
@@ -105,12 +101,12 @@ class Robustness:
 
 
 def _percent(share: float) -> str:
-    """Convert a share to per cent, rounded down, since a guarantee must not be rounded up."""
+    """Format a share as a percentage, rounded down so that a guarantee is never overstated."""
     return f"{int(1000 * share + 1e-9) / 10:.1f}"
 
 
 def robustness(outputs: Outputs, labels: TrueLabels, readings: Readings = HARDENED) -> Robustness:
-    """Compute how many samples get the right label, for all choices of up to two lying models.
+    """Compute the accuracy for every choice of up to two lying models.
 
     There must be at least three models.
 
@@ -130,12 +126,12 @@ def robustness(outputs: Outputs, labels: TrueLabels, readings: Readings = HARDEN
     tolerable = [liars for liars in request.placements if len(liars) <= faults]
     harm = certify_protocol(replace(request, placements=tolerable), readings)
     assert harm.conflict is not None
-    # If nodes give up voting, a sample can end without any label.
+    # Exclude possible conflict samples, which can end without any label.
     right = harm.certified & ~harm.conflict
     guaranteed = dict(zip(tolerable, right.mean(axis=1).tolist(), strict=True))
 
     def right_with_random_lies(liars: Placement) -> float:
-        """Return the share of samples that get the right label if some models answer at random."""
+        """Return the accuracy if ``liars`` answer at random."""
         settings = Settings(liars, faults, readings, "hardened")
         held = simulation_of(outputs.vectors, settings).run().labels
         return float((held == labels.values).all(axis=0).mean())
@@ -154,7 +150,7 @@ def robustness(outputs: Outputs, labels: TrueLabels, readings: Readings = HARDEN
 
 
 def as_text(answer: Robustness) -> str:
-    """Return the result as text for people: a sentence, a table, and what the figures cover."""
+    """Format the result as a summary sentence, a table, and the scope of the figures."""
     rows = [["right labels in %", "random lies", "guaranteed", "one machine"]]
     for row in answer.rows:
         names = " and ".join(answer.names[node] for node in row.liars)

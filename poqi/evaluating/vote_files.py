@@ -1,4 +1,4 @@
-"""Read files in which models vote for classes, or language models answer in their own words."""
+"""Read files of class votes, or of free-text answers from language models."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -21,12 +21,12 @@ from poqi_runner.table_layouts.column_roles import ColumnRole
 def votes_in(
     stored: StoredOutputs, truth: TrueLabels | None, plan: OutputsPlan, first: int | None
 ) -> tuple[Outputs, TrueLabels | None]:
-    """Convert the votes in files to scores, so that votes and scores are evaluated alike.
+    """Convert stored votes to one-hot scores, so that votes and scores are evaluated alike.
 
-    ``first`` is the number of samples to take, from the first one on; None for all.
+    Only the ``first`` samples are kept, or all if ``first`` is None.
 
     Returns:
-        The votes as scores, and the true labels; None in place of the labels if they are unknown.
+        ``(outputs, labels)``, where ``labels`` is None if the true labels are unknown.
 
     Raises:
         DataError: models have different samples, or a vote or label is not valid.
@@ -78,7 +78,7 @@ def votes_in(
 
 
 def _refusals(stored: StoredOutputs, truth: TrueLabels | None) -> list[str]:
-    """Return the votes that are sentences in which a language model refuses to answer."""
+    """Return the votes that are refusals by a language model, unless they are also true labels."""
     true = () if truth is None else truth.values
     return [
         text
