@@ -1,4 +1,4 @@
-"""Run a command of ``poqi``, and print a message if it fails or the user presses Ctrl-C.
+"""Run a ``poqi`` command, and report errors and Ctrl-C.
 
 Each command has a file in :mod:`poqi.commands`.
 """
@@ -40,16 +40,16 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def _end(number: int, frame: FrameType | None) -> None:
-    """End the process at once after Ctrl-C, while modules are still being imported.
+    """Exit immediately on Ctrl-C during start-up, while modules are still being imported.
 
-    Python would raise an exception, which the imported modules could turn into another one.
+    A module being imported could otherwise turn the ``KeyboardInterrupt`` into another exception.
     """
     os.write(2, f"poqi: {INTERRUPTED}\n".encode())
     os._exit(Exit.INTERRUPTED)
 
 
 def entry() -> None:
-    """Run ``poqi`` with the arguments on the command line, and end the process."""
+    """Run ``poqi`` with ``sys.argv``, and exit with the command's status."""
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
         signal.signal(signal.SIGINT, _end)
     # If the user presses Ctrl-C while Python shuts down, the exit status must not change.

@@ -1,6 +1,6 @@
-"""Old names of commands, options and Python modules, and what has replaced them.
+"""Old names of commands, options and Python modules, and their replacements.
 
-Most still work: they stand for today's names.  For others, an error says what to use instead.
+Most still work as aliases.  The others raise an error that says what to use instead.
 """
 
 import sys
@@ -11,7 +11,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import TYPE_CHECKING, ParamSpec, TypeVar
 
-if TYPE_CHECKING:  # Importing it loads thirty modules.
+if TYPE_CHECKING:  # At run time, this import would load thirty modules.
     from importlib.abc import Loader
 else:
     Loader = object
@@ -78,15 +78,14 @@ OLD_NAMES: Mapping[str, str] = {
     "checker.system.Outcome": "poqi_checker.system.Outcome",
     "runner.outputs_file.read_outputs": "poqi_runner.models_and_labels.outputs_file.read_outputs",
 }
-"""Today's name, or advice, for each old command, option and importable name.  An empty text means
-that the option is ignored."""
+"""Old command, option or importable name -> its current name, or :class:`Gone` if it was removed.
+An empty string marks an option that is accepted but ignored."""
 
 
 def command_today(name: str) -> list[str]:
-    """Return today's name of a command, as a list of words.
+    """Return the current name of a command, as a list of words.
 
-    For example, the old name ``replay`` gives ``["trace", "replay"]``.  Names that are still valid
-    stay the same.
+    For example, the old name ``replay`` gives ``["trace", "replay"]``.  Other names are unchanged.
 
     Raises:
         CommandError: the command was removed.
@@ -95,7 +94,7 @@ def command_today(name: str) -> list[str]:
 
 
 def options_today(command: str, options: Sequence[str]) -> list[str]:
-    """Replace old names of options by today's names.
+    """Replace old option names by their current names.
 
     Raises:
         CommandError: an option was removed.
@@ -114,7 +113,7 @@ def options_today(command: str, options: Sequence[str]) -> list[str]:
 
 
 def _today(name: str, typed: str) -> str:
-    """Return today's name of a command or option.
+    """Return the current name of a command or option.
 
     Args:
         name: the name with its command, such as ``check --cluster``.
@@ -126,7 +125,7 @@ def _today(name: str, typed: str) -> str:
     new = OLD_NAMES.get(name, typed)
     if isinstance(new, Gone):
         from poqi.command_line.errors import (
-            CommandError,  # Programs that import poqi do not need it.
+            CommandError,  # Lazy, to keep ``import poqi`` fast.
         )
 
         raise CommandError(f"{typed} was removed; {new}")
@@ -134,7 +133,7 @@ def _today(name: str, typed: str) -> str:
 
 
 def renamed(**names: str) -> Callable[[Callable[_P, _Result]], Callable[_P, _Result]]:
-    """Let a function also accept the old names of some arguments, given as ``old="new"``."""
+    """Return a decorator that accepts old names of keyword arguments, given as ``old="new"``."""
 
     def decorate(function: Callable[_P, _Result]) -> Callable[_P, _Result]:
         @wraps(function)
@@ -150,24 +149,24 @@ def renamed(**names: str) -> Callable[[Callable[_P, _Result]], Callable[_P, _Res
 
 
 class _OldModules(Loader):
-    """Importer for modules that earlier releases had, such as ``checker.model``."""
+    """Import hook for module names from earlier releases, such as ``checker.model``."""
 
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        """Return what Python needs to import an old module; None for any other module."""
+        """Return a module spec if ``name`` is an old module; otherwise None."""
         if any(old.startswith(f"{name}.") for old in OLD_NAMES):
             return ModuleSpec(name, self, is_package=True)
         return None
 
     def create_module(self, spec: ModuleSpec) -> None:
-        """Let Python create an empty module."""
+        """Return None, so that Python creates an empty module."""
 
     def exec_module(self, module: ModuleType) -> None:
-        """Let an old module take each of its names from the module that has it today."""
+        """Make an old module forward attribute lookups to their current locations."""
 
         def attribute(name: str) -> object:
-            """Import a name of an old module from where it is today."""
+            """Import an attribute of the old module from its current location."""
             new = OLD_NAMES.get(f"{module.__name__}.{name}")
             if new is None:
                 raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
@@ -178,6 +177,6 @@ class _OldModules(Loader):
 
 
 def find_old_modules() -> None:
-    """Let programs import modules by the names that they had in earlier releases."""
+    """Install the import hook that keeps old module names importable."""
     if not any(isinstance(finder, _OldModules) for finder in sys.meta_path):
         sys.meta_path.append(_OldModules())

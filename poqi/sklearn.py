@@ -1,6 +1,6 @@
-"""Classifier for scikit-learn that lets models vote, and stays right even if some of them lie.
+"""Voting classifier for scikit-learn that tolerates lying models.
 
-It needs ``pip install scikit-learn``.
+Requires ``pip install scikit-learn``.
 """
 
 from collections.abc import Sequence
@@ -17,15 +17,13 @@ from poqi_runner.large_arrays import AnyArray
 
 
 class RobustVotingClassifier(VotingClassifier):
-    """Classifier whose answers stay right even if some of its models lie or were poisoned.
-
-    It is used like ``VotingClassifier`` of scikit-learn.
+    """Variant of scikit-learn's ``VotingClassifier`` that tolerates lying or poisoned models.
 
     Args:
         estimators: the models with their names, as for ``VotingClassifier``.
-        faults: f, the largest number of lying models that the vote must tolerate.  By default the
-            largest f with N >= 3f+1, where N is the number of models.
-        n_jobs: the number of models that are trained at the same time.
+        faults: f, the maximum number of liars to tolerate.  By default the largest f with N >=
+            3f+1, where N is the number of models.
+        n_jobs: the number of models to train in parallel.
         verbose: True to print how long the training takes.
 
     Example:
@@ -61,7 +59,7 @@ class RobustVotingClassifier(VotingClassifier):
         self.verbose = verbose
 
     def predict(self, X: ArrayLike) -> AnyArray:  # noqa: N803
-        """Return the agreed class of each sample, or else the class with the most votes."""
+        """Return each sample's agreed class, or the plurality class if it is undecided."""
         agreed = self.agreement(X)
         labels = agreed.labels.copy()
         for sample in agreed.undecided:

@@ -1,1 +1,1 @@
-"""What all commands share: help, error messages, colours, progress, and writing of files."""
+"""Code shared by all commands: help, errors, colours, progress and output files."""

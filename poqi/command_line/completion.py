@@ -1,4 +1,4 @@
-"""Suggest values of options, such as names of properties, when the user presses the Tab key."""
+"""Tab completion of commands and option values, such as property names."""
 
 import argparse
 import os
@@ -13,7 +13,7 @@ from poqi_core.readings import REGISTER
 
 
 def complete() -> None:
-    """Print the words that can follow on the line that the user is typing, and end the process."""
+    """Print the completions for the current command line, and exit."""
     typed = os.environ["COMP_LINE"][: int(os.environ["COMP_POINT"])].split()[1:]
     parser = argparse.ArgumentParser(prog="poqi")
     commands = parser.add_subparsers()
@@ -21,13 +21,13 @@ def complete() -> None:
     for name in COMMANDS:
         *family, word = name.split()
         command = (families[family[0]] if family else commands).add_parser(word)
-        if typed[: len(family) + 1] == [*family, word]:  # Importing all commands takes long.
+        if typed[: len(family) + 1] == [*family, word]:  # Importing every command would be slow.
             module_of(name).configure(command)
     argcomplete.autocomplete(parser, always_complete_options=False, default_completer=_Values())
 
 
 class _Values(BaseCompleter):
-    """Suggestions for the value of an option, such as names of properties or of files."""
+    """Completer for option values: readings, property names or file names."""
 
     def __call__(
         self,

@@ -1,4 +1,4 @@
-"""Exit statuses, and errors of all commands: Ctrl-C, missing packages, no memory, bugs in PoQI."""
+"""Exit statuses and common errors: Ctrl-C, missing packages, out of memory, bugs."""
 
 import errno
 import re
@@ -15,9 +15,9 @@ class Exit(IntEnum):
     VIOLATED = 1
     """Exit status if a property is violated, or a recorded run no longer has the same result."""
     MISUSE = 2
-    """Exit status if an option or a file is wrong."""
+    """Exit status if an option or a file is invalid."""
     UNDETERMINED = 3
-    """Exit status if there is no result, for example because a limit of time was reached."""
+    """Exit status if there is no result, for example because a time limit was reached."""
     FAILED = 4
     """Exit status after a failure of PoQI or the machine, such as a bug or a full disk."""
     INTERRUPTED = 130
@@ -36,7 +36,7 @@ class Exit(IntEnum):
 
 
 class CommandError(Exception):
-    """Error that is printed in one line.  It says what is wrong, where, and what to do."""
+    """Error that is reported as one line saying what is wrong, where, and what to do."""
 
     def __init__(self, message: str, status: Exit = Exit.MISUSE) -> None:
         super().__init__(message)
@@ -49,19 +49,18 @@ _ARGUMENTS = {
     r"(?:options|classes)=\[.*?\]": "--classes",
     r"(?:options|classes)=": "--classes",
 }
-"""Patterns for arguments of ``poqi.agree`` in an error message, with the option of the command line
-that replaces each argument."""
+"""Regex for a ``poqi.agree`` argument in an error message -> the equivalent command-line option."""
 
 
 def with_options(message: str) -> str:
-    """Replace arguments of ``poqi.agree`` in an error message by options of the command line."""
+    """Rewrite ``poqi.agree`` arguments in an error message as command-line options."""
     for argument, option in _ARGUMENTS.items():
         message = re.sub(argument, option, message)
     return message
 
 
 def with_arguments(message: str) -> str:
-    """Replace options of ``poqi check`` in an error message by arguments of ``poqi.check``.
+    """Rewrite ``poqi check`` options in an error message as ``poqi.check`` arguments.
 
     For example, ``--network rounds`` becomes ``network='rounds'``.
     """
@@ -69,7 +68,7 @@ def with_arguments(message: str) -> str:
 
 
 _DISK = (errno.ENOSPC, errno.EDQUOT, errno.EIO)
-"""Errors of the operating system for a disk that is full or fails."""
+"""Values of ``errno`` that indicate a full or failing disk."""
 
 
 def status_of(error: CommandError) -> Exit:
@@ -96,14 +95,14 @@ _EXTRAS = {
     "z3": "prove",
     **dict.fromkeys(("aiohttp", "cryptography", "msgspec", "nacl", "PIL", "uvloop"), "cluster"),
 }
-"""For each package the NAME with which ``pip install 'poqi[NAME]'`` installs it."""
+"""Optional package -> the extra that installs it, as in ``pip install 'poqi[EXTRA]'``."""
 
 
 _NOT_ON_WINDOWS = ("fcntl", "resource")
 
 
 def advice_for(package: str | None) -> str | None:
-    """Return how to install a missing package; None if PoQI never needs it."""
+    """Return advice on how to get a missing package; None if it is not a known dependency."""
     if package in _NOT_ON_WINDOWS:
         return "this does not work on Windows itself; run it in WSL (wsl --install)"
     if package in _EXTRAS:
@@ -116,14 +115,14 @@ INTERRUPTED = "interrupted; nothing was written"
 """Message of a command that ended without a result, because the user pressed Ctrl-C."""
 
 _REFUSALS = ("failed to map segment", "can't start new thread")
-"""Parts of the messages that libraries print if they get no memory."""
+"""Fragments of library error messages that indicate a lack of memory."""
 
 
 _SCARCE = {
     errno.EMFILE: "open files (ulimit -n)",
     errno.EAGAIN: "processes (ulimit -u)",
 }
-"""Resources that a shell can limit, by the number of the error that occurs when they run out."""
+"""Value of ``errno`` -> the exhausted resource, with the ``ulimit`` option that limits it."""
 
 
 def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
@@ -132,8 +131,8 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
     ``arguments`` are the words after ``poqi`` on the command line, for a bug report.
 
     Raises:
-        Exception: ``error`` itself, if the command did not expect it and Python runs in its
-            development mode.  So ``python -X dev -m poqi`` shows where a bug is.
+        Exception: ``error`` itself, if it is unexpected and Python is in development mode, so that
+            ``python -X dev -m poqi`` shows the traceback.
     """
     if isinstance(error, CommandError):
         return str(error), status_of(error)
@@ -147,8 +146,8 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
 
 
 def _failed(error: BaseException, arguments: Sequence[str]) -> str:
-    """Return the message for an error that no command expects, such as a full disk or a bug."""
-    # Imported only here, so that commands start fast.
+    """Return the message for an unexpected error, such as a full disk or a bug."""
+    # Lazy import, so that commands start fast.
     from poqi_checker.budget import CapacityError
 
     if any(map(_lacks_memory, _chain(error))):
@@ -158,7 +157,7 @@ def _failed(error: BaseException, arguments: Sequence[str]) -> str:
         )
     if isinstance(error, CapacityError):
         return str(error)
-    # Only commands with several processes load this module.
+    # Avoid the import: if the module is not loaded, no worker process can have failed.
     futures = sys.modules.get("concurrent.futures")
     if futures is not None and isinstance(error, futures.BrokenExecutor):
         return "a worker process was killed, perhaps for lack of memory; fewer --workers need less"

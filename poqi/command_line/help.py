@@ -32,7 +32,7 @@ For completion by Tab, run: eval "$(poqi --completion bash)"   (or zsh, or fish)
 The file - is standard input or output.  Exit status: 0 holds or done, 1 violated, 2 wrong use,
 3 not found out, 4 PoQI or the machine failed, 130 interrupted.
 """
-"""Text of ``poqi --help``, into which the list of commands is put."""
+"""Template of ``poqi --help``; ``{commands}`` is replaced by the list of commands."""
 
 
 def _overview() -> str:
@@ -46,16 +46,16 @@ def _overview() -> str:
 
 
 def _listed(names: Iterable[str]) -> str:
-    """Return a line about each command, with its name and what it does."""
+    """Return one line per command, with its name and summary."""
     return "".join(f"  {name.split()[-1]:<11}{_summary(name)}\n" for name in names)
 
 
 def _summary(name: str) -> str:
-    """Return what a command does, from the first line of its file."""
+    """Return a command's summary, which is the first line of its module docstring."""
     if name in FAMILIES:
         members = ", ".join(one.split()[1] for one in _members(name))
         return "\n             ".join(wrap(f"{FAMILIES[name]}: {members}", 87))
-    # The file is read and not imported, since to import all commands takes long.
+    # Read the file instead of importing it, as importing every command would be slow.
     with Path(commands.__path__[0], f"{name.replace(' ', '_')}.py").open(encoding="utf-8") as text:
         return text.readline().strip('"\n')
 
@@ -72,7 +72,7 @@ def prepare(arguments: Sequence[str]) -> Callable[[], int]:
         arguments: the words after ``poqi`` on the command line.
 
     Raises:
-        CommandError: there is no such command, or its options do not make sense.
+        CommandError: there is no such command, or its options are invalid.
     """
     match arguments:
         case []:
@@ -111,7 +111,7 @@ def prepare(arguments: Sequence[str]) -> Callable[[], int]:
 
 
 class Parser(argparse.ArgumentParser):
-    """Parser of options that raises a :class:`CommandError` instead of ending the process."""
+    """Argument parser that raises :class:`CommandError` instead of exiting on an error."""
 
     def __init__(self, program: str, purpose: str, width: int) -> None:
         """Create the parser of a command, whose help begins with the text ``purpose``."""
@@ -143,7 +143,7 @@ def arguments_of(name: str, words: Sequence[str]) -> argparse.Namespace:
         words: the words after it on the command line.
 
     Raises:
-        CommandError: the options do not make sense.
+        CommandError: the options are invalid.
         SystemExit: the user asked for the help, which was printed.
     """
     module = module_of(name)

@@ -1,14 +1,14 @@
-"""Which values options accept for whole numbers, seconds and models."""
+"""Validation of option values: whole numbers, seconds and models."""
 
 import argparse
 from collections.abc import Callable
 
 
 def whole_number_from(least: int) -> Callable[[str], int]:
-    """Return a function that converts an option to a whole number from ``least`` on."""
+    """Return an argparse type that accepts integers of at least ``least``."""
 
     def number(text: str) -> int:
-        """Convert a text to a whole number."""
+        """Parse an integer, and check its lower bound."""
         if int(text) < least:
             raise argparse.ArgumentTypeError(f"must be at least {least}, not {text}")
         return int(text)
@@ -17,14 +17,14 @@ def whole_number_from(least: int) -> Callable[[str], int]:
 
 
 def seconds(text: str) -> float:
-    """Convert a text to a number of seconds above 0."""
+    """Parse a positive number of seconds."""
     if not float(text) > 0:
         raise argparse.ArgumentTypeError(f"must be more than 0, not {text}")
     return float(text)
 
 
 def model_name(text: str) -> str:
-    """Check that a text names a model: ``module:function``, or the address of a server."""
+    """Validate a model name: ``module:function``, or the URL of a server."""
     module, _, function = text.partition(":")
     if not module or not function:
         raise argparse.ArgumentTypeError(

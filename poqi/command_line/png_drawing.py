@@ -1,4 +1,4 @@
-"""Convert drawings to PNG: how many pixels they get, and which fonts."""
+"""Convert SVG drawings to PNG: resolution and fonts."""
 
 import re
 from zlib import crc32
@@ -6,21 +6,21 @@ from zlib import crc32
 from poqi.command_line.errors import CommandError
 
 _LARGER = 2
-"""Width of the PNG in pixels, divided by the width of the drawing."""
+"""Zoom factor from the SVG drawing to the PNG."""
 
 _FONTS = ("Arial", "DejaVu Sans", "Liberation Sans", "Noto Sans", "Helvetica")
-"""Fonts for the text in a PNG.  The first one that the machine has is used."""
+"""Fonts for the text in a PNG, in order of preference."""
 
 _WORD = '<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"><text y="9" {}>A</text></svg>'
-"""Drawing of the word "A", to test whether the machine has a font."""
+"""SVG template with the single letter "A", for testing whether a font is installed."""
 
 
 def png(svg: str) -> bytes:
-    """Convert a drawing from SVG to PNG, with the colours for light backgrounds.
+    """Render an SVG drawing as PNG, in the light colour scheme.
 
     Raises:
         ModuleNotFoundError: the package ``resvg_py`` is not installed.
-        CommandError: the machine lacks usual fonts, such as Arial and DejaVu Sans.
+        CommandError: none of the fonts in ``_FONTS`` is installed.
     """
     from resvg_py import svg_to_bytes
 
@@ -34,7 +34,7 @@ def png(svg: str) -> bytes:
     light = re.sub(r"@media[^{]*\{.*?\}\s*\}", "", svg, count=1, flags=re.S)
     light = re.sub(r"var\((--\w+)\)", lambda found: colours[found[1]], light)
     picture = bytes(svg_to_bytes(light, zoom=_LARGER, sans_serif_family=font))
-    # Commands overwrite only files in which they find these words.
+    # Insert a text chunk that marks the file as PoQI's, so that a later run may overwrite it.
     mark = b"tEXtSoftware\0Created by PoQI"
     length, check = len(mark) - 4, crc32(mark)
     return picture[:33] + length.to_bytes(4) + mark + check.to_bytes(4) + picture[33:]

@@ -1,7 +1,7 @@
-"""The line that shows how far a long command is: when it appears, how often, and its text.
+"""Progress line of long commands: when it appears, how often, and its text.
 
-In a terminal, a line appears after two seconds and is updated.  In a file or a pipe, there is a new
-line every half minute.
+In a terminal, the line appears after two seconds and is updated in place.  A file or pipe gets a
+new line every 30 seconds.
 """
 
 import os
@@ -18,39 +18,41 @@ if TYPE_CHECKING:
 
 
 _PATIENCE = 2.0
-"""Seconds after the start of a command until a terminal shows the line with its progress."""
+"""Seconds from the start of a command until the progress line appears in a terminal."""
 
 _PAUSE = 0.2
-"""Seconds between two updates of the line in a terminal."""
+"""Seconds between updates of the progress line in a terminal."""
 
 _PAUSE_IN_A_FILE = 30.0
-"""Seconds between two lines about the progress, if stderr is a file or a pipe."""
+"""Seconds between progress lines if stderr is a file or a pipe."""
 
 
 _FEW = 100
-"""Number of steps above which the estimate of the time left ignores the first step.  That step
-also includes the start of the work, which can take much longer than a short step."""
+"""Step count above which the estimate of the remaining time ignores the first step.  The first step
+includes start-up, which would dominate if the steps are many and short."""
 
 
 _ENOUGH_SECONDS, _ENOUGH_STEPS = 10.0, 20
-"""The time left is shown after this many seconds or steps, or after a tenth of all steps."""
+"""Warm-up before the remaining time is shown: this many seconds, this many steps, or a tenth of all
+steps, whichever comes first."""
 
 
 _SINCE = "POQI_SINCE"
-"""Environment variable with the time at which the user's command began."""
+"""Environment variable that passes the command's start time to subprocesses."""
 
 
 class _ProgressTimes:
-    """Times that decide when a command shows its progress.
+    """Timing that all progress lines of a command share.
 
-    ``next_line`` is the time of the next line if stderr is a file or a pipe.
+    ``since`` is the command's start time.  ``next_line`` is when the next line is due if stderr is
+    a file or a pipe.
     """
 
     def __init__(self) -> None:
         self.begin()
 
     def begin(self) -> None:
-        """Store when the command began, and when its next line about the progress is due."""
+        """Record the command's start time, and schedule the first progress line."""
         now = perf_counter()
         self.since = float(os.environ.get(_SINCE, now))
         self.next_line = now + _PAUSE_IN_A_FILE - (now - self.since) % _PAUSE_IN_A_FILE
@@ -60,15 +62,15 @@ progress_times = _ProgressTimes()
 
 
 def environment_of_part() -> dict[str, str]:
-    """Return the environment variables for a process that does a part of the user's command."""
-    # A part shows its progress as soon as the user has waited long enough for the whole command.
+    """Return the environment for a subprocess that does part of the current command."""
+    # Pass on the start time, so that the subprocess counts the time the user has already waited.
     return {**os.environ, _SINCE: str(progress_times.since)}
 
 
 class _ProgressLine:
-    """Line that says how far a command is, while a ``with`` block runs.
+    """Context manager that shows a progress line.
 
-    A thread updates the line, so that the seconds go on even if nothing else changes.
+    A thread refreshes the line, so that the elapsed time advances even without new progress.
     """
 
     def __init__(self) -> None:
@@ -117,25 +119,25 @@ class _ProgressLine:
 
 _writing = Lock()
 
-if hasattr(os, "register_at_fork"):  # A new process would hang if the lock were held just then.
+if hasattr(os, "register_at_fork"):  # A child forked while the lock is held would deadlock.
     os.register_at_fork(
         before=_writing.acquire, after_in_parent=_writing.release, after_in_child=_writing.release
     )
 
 
 def _write(line: str) -> None:
-    """Write text to stderr at once."""
+    """Write text to stderr, and flush it."""
     with _writing:
         print(line, end="", file=sys.stderr, flush=True)
 
 
 def _bar(done: float, total: int, unit: str) -> str:
-    """Return a bar such as ``#####....`` for the share that is done, with the numbers."""
+    """Return a progress bar such as ``#####....``, followed by the counts."""
     return f"{'#' * int(20 * done / total):.<20} {int(done):,} of {total:,} {unit}"
 
 
 class TaskProgress(_ProgressLine):
-    """Line with the name of a task and the seconds so far, for a task of unknown length."""
+    """Progress line for a task of unknown length: its name and the elapsed seconds."""
 
     def __init__(self, what: str) -> None:
         super().__init__()
@@ -146,9 +148,9 @@ class TaskProgress(_ProgressLine):
 
 
 class StepProgress(_ProgressLine):
-    """Line with a bar, the number of steps done, and the time left.
+    """Progress line with a bar, the number of steps done, and the remaining time.
 
-    If the total number of steps is unknown, the line has only the steps and the seconds so far.
+    If the total is unknown, only the steps done and the elapsed seconds are shown.
     """
 
     def __init__(self, total: int | None, unit: str) -> None:
@@ -164,7 +166,7 @@ class StepProgress(_ProgressLine):
         self._remark = remark
         if done != self._latest.done:
             is_first, self._latest = not self._latest.done, _DoneAt(perf_counter(), done)
-            # The first step includes the start, and is used only if there are few and long steps.
+            # The first step includes start-up, so ignore it unless the steps are few and long.
             if is_first and (done != 1 or (self._total or 0) > _FEW):
                 self._history = deque([self._latest])
             self._keep(self._latest)
@@ -176,10 +178,9 @@ class StepProgress(_ProgressLine):
         self(done, remark)
 
     def _keep(self, latest: "_DoneAt") -> None:
-        """Store the latest number of steps for the estimate of the time left, and drop old numbers.
+        """Add a measurement to the sliding window from which the remaining time is estimated.
 
-        Only the second half of the time since the start counts, because earlier steps may have been
-        slower or faster.
+        The window covers only the second half of the elapsed time, because the speed may change.
         """
         history = self._history
         if latest.time - history[-1].time >= _PAUSE / 2:
@@ -214,12 +215,12 @@ class _DoneAt(NamedTuple):
 
 
 class SearchProgress(_ProgressLine):
-    """Line that says how far a search of the checker is: states, speed and memory."""
+    """Progress line for a search of the checker: states, speed and memory."""
 
     _latest: "Progress | None" = None
 
     def report(self, progress: "Progress") -> None:
-        """Show how far the search is now."""
+        """Update the line with the current progress of the search."""
         self._latest = progress
         self._show()
 
@@ -230,7 +231,7 @@ class SearchProgress(_ProgressLine):
 
 
 def in_a_line(progress: "Progress", seconds: float) -> str:
-    """Return a line that says how far a search of the checker is."""
+    """Format the progress of a search as one line."""
     parts = [f"{progress.states:,} states", f"{progress.states / seconds:,.0f}/s"]
     if progress.instances > 1 and progress.done < progress.instances:
         parts.insert(0, _bar(progress.done, progress.instances, "instances"))

@@ -1,4 +1,4 @@
-"""Options ``--profile`` and ``--reading`` for the protocol's rules, with the default profile."""
+"""Options ``--profile`` and ``--reading``, and the default profile."""
 
 import argparse
 
@@ -30,10 +30,10 @@ def add_reading_option(parser: argparse._ActionsContainer) -> None:
 
 
 def readings_of(arguments: argparse.Namespace) -> Readings:
-    """Return the rules of the protocol that the options choose.
+    """Return the readings that ``--profile`` and ``--reading`` select.
 
     Raises:
-        CommandError: a rule does not exist, is given twice, or is not of the form NAME=VALUE.
+        CommandError: a reading is unknown, given twice, or not of the form NAME=VALUE.
     """
     changes: dict[str, str] = {}
     for text in arguments.reading:
@@ -55,10 +55,10 @@ def readings_of(arguments: argparse.Namespace) -> Readings:
 
 
 def readings_for_classes(arguments: argparse.Namespace) -> Readings:
-    """Return the rules of the protocol that the options choose, for answers that are classes.
+    """Return the selected readings, and check that they suit a classification task.
 
     Raises:
-        CommandError: a rule is only for answers that are numbers, or is not valid.
+        CommandError: a reading is invalid, or is ``outcome=median``, which needs numeric answers.
     """
     readings = readings_of(arguments)
     if readings.outcome == "median":
@@ -75,8 +75,8 @@ def changes_of(readings: Readings, profile: Readings) -> list[str]:
 
 
 def _gone(reading: str) -> str | None:
-    """Return the fixed value of a rule that was an option in earlier releases; None for others."""
-    # Imported late, so that commands start fast.
+    """Return the now fixed value of a removed reading; None if ``reading`` was not removed."""
+    # Lazy import, so that commands start fast.
     from poqi_traces.files.removed_settings import REMOVED_READINGS
 
     return REMOVED_READINGS.get(reading)

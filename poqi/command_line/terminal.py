@@ -1,4 +1,4 @@
-"""How text fits the terminal: length of lines, colours of verdicts, columns of tables."""
+"""Terminal output: line width, colours of verdicts, and table columns."""
 
 import errno
 import io
@@ -17,35 +17,35 @@ if TYPE_CHECKING:
 
 
 _WITHOUT_TERMINAL = 96
-"""Largest number of characters in a line of a file or a pipe."""
+"""Line width, in characters, if the output is a file or a pipe."""
 
 _COLOURS = {"holds": 32, "proved": 32, "violated": 31, "refuted": 31, "undetermined": 33}
-"""Colour of each verdict, as a code for the terminal."""
+"""Verdict -> ANSI colour code."""
 
 _VERDICT = re.compile(rf"^(\s*\S+ {{2,}})({'|'.join(_COLOURS)})\b", re.M)
-"""Pattern for the name of a property with its verdict after it.  The verdict is shown in colour."""
+"""Pattern for a property name followed by its verdict, used to colour the verdict."""
 
 
 def columns() -> int:
-    """Return the number of characters that fit into a line."""
+    """Return the width of the terminal, in characters."""
     return shutil.get_terminal_size((_WITHOUT_TERMINAL, 0)).columns
 
 
 _CONTROLS = re.compile(
     "[\x00-\x08\x0a-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]"
 )
-"""Characters that would break the line, or change its colour or direction."""
+"""Control characters that would break a line, or change its colour or text direction."""
 
 
 def printable(line: str) -> str:
-    """Replace control characters, such as line breaks, by codes that can be read."""
+    """Replace control characters, such as line breaks, by escape sequences."""
     return _CONTROLS.sub(lambda found: ascii(found[0])[1:-1], line)
 
 
 def fitted(text: str) -> str:
-    """Break lines to the width of the terminal, and give verdicts their colours.
+    """Wrap lines to the width of the terminal, and colour the verdicts.
 
-    Lines with a command stay whole, so that they can be copied.
+    Lines that start with ``poqi`` are not wrapped, so that the command can be copied.
     """
     width = columns()
     lines: list[str] = []
@@ -87,20 +87,20 @@ def print_warnings(command: str, warnings: Sequence[str]) -> None:
 
 
 def has_colours() -> bool:
-    """Return whether the terminal shows colours, and the user has not switched them off."""
+    """Return whether stdout is a terminal and ``NO_COLOR`` is not set."""
     return sys.stdout.isatty() and not os.environ.get("NO_COLOR")
 
 
 _CLOSED_PIPE = (errno.EPIPE, errno.EINVAL)
-"""Errors of writing to a pipe that the reader has closed, on Unix and on Windows."""
+"""Values of ``errno`` for writing to a closed pipe, on Unix and on Windows."""
 
 
 class _Stream(io.RawIOBase):
-    """Output that is discarded after the first write that fails, so that the command can go on."""
+    """Output stream that discards all data after a failed write, so the command can continue."""
 
     def __init__(self, stream: TextIO, *, reports_errors: bool) -> None:
-        """Wrap an output stream; ``reports_errors`` is true if a failed write is an error."""
-        self._stream = stream  # Python closes the output when nothing refers to it any more.
+        """Wrap an output stream; with ``reports_errors``, the first failed write raises."""
+        self._stream = stream  # Keep a reference, or garbage collection would close the stream.
         # On Windows a console can only be written through this inner stream.
         buffer = stream.buffer
         self._opened = buffer.raw if isinstance(buffer, io.BufferedWriter) else buffer
@@ -137,10 +137,9 @@ class _Stream(io.RawIOBase):
 
 
 def open_standard_streams() -> None:
-    """Replace standard output and standard error by streams that never fail on unusual text.
+    """Replace stdout and stderr by streams that tolerate encoding errors and closed pipes.
 
-    Characters that the terminal lacks are written as codes.  If an output is closed, the text is
-    discarded.
+    Characters that cannot be encoded are escaped.  Text for a closed stream is discarded.
     """
     if sys.platform == "win32":  # Older consoles show colours only after this call.
         from colorama import just_fix_windows_console
@@ -156,9 +155,9 @@ def _null_stream() -> TextIO:
 
 
 def _text(stream: TextIO, *, reports_errors: bool) -> io.TextIOWrapper:
-    """Wrap an output stream so that it accepts all characters.
+    """Wrap an output stream so that characters it cannot encode are escaped.
 
-    ``reports_errors`` is true if a failed write is an error.
+    With ``reports_errors``, the first failed write raises.
     """
     return io.TextIOWrapper(
         io.BufferedWriter(_Stream(stream, reports_errors=reports_errors)),

@@ -1,4 +1,4 @@
-"""Divide the work of ``certify``, ``robustness`` and ``paper tables`` among several processes."""
+"""Process pool for ``certify``, ``robustness`` and ``paper tables``."""
 
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import as_completed
@@ -13,14 +13,11 @@ Result = TypeVar("Result")
 def in_processes(
     work: Callable[[Item], Result], items: Iterable[Item], workers: int
 ) -> Iterator[tuple[Item, Result]]:
-    """Call a function for each item in one of several processes, and yield the results.
+    """Apply ``work`` to each item in a process pool; yield ``(item, result)`` as each finishes.
 
-    The processes end together with this one.
-
-    Yields:
-        Each item with its result, as soon as the result is ready.
+    The workers exit when the parent process does.
     """
-    # A new process gets the function as a copy of the memory, so it need not be picklable.
+    # Forked workers inherit the function, so it need not be picklable.
     with worker_pool(workers, _begin, cast("Callable[[object], object]", work)) as pool:
         if pool is None:
             for item in items:
@@ -32,15 +29,15 @@ def in_processes(
 
 
 _work: list[Callable[[object], object]] = []
-"""Function that a worker process has to call.  The list is empty in the main process."""
+"""One-element list with the function that this worker runs; empty in the main process."""
 
 
 def _begin(work: Callable[[object], object]) -> None:
-    """Store the function that a new worker process has to call."""
+    """Initialize a worker process, and store the function that it runs."""
     serve_as_worker()
     _work.append(work)
 
 
 def _do(item: object) -> object:
-    """Call the function that :func:`_begin` has stored in this process, for one item."""
+    """Apply the function that :func:`_begin` stored to one item."""
     return _work[0](item)

@@ -1,6 +1,6 @@
-"""Check names of output files, write results to them, and warn about files left by earlier runs.
+"""Output files: check paths, write results, and warn about stale files.
 
-A file is written completely or not at all.  An existing file is only replaced if PoQI wrote it.
+Writes are atomic.  An existing file is overwritten only if PoQI wrote it.
 """
 
 import os
@@ -23,11 +23,11 @@ AGREED_NUMBERS = ("sample", "agreed_number", "lowest", "highest")
 """Columns of a table of agreed numbers."""
 
 MARK = "Created by PoQI"
-"""Words in every trace, certificate, page and picture that PoQI writes.  PoQI recognizes its own
-files by these words, and never overwrites other files."""
+"""Marker in every trace, certificate, page and picture that PoQI writes.  It identifies PoQI's own
+files, which are the only ones that PoQI overwrites."""
 
 AGREEING_MODELS = "agreeing_models"
-"""Field in a file of agreed boxes: how many models have the box."""
+"""Field in a file of agreed boxes: the number of models that detected the box."""
 
 _MARKS = (
     MARK.encode(),
@@ -35,20 +35,19 @@ _MARKS = (
     b"holds_if_one_lies.npy",
     AGREEING_MODELS.encode(),
 )
-"""Texts by which PoQI recognizes a file that it wrote.  Other files are not overwritten."""
+"""Byte strings that identify a file as written by PoQI, and so as safe to overwrite."""
 
 _NEAR = 1000
-"""Number of bytes at the beginning and at the end of a file in which PoQI looks for the texts that
-show that it wrote the file."""
+"""Number of bytes at each end of a file that are searched for ``_MARKS``."""
 
 
 def check_writable(path: Path | None) -> None:
     """Check that a result can be written to a file, before a long computation begins.
 
     Raises:
-        CommandError: the file is in a folder that does not exist or is protected; or it exists, and
-            PoQI did not write it.  Trained networks and their outputs are not overwritten either,
-            since they took long to compute.
+        CommandError: the folder is missing or read-only, or the file exists and PoQI did not write
+            it.  Trained networks and their outputs are also protected, as they are expensive to
+            recompute.
     """
     if path is None or path == STANDARD_STREAM:
         return
@@ -91,16 +90,15 @@ def check_all_writable(paths: Sequence[Path], *, prints: bool) -> None:
 
 
 def print_answer(text: str, file: Path | None) -> None:
-    """Print what a command tells its user, apart from the file that it writes.
+    """Print a command's report to stdout, or to stderr if its output file is stdout (``-``).
 
-    ``file`` is the file that the command writes, such as a trace; None if it writes none.  If this
-    is standard output, the text goes to standard error, so that the two do not mix.
+    ``file`` is the command's output file, such as a trace, or None if it writes none.
     """
     print(text, file=sys.stderr if file == STANDARD_STREAM else sys.stdout, flush=True)
 
 
 def warn_about_old_counterexample(path: Path | None) -> None:
-    """Tell the user that the file for a counterexample, if it exists, is from an earlier run."""
+    """Warn that no counterexample was found, if ``path`` exists from an earlier run."""
     if path is not None and path.is_file():
         print(f"no counterexample was found; {path} is from an earlier run", file=sys.stderr)
 
@@ -109,7 +107,7 @@ def write_result(path: Path, content: str | bytes) -> None:
     """Write the result of a command to a file, or to standard output.
 
     Raises:
-        CommandError: the file cannot be written.  An existing file has not changed.
+        CommandError: the file cannot be written.  An existing file is left unchanged.
     """
     # Other programs read this text, so it is UTF-8 even if the terminal has another encoding.
     data = content.encode() if isinstance(content, str) else content
@@ -117,7 +115,7 @@ def write_result(path: Path, content: str | bytes) -> None:
         sys.stdout.flush()
         sys.stdout.buffer.write(data)
         return
-    # Imported late, since this loads NumPy, which takes a tenth of a second.
+    # Lazy import, since this loads NumPy, which takes a tenth of a second.
     from poqi_runner.atomic_writes import write_bytes_whole
     from poqi_runner.data_errors import DataError
 

@@ -1,4 +1,4 @@
-"""Commands of ``poqi``: the help and the options of each, and the text or JSON that it prints.
+"""Commands of ``poqi``: the help, options, and text or JSON output of each.
 
 To add ``poqi hello``, write ``hello.py`` with two functions: ``configure(parser)`` declares the
 options, and ``run(arguments)`` does the work and returns an exit status.  ``poqi --help`` shows the
@@ -17,9 +17,9 @@ FAMILIES = {
     "trace": "Repeat or shorten a recorded run",
     "paper": "Repeat the experiments of the paper",
 }
-"""First words of commands with two words, and what ``poqi --help`` says about them."""
+"""Command family (the first word of a two-word command) -> its summary in ``poqi --help``."""
 
 
 def module_of(name: str) -> ModuleType:
-    """Import the file of a command."""
+    """Import the module that implements a command."""
     return import_module(f"poqi.commands.{name.replace(' ', '_')}")

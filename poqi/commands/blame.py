@@ -98,7 +98,7 @@ def _as_text(trace: poqi_traces.Trace, accusations: tuple[poqi_traces.Accusation
 
 
 def _recipient(trace: poqi_traces.Trace, step: int, author: int) -> str:
-    """Return text such as " -> node 2" if ``author`` itself sent the message of a step; else ""."""
+    """Return a suffix such as " -> node 2" if ``author`` sent this step's message; otherwise ""."""
     node, event, _ = trace.run.deliveries[step - 1]
     sent = isinstance(event, Received) and event.sender == author
     return f" -> node {node}" if sent else ""

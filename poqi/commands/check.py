@@ -102,7 +102,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Search for violations, and print which properties hold."""
-    # Imported only if needed, so that a search in PoQI's own protocol starts faster.
+    # Lazy imports, so that a check of PoQI's own protocol starts faster.
     if arguments.file is not None:
         from poqi.checking.own_protocol_commands import CHECK_OPTIONS, check_protocol, refuse_others
 
@@ -184,9 +184,9 @@ def as_json(
 ) -> str:
     """Return the result as one JSON object.
 
-    ``traces`` has, for each violated property, a run that breaks it.  ``file`` is the file for the
-    first of these runs; None if the user named none.  ``notes`` say what the search did
-    differently, if the code of the protocol was edited.
+    ``traces`` maps each violated property to a counterexample.  ``file`` is where the first
+    counterexample is written, or None.  ``notes`` describe how edits to the protocol's code
+    affected the search.
     """
     results = []
     for result in answer.results:
@@ -230,13 +230,11 @@ def as_text(
     traces: Mapping[str, poqi_traces.Trace],
     notes: Sequence[str] = (),
 ) -> str:
-    """Return the result as text for people.
+    """Format the verdicts as text, preceded by the counterexample if only one property is checked.
 
-    If the user asked for a single property, the text begins with a run that breaks the property.
-
-    ``adjective`` is a word for faulty nodes, such as "Byzantine".  ``traces`` has a run for each
-    violated property.  If the user has edited the protocol's code, ``notes`` say what the search
-    did differently because of that.
+    ``adjective`` describes the faulty nodes, such as "Byzantine".  ``traces`` maps each violated
+    property to a counterexample.  ``notes`` describe how edits to the protocol's code affected the
+    search.
     """
     width = max(len(result.name) for result in answer.results)
     lines = [_line(answer, result, width, adjective) for result in answer.results]
@@ -250,10 +248,10 @@ def as_text(
 
 
 def _effort(answer: QuestionResult) -> str:
-    """Return in words how large the search was, and how long it took."""
+    """Describe the size and duration of the search."""
     engines = sorted({result.engine for result in answer.results})
     parts = [f"engine {' and '.join(engines)}", f"{answer.seconds:.1f} s"]
-    if answer.states and engines != ["composed"]:  # This algorithm counts something else.
+    if answer.states and engines != ["composed"]:  # Its counts are not comparable.
         parts = [f"{answer.states:,} states", f"{answer.transitions:,} transitions", *parts]
     if answer.instances > 1:
         parts.insert(0, f"{answer.finished} of {answer.instances} instances finished")

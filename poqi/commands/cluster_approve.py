@@ -53,7 +53,7 @@ def run(arguments: argparse.Namespace) -> int:
 def _told(before: ClusterDescription, after: ClusterDescription) -> Iterator[str]:
     """Yield a line for each node that joins or leaves a cluster.
 
-    If the cluster will tolerate more or fewer lying nodes than before, a last line says how many.
+    If the number of tolerated liars changes, a final line gives the new number.
     """
     for number, member in enumerate(before.members):
         if after.number_of(member.key) is None:

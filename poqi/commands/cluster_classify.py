@@ -6,8 +6,8 @@ Examples:
   poqi cluster classify lab --text "I would buy it again"
 
 FILE is a picture; an array whose first axis has the inputs (.npy); a text on each line (.txt); a
-JSON value on each line (.jsonl); or a JSON list (.json).  An answer counts only if so many nodes
-have signed it that at least one of them is honest.
+JSON value on each line (.jsonl); or a JSON list (.json).  An answer counts only if enough nodes
+have signed it to include at least one honest node.
 
 Exit status: 0 done, 2 wrong options or files, 3 the nodes agree on no label, 4 no answer.
 """
@@ -60,7 +60,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 
 def _answer(cluster: Cluster, inputs: Inputs, wait: float) -> Answer:
-    """Ask the cluster, and say so if its nodes are still starting.
+    """Query the cluster, and print a notice while waiting for its nodes to start.
 
     Raises:
         ClusterError: there is no answer after ``wait`` seconds.
@@ -123,7 +123,7 @@ def _has_label(answer: Answer) -> bool:
 
 
 def _told(what: str, answer: Answer, faults: int, milliseconds: float) -> str:
-    """Return an answer as text for people, with the nodes that signed the answer."""
+    """Format an answer, with the nodes that signed it."""
     names = answer.names if _has_label(answer) else answer.names[:1]
     ties = answer.certificate.count_ties()
     signers = f"node{'s' * (len(answer.nodes) > 1)} {', '.join(map(str, answer.nodes))}"

@@ -114,7 +114,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _decimals(arguments: argparse.Namespace) -> int | None:
-    """Return how many decimals of the answers count; None if the models answer with classes.
+    """Return the number of decimals of numeric answers; None if the models answer with classes.
 
     Raises:
         CommandError: options contradict each other.

@@ -5,8 +5,8 @@ Examples:
   poqi cluster remove lab node4
 
 Nodes with higher numbers move down by one: node 5 becomes node 4, but its folder is still
-lab/node5.  So a number can later mean two nodes.  If the command then asks which one you mean, name
-the folder of the node, or add --yes to remove the node that has this number now.
+lab/node5.  A number can thus become ambiguous.  If the command asks which node you mean, name its
+folder, or add --yes to remove the node that has this number now.
 """
 
 import argparse

@@ -1,6 +1,6 @@
 """Start a node, or all nodes of a cluster that are on this machine.
 
-A node runs until Ctrl-C.  After a crash, start it again: it continues where it was.
+A node runs until Ctrl-C.  After a crash, start it again: it resumes where it stopped.
 """
 
 import argparse

@@ -58,14 +58,14 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _pages_for(scenario: Scenario) -> PoqiPages:
-    """Create the pages for PoQI's own protocol, and show progress, as this can take seconds."""
+    """Create the explorer pages for PoQI's own protocol, showing progress in the meantime."""
     with TaskProgress("listing what can happen"):
         _ = scenario.system
     return PoqiPages(scenario)
 
 
 def _pages(arguments: argparse.Namespace) -> Pages:
-    """Create the pages for what the user named: a recorded run, a Python file, or options.
+    """Create the explorer pages for a trace file, a Python file, or the command-line options.
 
     Raises:
         CommandError: a file cannot be used, or options are missing.

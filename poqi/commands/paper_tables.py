@@ -71,7 +71,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Do the experiments that have no stored result yet, and print the tables."""
+    """Run the experiments that have no stored result yet, and print the tables."""
     folder: Path = arguments.output
     try:
         folder.mkdir(parents=True, exist_ok=True)

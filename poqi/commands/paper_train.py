@@ -57,7 +57,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 
 def add_data_options(parser: argparse.ArgumentParser) -> None:
-    """Declare the options for the data set and the device, which two commands share."""
+    """Declare the data set and device options of ``paper train`` and ``paper outputs``."""
     names = [known.name for known in DATA_SETS]
     parser.add_argument(
         "--data-set",
@@ -145,5 +145,5 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _epochs(count: int) -> str:
-    """Return a number with its noun, such as ``2 epochs``."""
+    """Format a number of epochs, such as ``2 epochs``."""
     return "1 epoch" if count == 1 else f"{count} epochs"

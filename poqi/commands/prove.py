@@ -32,7 +32,7 @@ from poqi_checker.poqi_protocol.proofs.solver import (
 from poqi_core.version import format_fields
 
 Proof: TypeAlias = tuple[Theorem, list[LemmaResult]]
-"""Theorem with the result of each step of its proof."""
+"""Pair of a theorem and the results of its lemmas."""
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -55,7 +55,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Prove the theorems that the options choose, and print the results."""
+    """Prove the selected theorems, and print the results."""
     chosen = _chosen(arguments.only)
     if arguments.list:
         print(fitted("\n\n".join(f"{theorem.name}\n{_stated(theorem)}" for theorem in chosen)))
@@ -96,7 +96,7 @@ def _chosen(names: list[str] | None) -> tuple[Theorem, ...]:
 
 
 def _verdict(answers: list[LemmaResult]) -> ProofVerdict:
-    """Return whether a theorem is proved, from the results of all steps."""
+    """Return a theorem's verdict, which is the worst verdict of its lemmas."""
     return worst(answer.verdict for answer in answers)
 
 
@@ -105,7 +105,7 @@ def _stated(theorem: Theorem) -> str:
 
 
 def _as_text(theorem: Theorem, answers: list[LemmaResult]) -> str:
-    """Return the result for one theorem as text, with each step that failed."""
+    """Format the result for one theorem, listing each lemma that was not proved."""
     took = sum(answer.seconds for answer in answers)
     lines = [f"{theorem.name:<24}{_verdict(answers).value:<14}{took:6.2f} s", _stated(theorem)]
     for answer in answers:

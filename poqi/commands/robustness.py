@@ -40,7 +40,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Compute how many samples stay right if models lie, and print the table."""
+    """Compute the accuracy with up to two liars, and print the table."""
     readings = readings_for_classes(arguments)
     try:
         outputs, labels = outputs_and_labels(arguments)

@@ -94,11 +94,11 @@ def _drawn(way: str, trace: poqi_traces.Trace, *, everything: bool) -> str | byt
 
 
 def _as_asked(way: str, picture: str) -> str | bytes:
-    """Convert a picture from SVG to the format ``way``, which is ``svg`` or ``png``."""
+    """Return ``picture`` in the format ``way``: unchanged for ``svg``, rendered for ``png``."""
     if way == "svg":
         return picture
     from poqi.command_line.png_drawing import (
-        png,  # Imported only for PNG files, which few people write.
+        png,  # Lazy import, as PNG output is rare.
     )
     from poqi.command_line.worker_processes import in_processes
 
@@ -127,7 +127,7 @@ def _show_own(
             "nodes": [name for name, _ in trace.run.begins],
             "byzantine": list(dict.fromkeys(it for step in trace.run.every for it in step.liars)),
             "scope": trace.scope,
-            "departure": None,  # A comparison would run the Python file of the protocol.
+            "departure": None,  # Not checked, as a replay would execute the protocol's file.
         }
         print(
             json.dumps({**format_fields(1, "schema"), **told, **run_as_json(trace.run)}, indent=1)

@@ -136,7 +136,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _campaign(arguments: argparse.Namespace) -> Campaign:
-    """Convert the options to a description of the random runs to try."""
+    """Build the settings of the random runs from the command-line options."""
     budget: float | None = arguments.max_seconds
     runs: int | None = arguments.runs
     seed: int | None = arguments.seed
@@ -151,7 +151,7 @@ def _campaign(arguments: argparse.Namespace) -> Campaign:
 
 
 def _predictions(run: Run) -> str:
-    """Return what the model of each node predicts, in the form of the option ``--predictions``."""
+    """Format the nodes' predictions in the syntax of ``--predictions``."""
     nodes = range(run.config.nodes)
     return ",".join(pattern_text(tuple(map(row.get, nodes))) for row in run.predicted)
 
@@ -159,7 +159,7 @@ def _predictions(run: Run) -> str:
 def _as_json(campaign: Campaign, simulated: Simulated, scope: str, trace: Path | None) -> str:
     """Return the result as one JSON object.
 
-    ``trace`` is the file with a run that breaks the first violated property; None if there is none.
+    ``trace`` is the file with the counterexample to the first violated property, or None.
     """
     traced = next((result.name for result in simulated.results if result.run is not None), None)
     return json.dumps(
@@ -207,7 +207,7 @@ def _as_text(campaign: Campaign, simulated: Simulated, scope: str) -> str:
 
 
 def _finding(result: SimulatedProperty, runs: int) -> str:
-    """Return in words whether the runs break a property."""
+    """Describe whether, and how often, the runs violate a property."""
     if result.run is None:
         if runs and result.vacuous == runs:
             return "undetermined: its premise never occurred"

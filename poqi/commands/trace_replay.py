@@ -25,7 +25,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Repeat the run, and print whether the result is the same."""
+    """Replay the run, and print whether the result is the same."""
     name: str = arguments.file
     trace = load_any(name)
     if isinstance(trace, poqi_traces.OwnTrace):
@@ -56,7 +56,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _replay_own(name: str, trace: poqi_traces.OwnTrace, *, as_json: bool) -> int:
-    """Repeat a run of a user's own protocol, and print whether the result is the same."""
+    """Replay a run of a user's own protocol, and print whether the result is the same."""
     departed, steps = replay_own(name, trace), len(trace.run.every)
     if as_json:
         document = {

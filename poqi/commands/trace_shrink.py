@@ -4,8 +4,8 @@ Examples:
   poqi trace shrink walk.itf.json -o short.itf.json
   poqi trace shrink walk.itf.json | poqi show -
 
-Steps are left out as long as the run still breaks the same property.  If it is a run of your own
-protocol, the Python file of the protocol is run.
+Steps are left out as long as the run still breaks the same property.  For a run of your own
+protocol, this executes the protocol's Python file.
 
 Exit status: 0 done, 1 the run has another result today, 2 it breaks no property.
 """
