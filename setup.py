@@ -1,8 +1,7 @@
-"""Make the description of the package from the README, with links that work outside the repository.
+"""Build the package description from the README, with absolute links.
 
-Relative links and pictures lead to the address that ``pyproject.toml`` calls ``Repository`` in
-``[project.urls]``.  If there is no such address, links and pictures become plain text.  Everything
-else about the package is in ``pyproject.toml``.
+Relative links and pictures are resolved against the ``Repository`` URL in ``pyproject.toml``, or
+become plain text if there is none.  All other metadata is in ``pyproject.toml``.
 """
 
 import re
@@ -15,10 +14,9 @@ ROOT = Path(__file__).parent
 
 
 def described(readme: str, repository: str | None) -> str:
-    """Return ``readme`` with links and pictures that also work outside the repository.
+    """Return ``readme`` with relative links and pictures resolved against ``repository``.
 
-    Relative links lead to the address ``repository``.  If this is None, links and pictures become
-    plain text.
+    If ``repository`` is None, they become plain text.
     """
 
     def link(match: re.Match[str]) -> str:

@@ -1,9 +1,9 @@
-"""Measure how long typical ``poqi`` commands take, and print the target time of each command.
+"""Time typical ``poqi`` commands against their target times.
 
     python benchmarks/check.py
 
-The times in the first table include the start of Python.  The second table compares the speed of
-two search engines of the model checker, ``full`` and ``reduced``, without the start of Python.
+The first table includes Python's start-up time.  The second compares the ``full`` and ``reduced``
+engines, excluding start-up.
 """
 
 import os
@@ -36,8 +36,7 @@ COMMANDS = (
 """The commands to measure, each with its target time in seconds."""
 
 COMPARED = (("AAA?", 1), ("?AAB", 1))
-"""The questions on which the engines ``full`` and ``reduced`` are compared: what each node
-predicts, and the number of views."""
+"""Test cases for the ``full`` and ``reduced`` engines: ``(pattern, number of views)``."""
 
 
 def time_commands() -> None:
@@ -45,7 +44,7 @@ def time_commands() -> None:
     print(f"{'seconds':>8} {'aim':>6}  command")
     for arguments, aim in COMMANDS:
         words = [sys.executable, "-m", "poqi", *arguments.split()]
-        # Compile the modules first, as they are compiled for an installed command.
+        # Warm the bytecode cache first, as an installed command would have one.
         subprocess.run([*words[:4], "--help"], capture_output=True, check=False)
         started = perf_counter()
         subprocess.run(words, capture_output=True, check=False)

@@ -1,10 +1,9 @@
-"""Measure how fast real nodes are: healthy, and with one node dead, frozen, slow, or killed often.
+"""Measure cluster throughput and latency: healthy, or with a dead, frozen, slow or crashing node.
 
     python benchmarks/cluster.py [--nodes 4] [--seconds 10]
 
-Every node is a process on this machine, with a small model that classifies digits.  The clients are
-threads in as many programs as the machine has processors, and check each answer.  Nodes decide the
-requests of several clients together, as one batch.
+Every node is a local process with a small digit classifier.  The clients are threads, spread over
+one process per CPU, and verify each answer.  Nodes batch the requests of several clients.
 """
 
 import argparse
@@ -32,13 +31,13 @@ from poqi_core.protocols.thresholds import most_faults
 _KILL_EVERY = 3.0
 """Seconds between two kills of a node."""
 _PROGRAMS = os.cpu_count() or 1
-"""The number of programs that send requests."""
+"""Number of client processes."""
 
 
 class Load(NamedTuple):
-    """How many clients send requests at the same time, and how many inputs each request has.
+    """Closed-loop load: the number of concurrent clients, and of inputs per request.
 
-    A client waits for an answer before it sends the next request.
+    Each client waits for an answer before it sends its next request.
     """
 
     clients: int
@@ -92,15 +91,12 @@ class Lab:
             os.killpg(self.processes[node].pid, signum)
 
     def start_again(self, node: int) -> None:
-        """Start a node again after it was killed."""
+        """Restart a node that was killed."""
         self.processes[node].wait()
         self.processes[node] = self._start(node)
 
     def processor_time(self) -> float:
-        """Return the processor time of all nodes and their models, in seconds.
-
-        The time of killed models is missing.
-        """
+        """Return the CPU seconds of all nodes and their models, excluding killed models."""
         ticks = 0
         groups = {process.pid for process in self.processes}
         for file in Path("/proc").glob("[0-9]*/stat"):
@@ -117,7 +113,7 @@ class Lab:
         return max(one.counts.decisions for one in found if not isinstance(one, str))
 
     def stop(self) -> None:
-        """End all nodes."""
+        """Kill all nodes."""
         for node, process in enumerate(self.processes):
             self.kill(node, signal.SIGCONT)
             self.kill(node)
@@ -132,7 +128,7 @@ def _nothing(lab: Lab) -> Iterator[None]:
 
 @contextmanager
 def _dead(lab: Lab) -> Iterator[None]:
-    """Kill node 1 before the measurement, and start it again afterwards."""
+    """Kill node 1 before the measurement, and restart it afterwards."""
     lab.kill(1)
     yield
     lab.start_again(1)
@@ -140,7 +136,7 @@ def _dead(lab: Lab) -> Iterator[None]:
 
 @contextmanager
 def _frozen(lab: Lab) -> Iterator[None]:
-    """Freeze the process of node 1 during the measurement, and let it go on afterwards."""
+    """Suspend node 1 during the measurement, and resume it afterwards."""
     lab.kill(1, signal.SIGSTOP)
     yield
     lab.kill(1, signal.SIGCONT)
@@ -166,7 +162,7 @@ def _slow(lab: Lab) -> Iterator[None]:
 
 @contextmanager
 def _killed_often(lab: Lab) -> Iterator[None]:
-    """Kill a random node every few seconds during the measurement, and start it again at once."""
+    """Kill and restart a random node other than node 0 every few seconds during the measurement."""
     over = threading.Event()
 
     def kill() -> None:
@@ -184,12 +180,12 @@ def _killed_often(lab: Lab) -> Iterator[None]:
 
 
 def _ask(folder: Path, inputs: int, begins: float, ends: float) -> list[float]:
-    """Send requests as one client; return how long each answer took, in seconds."""
+    """Send requests as one client; return the latencies in seconds."""
     examples, latencies = np.stack([pixels for _, pixels in images()]), []
     cluster, draw = Cluster(folder, seconds=10), np.random.default_rng()
     time.sleep(max(0.0, begins - time.time()))
     while time.time() < ends:
-        # New inputs for each request, since nodes remember their decisions.
+        # Use new inputs for each request, since nodes cache their decisions.
         chosen = examples[draw.integers(len(examples), size=inputs)]
         darker = np.minimum(chosen, draw.integers(200, 255, size=chosen.shape, dtype=np.uint8))
         began = time.perf_counter()
@@ -200,7 +196,7 @@ def _ask(folder: Path, inputs: int, begins: float, ends: float) -> list[float]:
 
 
 def _ask_together(folder: Path, load: Load, begins: float, ends: float) -> list[float]:
-    """Send requests as several clients; return how long each answer took, in seconds."""
+    """Send requests as several concurrent clients; return the latencies in seconds."""
     with ThreadPoolExecutor(load.clients) as threads:
         asked = [
             threads.submit(_ask, folder, load.inputs, begins, ends) for _ in range(load.clients)
@@ -233,7 +229,7 @@ def measure(lab: Lab, programs: Executor, load: Load, seconds: float) -> str:
 
 
 def main() -> None:
-    """Print how fast a cluster answers requests, in a table for each number of nodes."""
+    """Print a table of throughput and latency for each cluster size."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--nodes", type=int, action="append", help="N; can be repeated (4 and 7)")
     parser.add_argument("--seconds", type=float, default=10.0, help="for each row (10)")

@@ -1,11 +1,10 @@
-"""Measure how long PoQI takes for the outputs of neural networks, compared with a simple vote.
+"""Time PoQI on neural networks' outputs, compared with a simple vote.
 
     python benchmarks/evaluate.py                 # up to a million samples of 10 classes
     python benchmarks/evaluate.py --large         # also 50,000 samples of 1,000 classes
     python benchmarks/evaluate.py --attacks       # only `poqi evaluate`, with every kind of attack
 
-The simple vote chooses the class that most networks predict, with numpy.  All times are processor
-times.
+The simple vote is a plurality vote in NumPy.  All times are CPU times.
 """
 
 import argparse
@@ -45,10 +44,9 @@ faulty nodes.  Either node 6 is faulty, or nodes 0, 3 and 6 are, as in table II 
 
 
 def vote(outputs: NDArray[np.float64] | NDArray[np.float16]) -> float:
-    """Take a simple vote, and return how many seconds of processor time it took.
+    """Take a plurality vote on ``outputs``, and return the CPU time in seconds.
 
-    Each network votes for one class of each sample, and the most frequent class wins.  ``outputs``
-    has the shape (networks, samples, classes).
+    ``outputs`` has shape (networks, samples, classes).
     """
     began = process_time()
     _, samples, classes = outputs.shape
@@ -71,8 +69,8 @@ def row(
         name: the text for the first column.
         wanted: the target time for ``work``, in seconds.
         outputs: the outputs of the networks, on which the simple vote is measured.
-        work: a function that measures something; it returns the time in seconds and the memory in
-            MiB, or 0 if the memory is unknown.
+        work: runs the benchmark and returns ``(seconds, MiB)``, with 0 MiB if memory is not
+            measured.
     """
     # The speed of the machine changes, so the simple vote is measured again for each row.
     voted = min(vote(outputs) for _ in range(3))
@@ -85,16 +83,16 @@ def row(
 
 
 def agreeing(outputs: NDArray[np.float64]) -> tuple[float, int]:
-    """Measure :func:`poqi.agree`; return the seconds, and 0 because the memory is not measured."""
+    """Time :func:`poqi.agree`; return ``(CPU seconds, 0)``, as memory is not measured."""
     began = process_time()
     poqi.agree(outputs)
     return process_time() - began, 0
 
 
 def running(command: str, *options: str) -> tuple[float, int]:
-    """Run a command; return its processor time in seconds, and its largest memory in MiB."""
+    """Run a ``poqi`` command; return ``(CPU seconds, peak memory in MiB)``."""
     words = [sys.executable, "-m", "poqi", *command.split(), "--json", *options]
-    # Compile the modules first, as they are compiled for an installed command.
+    # Warm the bytecode cache first, as an installed command would have one.
     subprocess.run([*words[:4], "--help"], stdout=subprocess.DEVNULL, check=True)
     process = subprocess.Popen(words, stdout=subprocess.DEVNULL)
     _, status, used = os.wait4(process.pid, 0)

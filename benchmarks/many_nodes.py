@@ -1,4 +1,4 @@
-"""Measure how long ``poqi check`` and ``poqi certify`` take with 7, 10 or 13 nodes.
+"""Time ``poqi check`` and ``poqi certify`` with 7, 10 or 13 nodes.
 
     python benchmarks/many_nodes.py          # everything, which takes minutes
     python benchmarks/many_nodes.py 7 10     # only what is measured with 7 and with 10 nodes
@@ -44,11 +44,11 @@ COMMANDS = {
     ),
     "certificates": tuple(f"certify -f {f} --profile paper" for f in (1, 2, 3)),
 }
-"""The commands to measure, by the name of their group."""
+"""Group name -> the commands to measure."""
 
 
 def processor_seconds() -> float:
-    """Return the processor time of this process and the processes that it has started."""
+    """Return the CPU time of this process and its finished children."""
     spent = [resource.getrusage(who) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)]
     return sum(usage.ru_utime + usage.ru_stime for usage in spent)
 
@@ -75,10 +75,10 @@ def time_commands(names: tuple[str, ...]) -> None:
 
 
 def divided(nodes: int, faulty: int) -> Iterator[Pattern]:
-    """Yield what each node predicts, for every way to divide the honest nodes among three labels.
+    """Yield prediction patterns for every split of the honest nodes among up to three labels.
 
-    Each way occurs in six orders: the faulty nodes are the first primaries, the last ones or spread
-    out, and nodes with the same label are neighbours or alternate.
+    Each split is yielded in six arrangements: the faulty nodes come first, last or evenly spaced,
+    and equal labels are adjacent or interleaved.
     """
     honest = nodes - faulty
     for first in range(honest, 0, -1):
@@ -105,7 +105,7 @@ def divided(nodes: int, faulty: int) -> Iterator[Pattern]:
 
 
 def time_divisions(nodes: int, faulty: int) -> None:
-    """Check every way to divide the honest nodes among three labels; print the time."""
+    """Check every split of the honest nodes among up to three labels, and print the time."""
     started, spent = perf_counter(), processor_seconds()
     patterns = list(dict.fromkeys(divided(nodes, faulty)))
     broken: set[str] = set()

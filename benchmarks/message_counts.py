@@ -1,4 +1,4 @@
-"""Count the messages and delays for a decision, in the published and the repaired protocol.
+"""Count messages and message delays per decision, in the published and repaired protocols.
 
     python benchmarks/message_counts.py
     POQI_DATA=DIR python benchmarks/message_counts.py
@@ -36,12 +36,11 @@ BY_FORMULA = (4, 7, 10, 13, 31, 100, 301, 1000)
 
 
 class CountingRounds(SendingOrder):
-    """A network that delivers messages in the order of sending, and counts them.
+    """FIFO network that counts messages and message delays.
 
     Attributes:
         messages: how many messages were sent so far.
-        decided_after: when the first node decided, in message delays; None before that.  A
-            message delay is the time that one message takes.
+        decided_after: the number of message delays until the first decision; None before it.
     """
 
     def __init__(self) -> None:
@@ -68,10 +67,9 @@ class CountingRounds(SendingOrder):
 
 
 def count(readings: Readings, labels: Sequence[int]) -> tuple[int, int | None]:
-    """Return how many messages a sample takes, and after which time the first node decides.
+    """Simulate one sample; return ``(messages sent, message delays until the first decision)``.
 
-    The time is in message delays; a message delay is the time that one message takes.  ``labels``
-    has the label that each node predicts.
+    ``labels`` contains each node's prediction.
     """
     nodes = len(labels)
     config = Config(nodes, most_faults(nodes), readings, keep_early=True)
@@ -99,7 +97,7 @@ def published(nodes: int) -> int:
 
 
 def published_conflict(nodes: int) -> int:
-    """Return the least number of messages of the published protocol if every primary is rejected.
+    """Return the minimum message count of the published protocol if every primary is rejected.
 
     Each view has a pre-prepare and N/2 votes against the primary.
     """

@@ -28,13 +28,14 @@ MODELS = Path(__file__).parent / "models"
 NAMES = ("two_phase_commit", "election", "raft", "broadcast")
 """The protocols to check, by the names of their files."""
 DEPTH = 10_000
-"""Largest number of steps in a run that Spin may follow."""
+"""Maximum search depth for Spin."""
 HASH_BITS = 22
-"""The size of Spin's hash table as a power of two.  It must be larger than the number of states."""
+"""Base-2 logarithm of the size of Spin's hash table.  The table must have more slots than there are
+states."""
 
 
 class Ran(NamedTuple):
-    """The processor time, the wall-clock time and the number of states of some commands."""
+    """Measurement of one tool: CPU seconds, wall-clock seconds, and number of states."""
 
     processor: float
     seconds: float

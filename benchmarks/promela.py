@@ -1,9 +1,9 @@
-"""Translate PoQI's own protocol into a model for Spin, for ``spin_and_tlc.py``.
+"""Translate PoQI's own protocol to Promela, for ``spin_and_tlc.py``.
 
 The checker finds the transitions of each node first (:mod:`poqi_checker.engine.transition_table`).
-In the model, each node is a process whose state is a number.  A transition is possible if the
-messages that it needs were sent, and the state of a node tells what the node has sent.  So the
-model has the same global states and transitions as the checker.
+In the Promela model, each node is a process whose state is a number.  That state determines which
+messages the node has sent, and a transition is enabled once the messages that it needs were sent.
+The model therefore has the same global states and transitions as the checker.
 """
 
 from collections.abc import Sequence
@@ -13,9 +13,9 @@ from poqi_checker.engine.transition_table import Automaton, Edge
 from poqi_checker.system import Event, Message, Seen, Shown, State
 
 _MOST_MESSAGES = 64
-"""Largest number of different messages: the bits of a machine word."""
+"""Maximum number of distinct messages, as each takes one bit of a machine word."""
 _MOST_LOCALS = 2**16
-"""Largest number of states of a node: the values of a short integer."""
+"""Maximum number of local states per node, as a state is stored in an unsigned short."""
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ def model_of(
 
     Args:
         automata: the nodes.
-        filled: for each node and each of its states, the transitions that begin there.
+        filled: the outgoing transitions, indexed by node and then by local state.
 
     Raises:
         ValueError: there are too many messages or states, or a node has several initial states.

@@ -1,4 +1,4 @@
-"""Measure how often PoQI names the one bad model among seven, and how often a good model.
+"""Measure detection and false-alarm rates for one bad model among seven.
 
     python benchmarks/suspicious_nodes.py               # needs pip install scikit-learn
     python benchmarks/suspicious_nodes.py --draws 50    # the mean of 50 random choices of samples
@@ -26,7 +26,7 @@ import poqi
 from poqi_runner.models_and_labels.outputs_file import read_outputs, shipped_outputs
 
 SIZES = (1000, 300)
-"""The numbers of samples on which the models vote; the table has columns for each number."""
+"""Sample counts to measure; each gets its own group of columns."""
 
 Answers = NDArray[np.int64]
 """The class that each model gives each sample, as an array of shape (models, samples)."""
@@ -84,10 +84,10 @@ def models() -> tuple[dict[str, Answers], Answers]:
 
 
 def estimated(answers: Answers) -> tuple[bool, NDArray[np.float64]]:
-    """Judge some models, of which the last one is bad, by the method of Dawid and Skene.
+    """Apply the Dawid-Skene method to a set of models whose last one is bad.
 
     Returns:
-        Whether the method names the bad model as a liar, and an estimated accuracy for each model.
+        Whether the method flags the last model as a liar, and each model's estimated accuracy.
     """
     import pandas
     from crowdkit.aggregation import DawidSkene
@@ -108,10 +108,9 @@ def estimated(answers: Answers) -> tuple[bool, NDArray[np.float64]]:
 
 
 def measure(groups: Mapping[str, Answers], truth: Answers, draws: int) -> None:
-    """Print how often PoQI names the bad model as a liar, and how often a good one.
+    """Print PoQI's detection and false-alarm rates, one row per kind of fault in ``groups``.
 
-    The bad model is the last one.  There is a row for each kind of lie or fault in ``groups``.
-    Each row is the mean of ``draws`` random choices of samples.
+    The bad model is the last one.  Each row is averaged over ``draws`` random subsets of samples.
     """
     random, has_peer = np.random.default_rng(0), find_spec("crowdkit") is not None
     for name, answers in groups.items():
@@ -139,7 +138,7 @@ def measure(groups: Mapping[str, Answers], truth: Answers, draws: int) -> None:
 
 
 def main() -> None:
-    """Print how often PoQI names the one bad model among seven, and how often a good model."""
+    """Print the detection and false-alarm rates for one bad model among seven."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawTextHelpFormatter
     )
