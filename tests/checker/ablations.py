@@ -1,11 +1,11 @@
-"""Show that every part of the repaired protocol is needed: without it, a property is violated.
+"""Ablations: show that the repaired protocol violates a property if any one part is removed.
 
     python tests/checker/ablations.py [READING ...]
 
 This command removes one part of the protocol at a time, such as the locks.  For each part, it
 writes a shortest run that violates a property to a file in ``docs/ablations``.  To remove only some
-parts, name their options, such as ``lock`` for ``--reading lock=none``.  ``docs/hardened.md`` has a
-table of the results.
+parts, name their readings, such as ``lock`` for ``--reading lock=none``.  ``docs/hardened.md`` has
+a table of the results.
 """
 
 import sys
@@ -24,16 +24,16 @@ FOLDER = Path(__file__).parent.parent.parent / "docs" / "ablations"
 
 
 class Ablation(NamedTuple):
-    """A part of the repaired protocol, with a property that is violated without this part.
+    """A part of the repaired protocol, and the property that is violated without it.
 
-    An option of PoQI removes the part.  For example, ``--reading lock=none`` removes the locks.
+    A reading removes the part.  For example, ``--reading lock=none`` removes the locks.
 
     Attributes:
-        reading: the name in this option, such as ``lock``.
-        value: the value in this option, such as ``none``.
+        reading: the name of the reading, such as ``lock``.
+        value: the value that removes the part, such as ``none``.
         broken: the name of the property that is violated without the part.
         pattern: the label that each node predicts, such as ``?BBA``; ``?`` is the faulty node.
-        ballots: the greatest number of ballots in a run.
+        ballots: the maximum number of ballots in a run.
         evidence: how many pieces of evidence the faulty node can use; a small number is enough to
             violate the property, and keeps the search short.
         network: the network, such as ``asynchronous``.
@@ -49,11 +49,11 @@ class Ablation(NamedTuple):
 
     @property
     def file_name(self) -> str:
-        """The name of the file with the run that violates the property."""
+        """The name of the file that stores the counterexample."""
         return f"{self.reading}-{self.value}.itf.json".replace("+", "p")
 
     def question(self, *, whole: bool = False) -> Question:
-        """Return a question about the protocol without this part, or with it if ``whole``."""
+        """Return the question for the ablated protocol, or for the intact one if ``whole``."""
         changes = {} if whole else {self.reading: self.value}
         return Question(
             len(self.pattern),
@@ -78,7 +78,7 @@ ABLATIONS = (
 
 
 def write_trace(ablation: Ablation) -> None:
-    """Search for a run that violates the property, and write it to a file in ``docs/ablations``."""
+    """Search for a counterexample, and write it to a file in ``docs/ablations``."""
     (result,) = answer(ablation.question(), Limits(workers=1)).results
     assert result.run is not None, f"nothing breaks with {ablation.reading}={ablation.value}"
     trace = poqi_traces.record(

@@ -17,11 +17,7 @@ FILES = sorted(FOLDER.glob("*.itf.json"))
 
 
 def changed_reading(trace: Trace) -> tuple[str, str]:
-    """Return the ``--reading`` option in which a run differs from the profile ``hardened``.
-
-    Returns:
-        The name and the value of the option, such as ``lock`` and ``none``.
-    """
+    """Return ``(name, value)`` of the reading in which a run differs from ``hardened``."""
     own = dict(trace.run.config.readings.items())
     whole = HARDENED.items()
     changed = [(name, str(own[name])) for name, value in whole if own[name] != value]

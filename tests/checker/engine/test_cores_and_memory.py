@@ -1,4 +1,4 @@
-"""How many cores and how much memory the checker may use."""
+"""Tests of how many CPU cores and how much memory the checker may use."""
 
 from pathlib import Path
 

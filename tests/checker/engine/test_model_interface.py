@@ -43,7 +43,7 @@ class Expected(NamedTuple):
 
 
 def expected(system: RandomSystem, observer: EverShown[str]) -> Expected:
-    """Search the system without any reduction, also for violating runs that go on for ever."""
+    """Search the system without reductions, for both safety and liveness violations."""
     plain = PlainExplorer(system, observer)
     graph = nx.DiGraph()
     graph.add_nodes_from(plain.depths)
@@ -60,8 +60,8 @@ def expected(system: RandomSystem, observer: EverShown[str]) -> Expected:
     for world, depth in plain.depths.items():
         for name in observer.broken([local.seen for local in world], stuck=False):
             least[name] = min(depth, least.get(name, depth))
-    # A fair run must leave a component if an event that counts as progress is possible in each of
-    # its states, but always leads out of it.
+    # Weak fairness: a run cannot stay in a component if some progress event is enabled in all of
+    # its states and always leads out of it.
     for component in nx.strongly_connected_components(graph):
         owed = set.intersection(
             *({one for one, _ in steps[world] if one.event.progress} for world in component)
@@ -118,7 +118,7 @@ Made = Outcome[object, object, object] | None
 
 
 class Told(System[object, object, object, object]):
-    """A system whose events and steps are arguments, so that a test can put a mistake into them.
+    """A system defined by constructor arguments, so that a test can inject a mistake.
 
     By default, the event ``go`` can happen at any time, and every message that was sent can arrive.
     """
@@ -152,7 +152,7 @@ class Told(System[object, object, object, object]):
 def shows_of_commit(state: object, event: object) -> Made:
     """Send ``Prepare(1)`` and ``Commit(1)``, and violate a property when the ``Commit`` arrives.
 
-    The checker must tell the two messages apart, although Python says that they are equal.
+    The checker must tell the two messages apart, although they compare equal in Python.
     """
     if event == "go":
         return Outcome(state, (Prepare(1), Commit(1)), None)
@@ -162,7 +162,7 @@ def shows_of_commit(state: object, event: object) -> Made:
 def boxed_commit(state: object, event: object) -> Made:
     """Go from the state ``Boxed(Prepare(1))`` to ``Boxed(Commit(1))``, then violate a property.
 
-    The checker must tell the two states apart, although Python says that they are equal.
+    The checker must tell the two states apart, although they compare equal in Python.
     """
     if state == "new":
         return Outcome(Boxed(Prepare(1)), (), None)
@@ -175,7 +175,7 @@ def boxed_commit(state: object, event: object) -> Made:
 def one_and_true(state: object, event: object) -> Made:
     """Go from the state 1 to the state ``True``, then violate a property.
 
-    The checker must tell the two states apart, although Python says that they are equal.
+    The checker must tell the two states apart, although they compare equal in Python.
     """
     if state == "new":
         return Outcome(1, (), None)
@@ -202,7 +202,7 @@ def shows(state: object, event: object) -> Made:
 
 
 class Impure:
-    """A step function with a mistake: it returns another state whenever it is called."""
+    """An impure step function, which returns a different state on every call."""
 
     count = 0
 
@@ -297,7 +297,7 @@ def test_a_run_without_an_end_is_shown_with_what_goes_on_for_ever(engine: str) -
 
 
 class Counter(Told):
-    """A system that counts up for ever."""
+    """A system that counts up forever."""
 
     def in_scope(self, process: int, state: object) -> bool:
         return state != 3
@@ -314,7 +314,7 @@ def test_nothing_is_known_about_an_end_beyond_the_bounds(engine: str) -> None:
 
 @pytest.mark.parametrize("engine", ENGINES)
 def test_a_counterexample_begins_where_it_breaks_the_property(engine: str) -> None:
-    """The property is violated only if the process begins in the state ``lazy``."""
+    """Of the two initial states, only ``lazy`` leads to a violation, so the run starts there."""
 
     def works(state: object, event: object) -> Made:
         return Outcome("done", (), "result") if state == "keen" else None

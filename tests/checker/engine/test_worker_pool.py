@@ -1,4 +1,4 @@
-"""How the checker starts worker processes, and ends them after an error."""
+"""Tests of how the checker starts worker processes, and stops them after an error."""
 
 import multiprocessing
 import time
@@ -23,7 +23,7 @@ def test_an_error_does_not_wait_for_busy_workers() -> None:
         assert pool is not None
         pool.submit(time.sleep, 60)
         raise LookupError
-    # Another thread may be the one that learns how a process ended, so to join it is not enough.
+    # Poll, because another thread may reap a worker, and then joining it is not enough.
     patience = time.monotonic() + 60
     while multiprocessing.active_children() and time.monotonic() < patience:
         time.sleep(0.01)

@@ -12,7 +12,7 @@ SECONDS = 60.0
 def for_a_while(
     cases: Iterable[Case], has_seen_enough: Callable[[], bool] = lambda: True
 ) -> Iterator[Case]:
-    """Yield ``cases`` for a minute, and after that until ``has_seen_enough`` returns True."""
+    """Yield ``cases`` until a minute has passed and ``has_seen_enough`` returns True."""
     ends = time.monotonic() + SECONDS
     for case in cases:
         yield case

@@ -1,7 +1,7 @@
 """A stand-in for the worker processes that share the states of a search.
 
-Everything runs in the test's own process.  But arguments and results are pickled as if they were
-sent to another process, so a test fails if that is impossible.
+Everything runs in the test's own process, but arguments and results are still pickled, so a test
+fails if they could not be sent to a real worker.
 """
 
 import pickle
@@ -15,14 +15,14 @@ Result = TypeVar("Result")
 
 
 class InProcess:
-    """Parts of the states of a search (*partitions*), all in this process.
+    """The partitions of a search's state space, all held in this process.
 
-    Normally, each partition is in a worker process of its own.
+    Normally, each partition has its own worker process.
 
     Attributes:
         count: the number of partitions.
         budget: a function that returns the limits for a partition.
-        sent: the number of bytes of all states that the partitions have sent to each other.
+        sent: the total size of the states that the partitions have exchanged, in bytes.
         partitions: the partitions.
     """
 

@@ -1,4 +1,4 @@
-"""A simple breadth-first search of a :class:`.System`, with which tests compare the engines.
+"""Reference implementation for the engines: a plain breadth-first search of a :class:`.System`.
 
 The search has no optimisations, so it is easy to see that it is correct.
 """
@@ -26,7 +26,7 @@ class Process(NamedTuple, Generic[State, Message, Seen]):
     Attributes:
         state: the state of the process.
         sent: the messages that the process has sent so far.
-        seen: what the observer, which judges the properties, remembers of the process.
+        seen: what the observer remembers of the process to check the properties.
     """
 
     state: State
@@ -38,7 +38,7 @@ World: TypeAlias = tuple[Process[State, Message, Seen], ...]
 """A global state: the state of each process."""
 
 Visible: TypeAlias = tuple[Hashable, ...]
-"""What the observer, which judges the properties, remembers of each process."""
+"""What the observer remembers of each process to check the properties."""
 
 
 class PlainExplorer(Generic[State, Event, Message, Shown, Seen]):
@@ -48,9 +48,8 @@ class PlainExplorer(Generic[State, Event, Message, Shown, Seen]):
         system: the system.
         depths: for each reachable state, the length of the shortest run that leads there.
         transitions: the number of possible steps, summed over all reachable states.
-        stuck: the states in which a run can end, because no event that counts as progress is
-            possible (:meth:`.System.is_progress`).  States beyond the bounds of the search are left
-            out.
+        stuck: the states in which a run can end, because no progress event is enabled
+            (:meth:`.System.is_progress`).  States beyond the bounds of the search are excluded.
     """
 
     def __init__(
@@ -90,7 +89,7 @@ class PlainExplorer(Generic[State, Event, Message, Shown, Seen]):
     def successors(
         self, world: World[State, Message, Seen]
     ) -> Iterator[tuple[ProcessDelivery[Event], World[State, Message, Seen]]]:
-        """Yield every event that is possible in ``world``, and the global state after it."""
+        """Yield ``(event, successor)`` for every event that is enabled in ``world``."""
         system = self.system
         sent = frozenset[Message]().union(*(local.sent for local in world))
         for index, process in enumerate(system.processes):
@@ -110,19 +109,14 @@ class PlainExplorer(Generic[State, Event, Message, Shown, Seen]):
                 yield ProcessDelivery(process, event), (*world[:index], after, *world[index + 1 :])
 
     def visible(self) -> dict[Visible, int]:
-        """Return everything that the observer can remember after a run.
-
-        Returns:
-            A dict.  Each key is what the observer remembers of the processes, and the value is the
-            length of the shortest run after which it remembers this.
-        """
+        """Map each reachable memory of the observer to the length of the shortest run to it."""
         least: dict[Visible, int] = {}
         for world, depth in self.depths.items():
             least.setdefault(tuple(local.seen for local in world), depth)
         return least
 
     def shortest(self) -> dict[str, int]:
-        """Return for each violated property the length of its shortest violating run."""
+        """Map each violated property to the length of its shortest counterexample."""
         least: dict[str, int] = {}
         for world, depth in self.depths.items():
             seen = [local.seen for local in world]

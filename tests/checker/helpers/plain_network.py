@@ -1,8 +1,8 @@
-"""A simple search of a user's own protocol with any network, and with properties of its history.
+"""Plain reference search of a user's own protocol, for any network and for history properties.
 
-:class:`PlainSearch` only knows the default network, in which messages can arrive repeatedly.  The
-search here also supports lost messages, messages that arrive once, crashes without a restart, and
-properties about the events that processes record.
+:class:`PlainSearch` supports only the default network, which can duplicate messages.  This search
+adds message loss, delivery without duplicates, crashes without a restart, and properties of the
+events that processes record.
 """
 
 from collections import Counter
@@ -21,10 +21,10 @@ class Environment(NamedTuple):
     Attributes:
         network, loses, capacity, restarts: the arguments of :class:`poqi.Protocol` with these
             names.
-        forbidden: for each property, by name, a pair of values.  The property is violated if a
-            process records the second value right after some process has recorded the first.
-        allowed: for the argument ``refines``: the steps of the abstract protocol, each as a pair of
-            the values before and after it; None without this argument.
+        forbidden: property name -> pair of values.  The property is violated if a process records
+            the second value right after some process has recorded the first.
+        allowed: the steps of the abstract protocol (``refines``), each as ``(before, after)``; None
+            if refinement is not checked.
     """
 
     network: str = "repeats"
@@ -36,7 +36,7 @@ class Environment(NamedTuple):
 
     @property
     def is_joint(self) -> bool:
-        """True if global states have a part that belongs to no process, such as a history."""
+        """True if global states include shared state, such as a history."""
         is_usual = self.network == "repeats" and not self.loses
         return not is_usual or bool(self.forbidden) or self.allowed is not None
 
@@ -62,8 +62,8 @@ class SharedState(NamedTuple):
 
     Attributes:
         copies: the messages in transit, each once for every recipient.
-        last: for each property in :attr:`Environment.forbidden`: the value that was recorded last,
-            or :data:`BROKEN` once the property is violated.
+        last: for each property in :attr:`Environment.forbidden`, the last recorded value, or
+            :data:`BROKEN` once the property is violated.
         departs: whether some step of the run was not in :attr:`Environment.allowed`.
     """
 
@@ -105,9 +105,9 @@ class PlainNetworkSearch(PlainSearch):
                     queue.append(after)
 
     def follow(self, world: World) -> Iterator[tuple[Any, bool, World]]:
-        """Yield every possible step: an event, whether it is fair, and the global state after it.
+        """Yield ``(event, fair, successor)`` for every step from ``world``.
 
-        A *fair* event cannot be put off for ever while it could change something.
+        A *fair* event cannot be postponed forever while it could change the state.
         """
         *locals_, shared = world
         if self.is_full(shared):
@@ -190,7 +190,8 @@ class PlainNetworkSearch(PlainSearch):
                         last[index] = BROKEN if (last[index], packet) == pair else packet
                 continue
             self.words.add(packet.words)
-            # The engines for the default network also store messages that no honest process gets.
+            # The engines for the default network also store messages that no honest process
+            # receives, so do the same with the dummy recipient -1.
             nobody = () if self.environment.is_joint else (-1,)
             for to in (*packet.to, *nobody):
                 copy = Copy(one, to, packet.words, packet.to)
@@ -216,7 +217,7 @@ class PlainNetworkSearch(PlainSearch):
         return shared._replace(copies=tuple(copies))
 
     def shortest_broken_rule(self, name: str) -> int | None:
-        """Return the length of the shortest run that violates a property of the history, or None.
+        """Return the length of the shortest run that violates a history property, or None.
 
         ``name`` is one of the properties in :attr:`Environment.forbidden`.
         """
@@ -225,10 +226,9 @@ class PlainNetworkSearch(PlainSearch):
         return min(found, default=None)
 
     def marked_unless_allowed(self, world: World, after: World) -> World:
-        """Return the state ``after``, with a mark if the step from ``world`` is not allowed.
+        """Return ``after``, marked if the step to it from ``world`` violates refinement.
 
-        The mark is :attr:`SharedState.departs`, and :attr:`Environment.allowed` has the allowed
-        steps.
+        The mark is :attr:`SharedState.departs`; :attr:`Environment.allowed` lists the valid steps.
         """
         allowed = self.environment.allowed
         if allowed is None or self.failed(world) or self.failed(after):
@@ -238,5 +238,5 @@ class PlainNetworkSearch(PlainSearch):
         return (*after[:-1], after[-1]._replace(departs=departs or after[-1].departs))
 
     def shortest_departure(self) -> int | None:
-        """Return the length of the shortest run with a step that is not allowed, or None."""
+        """Return the length of the shortest run that violates refinement, or None."""
         return min((depth for it, depth in self.depths.items() if it[-1].departs), default=None)

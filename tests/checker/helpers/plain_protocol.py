@@ -1,16 +1,16 @@
-"""A simple search of a user's own protocol, with which tests compare the checker.
+"""Reference implementation for the checker: a plain search of a user's own protocol.
 
 A user's own protocol consists of classes with methods (:class:`poqi.Process`).  This search calls
 the methods directly, has no optimisations, and shares no code with the checker's engines.  It
 follows these rules:
 
 - The *network* can deliver a message at any time, and more than once.
-- A process that *crashes* restarts at once: ``start`` runs, the attributes that were on the disk
-  return, and then ``restart`` runs.
+- A process that *crashes* restarts at once: ``start`` runs, the persistent attributes are restored,
+  and then ``restart`` runs.
 - A *liar* can send messages to any process at any time, but only messages that some process sends
   in some run.
-- Runs are *fair*: a timer cannot be put off for ever while it could change something, and neither
-  can the arrival of a message.
+- Runs are *fair*: neither a timer nor a delivery can be postponed forever while it could change the
+  state.
 - The method ``choose`` returns any of its options.  It may return the same option every time.
 - Processes restart only finitely often.
 """
@@ -26,7 +26,7 @@ ERROR = "ends in an error"
 """The state of a process in which an assertion has failed."""
 
 MOST = 400
-"""The greatest number of states that a search visits; tests skip protocols with more states."""
+"""The maximum number of states that a search visits; tests skip protocols with more states."""
 
 
 class ShortestRun(NamedTuple):
@@ -35,8 +35,8 @@ class ShortestRun(NamedTuple):
     Attributes:
         steps: the number of steps in the shortest run that violates the property; None if no run
             does.
-        leaves_bounds: whether some run leaves the bounds of the search, so that nobody knows
-            whether it violates the property.
+        leaves_bounds: whether some run leaves the bounds of the search, so that its verdict is
+            unknown.
     """
 
     steps: int | None
@@ -48,16 +48,16 @@ class TooManyStatesError(Exception):
 
 
 class UndecidedError(Exception):
-    """A method has called ``choose``, and the search must try each option.
+    """Raised by ``choose`` to make the search call the process's method again for each option.
 
-    The argument is the number of options.  The search calls the method again for each option.
+    The argument is the number of options.
     """
 
 
 class Actor:
     """The object that a method of a process gets as ``self`` during the search.
 
-    The functions of properties get such objects, too.
+    Property functions receive such objects, too.
 
     Attributes:
         kinds: the class of each process.
@@ -68,7 +68,7 @@ class Actor:
 
     __slots__ = ("__dict__", "effects", "kinds", "me", "options")
     messages: ClassVar[dict[str, Any]] = {}
-    """Every message that was sent, by its text (``repr``).
+    """Text (``repr``) -> message, for every message sent so far.
 
     The search compares messages by their text, because ``Ask(1)`` equals ``Vote(1)`` in Python if
     both classes are a ``NamedTuple``.
@@ -126,20 +126,20 @@ class Local(NamedTuple):
 World: TypeAlias = tuple[Local, ...]
 """A global state: the state of each process that does not lie."""
 Step: TypeAlias = tuple[Any, bool, Local]
-"""A possible step: an event, whether it is fair, and the state of its process after it.
+"""A possible step: ``(event, fair, state of the process after the event)``.
 
-A *fair* event cannot be put off for ever while it could change something.
+A *fair* event cannot be postponed forever while it could change the state.
 """
 
 
 def written(value: Any, known: dict[int, int]) -> str:
-    """Return a value as text, with which the search compares states.
+    """Serialise a value to the text by which the search compares states.
 
-    If the same object occurs again in the value, the text only has its number, such as ``#2``.
+    A repeated reference to an object is written as the object's number, such as ``#2``.
 
     Args:
         value: the value.
-        known: the numbers of the objects so far, by their ``id``; further objects are added.
+        known: ``id`` -> number of each object seen so far; updated in place.
     """
     if value is None or isinstance(value, int | str):
         return repr(value)
@@ -156,17 +156,16 @@ def written(value: Any, known: dict[int, int]) -> str:
 
 
 def happens_finitely_often(event: tuple[int, Any]) -> bool:
-    """Return whether ``event`` is one that no run repeats for ever: a crash, restart or loss."""
+    """Return whether ``event`` is a crash, restart or loss, which no run repeats forever."""
     return event[1] in ("restarts", "crashes") or event[1][0] == "lost"
 
 
 class PlainSearch:
-    """A search of all global states of a protocol, with certain crashing and lying processes.
+    """A search of all global states of a protocol, for fixed sets of crashing and lying processes.
 
     Attributes:
         depths: for each global state, the length of the shortest run that leads there.
-        steps: for each global state, the possible steps: an event, whether it is fair
-            (:data:`Step`), and the global state after it.
+        steps: global state -> its steps, each as ``(event, fair, successor)``; see :data:`Step`.
     """
 
     def __init__(
@@ -220,8 +219,8 @@ class PlainSearch:
     def run(self, me: int, memory: str, method: Callable[[Any], object]) -> Iterator[Local]:
         """Call ``method`` for the process ``me``, and yield the state after it.
 
-        If the method calls ``choose``, there is a state for each option.  ``memory`` has the
-        attributes of the process before the call, as text.
+        If the method calls ``choose``, there is a state for each option.  ``memory`` holds the
+        serialised attributes of the process before the call.
         """
         undecided: list[tuple[int, ...]] = [()]
         while undecided:
@@ -240,7 +239,7 @@ class PlainSearch:
                 yield Local(after, sent, log=tuple(one.effects))
 
     def begins(self, one: int) -> list[Local]:
-        """Return the states in which the process ``one`` can begin."""
+        """Return the initial states of the process ``one``."""
         started = self.run(one, "", lambda it: it.start())
         return [Local(memory, frozenset(), sent, log) for memory, sent, _, log in started]
 
@@ -284,8 +283,8 @@ class PlainSearch:
         The arguments are those of :meth:`moves`.
 
         Returns:
-            A list with three values for each event: the event, True if it is fair (:data:`Step`),
-            and a function that changes the process as the event does.
+            A list of ``(event, fair, function that applies the event to the process)``; see
+            :data:`Step`.
         """
         kind = self.kinds[one]
         timers = [name for name in dir(kind) if hasattr(getattr(kind, name), "is_timer")]
@@ -318,7 +317,7 @@ class PlainSearch:
         return any(local.memory == ERROR for local in world[: len(self.honest)])
 
     def is_out_of_bounds(self, world: World) -> bool:
-        """Return whether the search ends at a global state because it is outside the bounds."""
+        """Return whether ``world`` is outside the bounds, so that the search does not expand it."""
         return not self.failed(world) and not all(map(self.within, self.look(world)))
 
     def shortest_error(self) -> int | None:
@@ -343,7 +342,7 @@ class PlainSearch:
     ) -> ShortestRun:
         """Find the shortest run in which ``effect`` stays false after ``cause``.
 
-        If ``cause`` is None, ``effect`` is false in the whole run.
+        If ``cause`` is None, ``effect`` must stay false from the start.
         """
         unkept = {
             world for world in self.depths if not (self.failed(world) or effect(self.look(world)))
@@ -362,10 +361,10 @@ class PlainSearch:
         return self.shortest_to_end_or_cycle(waiting.subgraph(costs).copy(), costs)
 
     def shortest_unsettled(self, holds: Callable[[list[Any]], object]) -> ShortestRun:
-        """Find the shortest run in which ``holds`` never becomes true for good.
+        """Find the shortest run in which ``holds`` never becomes permanently true.
 
-        Such a run ends while ``holds`` is false.  Or it is endless, and ``holds`` is false again
-        and again.
+        Such a run either ends with ``holds`` false, or is infinite with ``holds`` false infinitely
+        often.
         """
         graph = nx.DiGraph()
         graph.add_nodes_from(self.depths)
@@ -379,7 +378,7 @@ class PlainSearch:
     def shortest_to_end_or_cycle(
         self, graph: Any, costs: dict[World, int], targets: Collection[World] | None = None
     ) -> ShortestRun:
-        """Find the shortest run to a state where it can end, or begin an endless cycle.
+        """Find the shortest run to a state in which a fair run can end or enter a cycle.
 
         Args:
             graph: a graph of the global states that the run may visit.
@@ -392,11 +391,11 @@ class PlainSearch:
             once, others = (
                 {it for finite, it in steps if finite is wanted} for wanted in (True, False)
             )
-            # Steps such as crashes happen only finitely often, so no run repeats them for ever.
+            # Crashes, restarts and losses happen only finitely often, so they cannot form a cycle.
             graph.remove_edges_from([(world, it) for it in once - others if it in costs])
         found = []
-        # A run must leave a component if a fair event could change something in each state of the
-        # component, but always leads out of it.
+        # Weak fairness: a run cannot stay in a component if some fair event is enabled in all of
+        # its states and always leads out of it.
         for component in nx.strongly_connected_components(graph):
             owed = set.intersection(
                 *(

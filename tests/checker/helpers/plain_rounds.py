@@ -1,4 +1,4 @@
-"""A simple search of PoQI in a lock-step network, with which tests compare the checker's engine.
+"""Reference implementation for the checker: a plain search of PoQI in a lock-step network.
 
 The search tries every order of events, and has no optimisations.  It supports lost messages,
 partitions, crashes and Byzantine nodes.
@@ -40,7 +40,7 @@ class Node(NamedTuple):
     next_round: frozenset[Event] = frozenset()
     """Messages that others have sent to the node in this round, and that arrive in the next."""
     ended: bool = False
-    """True if the node has got the event that ends the round."""
+    """True if the node has received the event that ends the round."""
     crashed: bool = False
     crashing: bool = False
     """True if the node was interrupted while it was sending, and is about to crash."""
@@ -73,7 +73,7 @@ OF_SIGNED = (VALIDITY, BLAME_SOUNDNESS)
 
 
 def properties_of(config: Config) -> tuple[Property, ...]:
-    """Return the properties to check, with ``range-validity`` if the nodes agree on numbers."""
+    """Return the properties to check, plus ``range-validity`` if the nodes agree on numbers."""
     return (*PROPERTIES, *([RANGE_VALIDITY] if config.decides_numbers else []))
 
 
@@ -98,10 +98,9 @@ class PlainRounds:
         self.complete = self._explore(start, most)
 
     def _explore(self, start: World, most: int) -> bool:
-        """Visit every state that follows ``start``; return False if there are more than ``most``.
+        """Visit every state reachable from ``start``; return False if there are over ``most``.
 
-        The search visits the states in the order of their cost, which is the number of events that
-        lead there.
+        States are visited in order of cost, which is the number of events that lead to them.
         """
         costs = {start: 0}
         cost, worlds = 0, [start]
@@ -144,7 +143,7 @@ class PlainRounds:
         return self._running[index] in self._instance.honest
 
     def _variants(self, index: int, event: Event) -> Sequence[Event]:
-        """Return ``event`` alone; if a faulty node classifies a sample, an event for each label."""
+        """Return ``[event]``, or one event per label if a faulty node classifies a sample."""
         if isinstance(event, Sample) and not self._is_honest(index):
             return [Sample(event.index, label) for label in range(self._instance.labels)]
         return [event]
@@ -164,7 +163,7 @@ class PlainRounds:
         return not any(node.crashing or self._is_busy(node) for node in world.nodes)
 
     def _successors(self, world: World) -> Iterator[World]:
-        """Yield every global state to which one more event in this round can lead."""
+        """Yield every successor of ``world`` within the current round."""
         signed = frozenset(chain.from_iterable(node.signed for node in world.nodes))
         byzantine = [sent for sent, quotes in self._byzantine if signed.issuperset(quotes)]
         for index, node in enumerate(world.nodes):
@@ -239,7 +238,7 @@ class PlainRounds:
     def _choices_of_losses(
         self, world: World, index: int, send: Send
     ) -> Iterator[tuple[Copies, Copies]]:
-        """Yield each choice of losses: the copies of a message that are lost, and the others.
+        """Yield ``(lost, delivered)`` for each way to lose copies of a message.
 
         A message has a copy for each recipient.  A node that crashes while it is sending can leave
         out any recipient, which does not count as a loss.
@@ -295,7 +294,7 @@ class PlainRounds:
         return begun
 
     def _is_news(self, world: World, state: NodeState, timer: Event) -> bool:
-        """Return whether the timer makes the node send something to which another node reacts."""
+        """Return whether ``timer`` makes the node send a message that affects another node."""
         return any(
             self._is_within_limits(other)
             and self._acts(other.state, Received(state.node, send.message))
@@ -307,7 +306,7 @@ class PlainRounds:
         )
 
     def _sample(self, state: NodeState) -> Iterator[Event]:
-        """Yield the next sample if the node waits for one."""
+        """Yield the next sample if the node is waiting for one."""
         awaited = awaited_sample(state)
         if awaited is None or awaited >= len(self._instance.predicted):
             return
@@ -317,10 +316,10 @@ class PlainRounds:
             yield Sample(awaited, 0 if label is None else label)
 
     def _is_stuck(self, world: World) -> bool:
-        """Return whether the run ends here, because no event is left that would affect a node.
+        """Return whether the run ends here, because no remaining event would affect a node.
 
-        If an honest node has stopped only because the question limits the number of views, the run
-        does not end here: the node could go on.
+        An honest node that has merely reached the question's bound on views is not stuck, since it
+        could continue.
         """
         partition = self._instance.partition
         if partition is not None and partition.first is not None and world.round <= partition.last:
@@ -330,7 +329,7 @@ class PlainRounds:
                 continue
             changes = any(self._acts(node.state, event) for event in node.due)
             if not self._run.is_within_limits(node.state):
-                # A limit on ballots is different: the question says how many must be enough.
+                # Unlike the bound on views, the bound on ballots must suffice for a decision.
                 gave_up = self._instance.used_up(node.state)
                 if self._is_honest(index) and (not gave_up or changes or node.next_round):
                     return False

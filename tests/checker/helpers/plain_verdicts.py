@@ -1,4 +1,4 @@
-"""The verdicts of a plain search on a random protocol, to compare the checker with."""
+"""Reference verdicts for a random protocol, computed by a plain search."""
 
 from itertools import combinations
 
@@ -13,7 +13,7 @@ def plain_searches(drawn: RandomProtocol) -> list[PlainSearch]:
     crashes, liars = drawn.faults["crashes"], drawn.faults["liars"]
     within, environment = drawn.within or (lambda one: True), drawn.environment
     lies, tried = set[str](), None
-    # A liar can send every message that an earlier search has found.
+    # Iterate to a fixed point: a liar can send every message that an earlier search has found.
     while lies != tried:
         tried = set(lies)
         searches = [
@@ -29,7 +29,7 @@ def plain_searches(drawn: RandomProtocol) -> list[PlainSearch]:
 
 
 def expected(drawn: RandomProtocol, searches: list[PlainSearch]) -> dict[str, tuple[str, set[int]]]:
-    """Return the verdict on each property, and the lengths of its shortest violating runs.
+    """Map each property to ``(verdict, lengths of its shortest counterexamples)``.
 
     There is one length for each choice of faulty processes that leads to a violation.
     """

@@ -1,4 +1,4 @@
-"""Small random protocols in the form in which users write their own, with random properties."""
+"""Small random protocols, written like a user's own protocol, with random properties."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -42,7 +42,7 @@ class Drawn(Process):
     """A process whose random actions depend on the event and on its attribute ``x``."""
 
     rules: dict[Any, list[tuple[Any, ...]]]
-    """The actions, such as ``("set", 2)``, for each event and each value of the process's ``x``."""
+    """``(repr of the event, x)`` -> the actions to take, such as ``("set", 2)``."""
 
     def start(self):
         self.x, self.heard, self.log, self.waiting = 0, set(), [], {}
@@ -144,7 +144,7 @@ def _kind(random: Random, number: int, processes: int) -> type[Drawn]:
 
 
 def _condition(random: Random, processes: int) -> Callable[[list[Any]], bool]:
-    """Return a random function that says whether something is true of the processes."""
+    """Return a random predicate on the list of processes."""
     who, value, least = random.randrange(processes), random.choice(VALUES), random.choice((1, 2))
 
     def has_value(all: list[Any]) -> bool:
@@ -168,10 +168,10 @@ def _condition(random: Random, processes: int) -> Callable[[list[Any]], bool]:
 def draw(seed: int) -> RandomProtocol:
     """Return a random protocol with its properties; the same seed always gives the same one.
 
-    Most of these protocols have so few states that a search without optimisations ends at once.
+    Most of these protocols are so small that a plain search finishes at once.
     """
     random = Random(seed)
-    # The checker makes use of symmetry only in protocols like this.
+    # Symmetry reduction applies only to symmetric protocols, so draw some on purpose.
     is_symmetric = random.random() < 0.3
     processes = 3 if is_symmetric else random.choice((1, 2, 2, 2, 3))
     kinds = random.choice((1, 1, 2) if is_symmetric else (1, 2, 3))

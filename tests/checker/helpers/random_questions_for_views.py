@@ -1,6 +1,6 @@
-"""Random questions that the engine ``composed`` can answer, small enough for a full search.
+"""Random questions that the ``composed`` engine can answer, small enough for a full search.
 
-This engine searches each view of the published protocol alone, and then joins the results.
+That engine explores each view of the published protocol separately, and then joins the results.
 """
 
 from collections.abc import Iterator
@@ -15,7 +15,7 @@ from poqi_checker.question import Question
 from poqi_core.config import ConfigError
 from poqi_core.readings import PAPER, REGISTER, Reading, with_changes
 
-# The engine ``composed`` supports only one answer to the first two of these readings.  The other
+# The ``composed`` engine supports only one answer to the first two of these readings.  The other
 # three matter only in the repaired protocols.
 FIXED = {"stop_after_decision", "agree_on", "support", "lock", "outcome"}
 """Readings that random questions leave as in the profile ``paper``."""
@@ -58,7 +58,7 @@ def _drawn(random: Random, most_nodes: int) -> Question:
 
 
 def composable_questions_of_two_samples(first_seed: int) -> Iterator[Question]:
-    """Yield random questions with two samples that the engine ``composed`` can answer.
+    """Yield random questions with two samples that the ``composed`` engine can answer.
 
     There are two or three nodes, and enough views for every sample to become a conflict sample.
     """
@@ -84,7 +84,7 @@ def composable_questions_of_two_samples(first_seed: int) -> Iterator[Question]:
 
 
 def composable_questions(first_seed: int, most_nodes: int = 4) -> Iterator[Question]:
-    """Yield random questions with one sample that the engine ``composed`` can answer."""
+    """Yield random questions with one sample that the ``composed`` engine can answer."""
     for seed in count(first_seed):
         question = _drawn(Random(seed), most_nodes)
         if obstacle_to_composition(question) is None:

@@ -1,8 +1,7 @@
 """Small random systems, and random properties, on which tests compare the engines.
 
-A system has two or three processes with a few states, events and messages, which have no meaning.
-Many states have the same steps as another state, or nearly the same.  An engine that leaves out
-states could confuse them.
+A system has two or three processes with a few arbitrary states, events and messages.  Many states
+have identical or nearly identical steps, so that an unsound reduction would confuse them.
 """
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
@@ -28,7 +27,7 @@ class Occurrence(NamedTuple):
         process: the process.
         number: the number of the event, from 0.
         needs: the messages that must have been sent before the event can happen.
-        progress: whether every fair run must take the event if the event stays possible for ever.
+        progress: whether the event is subject to weak fairness.
     """
 
     process: int
@@ -43,8 +42,8 @@ Step: TypeAlias = Outcome[int, Word, str]
 class RandomSystem(System[int, Occurrence, Word, str]):
     """A system whose states, events and steps are drawn at random when it is created.
 
-    The results of optional methods such as :meth:`.System.slots` are random too, but always follow
-    the rules for these methods.
+    The results of optional methods such as :meth:`.System.slots` are random too, but always satisfy
+    the contracts of these methods.
     """
 
     def __init__(self, random: Random) -> None:
@@ -121,9 +120,9 @@ class RandomSystem(System[int, Occurrence, Word, str]):
         return random.choice((None, frozenset(needed), frozenset((0, 1))))
 
     def _has_effect_in_stage(self, process: int, state: int, event: Occurrence) -> bool:
-        """Return whether ``event`` can have an effect in ``state``, or later in the same stage.
+        """Return whether ``event`` can have an effect in ``state`` or later in that stage.
 
-        :meth:`stage` returns the stage that a process has reached in a state.
+        See :meth:`stage` for the stage of a state.
         """
         reached = [state]
         for here in reached:
@@ -195,7 +194,7 @@ class Condition(NamedTuple):
 
     Attributes:
         name: the name of the property.
-        when_stuck: True if the property is only about states in which a run can end.
+        when_stuck: True if the property applies only to states in which a run can end.
         violation: what violates the property, as triples of a process, a letter, and whether the
             process has shown it.  For example, ``((0, "x", True), (1, "y", False))`` is a violation
             if process 0 has shown x and process 1 has not shown y.
@@ -207,7 +206,7 @@ class Condition(NamedTuple):
 
 
 class ForgetfulObserver:
-    """An observer of random systems, in which processes show it the letters x, y and z.
+    """An observer that remembers some of the letters (x, y, z) that random processes show it.
 
     ``memory`` says which letters the observer remembers of each process: ``all``, the ``last`` one,
     or the ``first two``.
@@ -219,8 +218,7 @@ class ForgetfulObserver:
 
     @property
     def properties(self) -> Sequence[str]:
-        # Nothing violates the last property, so a search does not end before it has visited every
-        # state.
+        # The last property is never violated, which forces a search to visit every state.
         return (*(condition.name for condition in self.conditions), "nothing")
 
     def start(self) -> str:

@@ -1,4 +1,4 @@
-"""Check that the violating runs in an answer of ``poqi check`` can really happen."""
+"""Validate the counterexamples of ``poqi check`` by replaying them."""
 
 from poqi_checker.poqi_protocol.search_plan.property_verdicts import QuestionResult
 from poqi_checker.verdict import Verdict
@@ -7,7 +7,7 @@ from poqi_core.runs.possible_events import Execution
 
 
 def assert_replays(answered: QuestionResult) -> None:
-    """Replay each violating run with the protocol's code; its last event must cause the violation.
+    """Replay each counterexample with the protocol's code; its last event must cause the violation.
 
     If the property is about the end of runs, no honest node may have a step left after the run.
     """

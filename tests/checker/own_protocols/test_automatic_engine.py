@@ -77,7 +77,7 @@ class Client(Process):
 
 @pytest.mark.usefixtures("numba")
 def test_the_engine_reduced_answers_if_it_saves_many_states() -> None:
-    # The clocks send no messages, and the property does not read them.
+    # The clocks can be reduced away: they send no messages, and the property does not read them.
     protocol = Protocol([Link] * 2 + [Clock] * 4, never={"late": lambda all: all[0].count > 999})
     found = protocol.check()
     assert found.verdict is Verdict.HOLDS

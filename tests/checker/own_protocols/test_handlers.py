@@ -1,4 +1,4 @@
-"""Protocols whose processes are Python classes with handlers, such as ``receive``.
+"""Tests of protocols whose processes are Python classes with handlers, such as ``receive``.
 
 The tests cover crashes, lying processes, the checker's verdicts, and what a handler can do.
 """
@@ -85,9 +85,9 @@ def test_a_server_must_keep_its_vote_over_a_restart(kind: type[Server]) -> None:
 
 
 class Worker(Process):
-    """A worker that can only work with the key.
+    """A worker that needs the key to enter its critical section.
 
-    Worker 0 keeps the key for ever, so worker 1 waits for ever.
+    Worker 0 keeps the key forever, so worker 1 waits forever.
     """
 
     def start(self):
@@ -440,10 +440,10 @@ class Alone(Server):
 
 
 def test_an_attribute_that_is_kept_over_a_restart_must_exist():
-    """``keeps`` has the names of the attributes that a process still has after a restart.
+    """``keeps`` names the attributes that survive a restart, and a misspelt name is refused.
 
-    A misspelt name is refused.  Otherwise a restart would delete the attribute that the user meant,
-    and the checker would report a violation in a correct protocol.
+    Otherwise a restart would delete the intended attribute, and the checker would report a
+    violation in a correct protocol.
     """
 
     def check(kind):
@@ -476,7 +476,7 @@ class Backwards(Hopper):
 
 @pytest.mark.parametrize("kind", [Hopper, Backwards])
 def test_a_choice_may_come_out_the_same_for_ever(kind: type[Hopper]) -> None:
-    """The checker finds a run in which ``choose`` returns the same option for ever.
+    """The checker finds a run in which ``choose`` returns the same option forever.
 
     It does not matter whether this option is first or last in the list.
     """

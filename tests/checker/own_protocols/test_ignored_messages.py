@@ -1,6 +1,6 @@
-"""A search skips a message only if the message has no effect on the process that gets it.
+"""A search skips a message only if the message has no effect on its recipient.
 
-The test compares searches with and without ``MessageListener``, which finds such messages.
+The test compares searches with and without ``MessageListener``, which detects such messages.
 """
 
 from collections.abc import Callable
@@ -124,7 +124,7 @@ def explored(seed: int) -> tuple[int, int, int]:
 )
 def test_no_effect_of_a_message_is_missed(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(guarded_system, "TRIED_TWICE", 0)
-    monkeypatch.setattr(exploration, "what_grows", lambda system: ())  # The function is slow.
+    monkeypatch.setattr(exploration, "what_grows", lambda system: ())  # Stubbed for speed.
     most = 0
     for seed in seeds:
         found = explored(seed)

@@ -1,7 +1,4 @@
-"""A history is linearizable if some order of its operations explains all results.
-
-The tests compare the checker with a function that simply tries every order.
-"""
+"""Tests of the linearizability check, against a brute-force search of all orders of operations."""
 
 from itertools import combinations, permutations
 from random import Random
@@ -42,7 +39,7 @@ def draw(random: Random, kind: type) -> list[tuple[Any, ...]]:
 def is_explained(kind: type, history: list[tuple[Any, ...]]) -> bool:
     """Return whether the history is linearizable, by trying every order of its operations.
 
-    An operation that has not returned may have had its effect or not, so both cases are tried.
+    A pending operation may or may not have taken effect, so both cases are tried.
     """
     operations, open_ = [], {}
     for moment, (process, what, *rest) in enumerate(history):

@@ -1,8 +1,7 @@
-"""The checker finds violations of liveness properties exactly if a simple search finds them.
+"""The checker finds the same liveness violations as a plain reference search.
 
-The simple search (``plain_explorer.py``) is slow, but easy to check by reading.  The properties are
-``in_the_end`` and ``leads_to``, and the protocols are random.  The violating runs of both searches
-must have the same length.
+The tests check ``in_the_end`` and ``leads_to`` on random protocols.  The counterexamples must be as
+long as those of ``plain_explorer.py``, which is slow but easy to review.
 """
 
 from collections.abc import Callable, Sequence
@@ -35,11 +34,11 @@ def ends(event: Occurrence) -> bool:
 
 
 def least_steps(plain: PlainExplorer, wanted: LivenessProperty[str]) -> tuple[int | None, bool]:
-    """Find the shortest run that violates a liveness property, by a simple search.
+    """Find the shortest counterexample to a liveness property by a plain search.
 
-    Returns the number of steps after which the run ends or only repeats itself; None if there is no
-    such run.  Also returns whether a run can leave the bounds of the search before the property is
-    satisfied.
+    Returns ``(steps, leaves_bounds)``: the number of steps until the run ends or enters a cycle
+    (None without a counterexample), and whether some run leaves the bounds of the search before the
+    property is satisfied.
     """
     system = plain.system
 
@@ -74,8 +73,8 @@ def least_steps(plain: PlainExplorer, wanted: LivenessProperty[str]) -> tuple[in
             (world, after) for one, after in steps[world] if after in costs and not ends(one.event)
         )
     found = []
-    # A violating run stays in a component for ever.  As runs are fair, an event that counts as
-    # progress must happen in the component if it is possible in all states of the component.
+    # A counterexample stays in one component forever.  By weak fairness, a progress event that is
+    # enabled throughout the component must also occur within it.
     for component in nx.strongly_connected_components(lasting):
         kept_going = {
             world: [pair for pair in steps[world] if not ends(pair[0].event)] for world in component

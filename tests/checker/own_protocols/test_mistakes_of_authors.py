@@ -26,7 +26,7 @@ from poqi_checker.model import ModelError
 class Counter(Process):
     """A process without the method ``start``.
 
-    At first, ``count`` is only an attribute of the class, and ``done`` does not exist.
+    Initially, ``count`` is only a class attribute, and ``done`` does not exist.
     """
 
     count = 0
@@ -54,7 +54,7 @@ def test_a_property_can_read_an_attribute_that_is_set_later(reached) -> None:
 
 @dataclass
 class Untyped:
-    count = 0  # Without a type, this is an attribute of the class and not a field.
+    count = 0  # Without an annotation, this is a class attribute and not a field.
 
 
 @dataclass(unsafe_hash=True)
@@ -118,7 +118,7 @@ class Keeper(Process):
 def test_a_process_remembers_what_objects_hold(reached, happens: bool) -> None:
     """The checker copies all objects of a process before each step, whatever their class is.
 
-    If a copy lacked a value, or had one that was deleted, the verdict could be wrong.
+    If a copy lost a value, or kept a deleted one, the verdict could be wrong.
     """
     (result,) = Protocol([Keeper], never={"reached": lambda all: reached(all[0])}).check().results
     assert (result.run is not None) == happens
@@ -183,9 +183,9 @@ class Collector(Process):
 
 
 def test_what_is_changed_in_place_belongs_to_one_run() -> None:
-    """If a step changes an object, the object stays the same in all other runs.
+    """Mutating an object in one run does not affect other runs.
 
-    If two attributes refer to the same object, they still do so after the step.
+    Two attributes that refer to the same object still do so after the step.
     """
     properties = {
         "several": lambda all: len(all[0].counts()) > 1,
@@ -239,7 +239,7 @@ class Dispatcher(Process):
 
 
 def test_a_process_that_stores_its_own_method_is_refused() -> None:
-    """A step works on a new copy of the process, but a stored method would change an old copy."""
+    """Each step works on a new copy of the process, but a stored method is bound to an old copy."""
     with pytest.raises(ModelError, match=r"cannot remember the method answer.*getattr\(self"):
         Protocol([Dispatcher], never={"anything": lambda all: False}).check()
 
@@ -358,7 +358,7 @@ class Asking(Process):
 
 
 class Serving(Process):
-    """A server that stores its clients in a dictionary, in the order in which they came.
+    """A server that stores its clients in a dictionary, in order of arrival.
 
     The server is unfair: it serves the client with the lowest number first.
     """
@@ -602,7 +602,7 @@ class Late(Process):
 
 
 def test_a_process_that_reads_a_clock_gets_a_note() -> None:
-    """The checker finds the call of the clock in the code of the method."""
+    """The checker detects that a method reads the clock by inspecting the method's code."""
     (note,) = Protocol([Late], never={"late": lambda all: False}).check().notes
     assert re.match(r"Late.looks \(.*, line \d+\) uses time, whose results differ", note)
 
@@ -661,10 +661,10 @@ def test_a_method_that_never_returns_is_ended_and_reported(monkeypatch: pytest.M
 
 
 class LateEndless(Process):
-    """A process that never returns from its last message, which arrives late in the search.
+    """A process that hangs while handling its last message, which arrives late in the search.
 
-    The checker makes the first steps of a search twice to find mistakes.  The last message arrives
-    only after these steps.
+    To detect mistakes, the checker executes the first steps of a search twice.  The last message
+    arrives after this phase.
     """
 
     count = 0

@@ -1,4 +1,4 @@
-"""Options of ``Protocol``: ``network``, ``loses``, ``capacity``, ``restarts`` and ``history``."""
+"""Tests of the ``Protocol`` options network, loses, capacity, restarts and history."""
 
 import pytest
 
@@ -32,7 +32,7 @@ class Speaker(Process):
 
 
 class Insistent(Speaker):
-    """A speaker that can send its earlier messages again at any time."""
+    """A speaker that can resend its earlier messages at any time."""
 
     @timer
     def speaks_again(self):

@@ -1,8 +1,7 @@
-"""If a process changes objects in place, the checker reaches the same states as plain Python.
+"""If a process mutates objects in place, the checker reaches the same states as plain Python.
 
-Random programs put containers and objects into each other and change them.  Each program runs with
-the checker and without it.  After each step, all values must be equal.  If two variables refer to
-the same object without the checker, they must also do so with it.
+Random programs nest and mutate containers and objects.  Each program runs with and without the
+checker.  After each step, the values must be equal and aliasing must be preserved.
 """
 
 from array import array
@@ -72,10 +71,10 @@ def parts(value: Any) -> list[Any]:
 
 
 def written(value: Any, known: dict[int, int]) -> str:
-    """Return a value as text, with everything in it.
+    """Serialise a value and everything in it to text.
 
-    Each object has a number.  If an object occurs again, the text only has this number, such as
-    ``#3``.  The keys of ``known`` are the ids of the objects so far, and its values the numbers.
+    A repeated reference to an object is written as the object's number, such as ``#3``.  ``known``
+    maps the ``id`` of each object seen so far to its number.
     """
     if type(value) in (int, str):
         return repr(value)
@@ -94,10 +93,9 @@ def contains(value: Any, wanted: Any) -> bool:
 
 
 def step(held: dict[str, Any], random: Random) -> None:
-    """Change a random variable of a program; ``held`` has the variables by name.
+    """Change a random variable in ``held``, which maps the names of variables to values.
 
-    The variable gets a new object or the object of another variable, or its own object is changed
-    in place.
+    The variable is bound to a new object or to another variable's object, or is mutated in place.
     """
     name, other, number = random.choice([*held]), held[random.choice([*held])], random.randrange(3)
     value = held[name]

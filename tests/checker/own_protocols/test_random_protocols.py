@@ -1,8 +1,8 @@
-"""Check random protocols, and compare the results with those of a simple search.
+"""Check random protocols, and compare the results with those of a plain reference search.
 
-The simple search (``plain_protocol.py``) is slow, but easy to check by reading.  The tests compare
-the verdict on each property, the length of the violating run, and the number of states.  To test
-new random protocols for an hour, run
+The plain search (``plain_protocol.py``) is slow, but easy to review.  The tests compare the verdict
+on each property, the length of the counterexample, and the number of states.  To test new random
+protocols for an hour, run
 
     export PYTHONPATH=tests/checker/helpers
     python tests/checker/own_protocols/test_random_protocols.py --seconds 3600
@@ -65,9 +65,9 @@ def arguments_of(environment: Environment | None) -> dict[str, object]:
 
 
 def difference(drawn: RandomProtocol, engine: str) -> str | None:
-    """Return a difference between the results of the checker and of a simple search, as text.
+    """Describe how the checker's results differ from those of a plain search.
 
-    Returns None if there is no difference, or if the protocol is too large for the simple search.
+    Returns None if there is no difference, or if the protocol is too large for the plain search.
     """
     protocol = Protocol(
         drawn.kinds,
@@ -96,17 +96,17 @@ def difference(drawn: RandomProtocol, engine: str) -> str | None:
         verdict, steps = wanted.pop(result.name, ("holds", set()))
         if result.verdict.value != verdict:
             return f"{result.name} is {result.verdict.value} in place of {verdict}"
-        # With liars, the search may end before it knows all messages that they can send.
+        # With liars, the run need not be shortest: the search may end before it knows all lies.
         is_shortest = result.length in steps or drawn.faults["liars"]
         if steps and (result.length < min(steps) or not is_shortest):
             return f"{result.name} is violated in {result.length} steps in place of {min(steps)}"
-    wanted.pop("no error", None)  # A search ends once it has found a violation of each property.
+    wanted.pop("no error", None)  # The search may stop before it reaches an error.
     return f"nothing is said of {', '.join(wanted)}" if wanted else None
 
 
 @pytest.fixture
 def compiled(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let the engine ``fast`` use its compiled functions even in small searches."""
+    """Make the ``fast`` engine use compiled code even in small searches."""
     monkeypatch.setattr(plain_then_compiled, "_FEWEST_STATES", 3)
     monkeypatch.setattr(plain_then_compiled, "_SECONDS_IN_PYTHON", 0)
     monkeypatch.setattr(plain_then_compiled, "_SECONDS_BEFORE_LIVENESS", 0)
@@ -128,10 +128,9 @@ def test_verdicts_are_those_of_a_plain_search_for_an_hour() -> None:
 
 
 def compare(seconds: float, first: int) -> dict[int, str]:
-    """Check random protocols for some seconds, and compare the results with a simple search.
+    """Compare the checker with a plain search on random protocols for ``seconds``.
 
-    The first protocol has the seed ``first``, the next one ``first + 1``, and so on.  Returns the
-    differences as text, by seed.
+    Seeds count up from ``first``.  Returns a description of each difference, by seed.
     """
     ends, found = time.monotonic() + seconds, dict[int, str]()
     for seed in count(first):

@@ -1,6 +1,6 @@
-"""A protocol refines a simpler process if each of its steps is also a step of this process.
+"""Tests of refinement: each step of a protocol must be a step of an abstract process.
 
-A step of the protocol may also leave the simpler process as it is.
+Stuttering steps, which leave the abstract process unchanged, are allowed too.
 """
 
 import pytest
@@ -11,7 +11,7 @@ from poqi_checker.verdict import Verdict
 
 
 class Agreement(Process):
-    """The simpler process that a consensus protocol refines: it chooses a value, and only once."""
+    """The abstract process that a consensus protocol refines: it chooses one value, once."""
 
     def start(self):
         self.chosen = None
@@ -65,7 +65,7 @@ def test_each_step_is_one_of_the_abstract_process_or_none(network: str, steps: i
     assert result.name == "refines Agreement"
     assert result.run is not None
     assert len(result.run.steps) == steps
-    assert result.run.steps[-1].changes == ("vote = 'b'",)  # Then "a" has lost its majority.
+    assert result.run.steps[-1].changes == ("vote = 'b'",)  # "a" loses its majority.
     bad.replay(result.run, result.name)
     drawn, _ = bad.simulate(500)
     assert drawn is not None

@@ -1,4 +1,4 @@
-"""A search that was stopped and saved can continue, with the same result as without a stop."""
+"""A search that is stopped, saved and resumed gives the same result as an uninterrupted one."""
 
 from collections import Counter
 from contextlib import suppress
@@ -20,12 +20,12 @@ from poqi_checker.own_protocols import exploration
 
 @pytest.fixture(autouse=True)
 def compiled(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let the engine ``fast`` use its compiled functions even in small searches."""
+    """Make the ``fast`` engine use compiled code even in small searches."""
     monkeypatch.setattr(plain_then_compiled, "_FEWEST_STATES", 2)
     monkeypatch.setattr(plain_then_compiled, "_SECONDS_IN_PYTHON", 0)
     monkeypatch.setattr(plain_then_compiled, "_SECONDS_BEFORE_LIVENESS", 0)
     monkeypatch.setattr(machine_code, "are_ready", lambda: True)
-    monkeypatch.setattr(exploration, "what_grows", lambda system: ())  # The function is slow.
+    monkeypatch.setattr(exploration, "what_grows", lambda system: ())  # Stubbed for speed.
 
 
 class Walker(Process):
@@ -64,9 +64,9 @@ def walkers(number: int = 3) -> Protocol:
 
 
 def in_parts(protocol: Protocol, folder: Path, states: int) -> tuple[Findings, int]:
-    """Search a protocol in several parts, and return the result and the number of parts.
+    """Search a protocol in several parts, and return ``(result, number of parts)``.
 
-    Each part continues the search that is saved in ``folder``, and stops after ``states`` further
+    Each part resumes the search that is saved in ``folder``, and stops after ``states`` further
     states.
     """
     for part in range(1, 40):
@@ -78,7 +78,7 @@ def in_parts(protocol: Protocol, folder: Path, states: int) -> tuple[Findings, i
 
 
 def lengths(drawn: RandomProtocol) -> dict[str, set[int]]:
-    """Return for each property the lengths of its shortest violating runs.
+    """Map each property to the lengths of its shortest counterexamples.
 
     There can be several lengths, since the shortest run depends on which processes are faulty.
     """

@@ -1,4 +1,4 @@
-"""The property ``settles``: from some time on, a condition is true for ever."""
+"""Tests of the property ``settles``: a condition eventually stays true forever."""
 
 import pytest
 

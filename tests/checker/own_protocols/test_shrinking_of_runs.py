@@ -1,4 +1,4 @@
-"""The checker can repeat and shorten a run of a user's own protocol that was saved in a file."""
+"""The checker can replay and shrink a saved run of a user's own protocol."""
 
 from collections.abc import Sequence
 
@@ -35,9 +35,9 @@ def heard_both(speakers: Sequence[Speaker]) -> bool:
 
 
 def long_run(speakers: Protocol[Speaker], monkeypatch: pytest.MonkeyPatch) -> ToldRun:
-    """Return a violating run that was found at random, saved in a trace file and read again.
+    """Return a counterexample from random simulation, after a round trip through a trace file.
 
-    The run still has steps that the violation does not need.
+    The run still contains steps that the violation does not need.
     """
     with monkeypatch.context() as patch:
         patch.setattr(

@@ -7,7 +7,7 @@ from poqi_checker.verdict import Verdict
 
 
 class Counted(Process):
-    """A process that gets to step 14 only if nothing sets it back to step 0 on the way."""
+    """A process that counts to 14, unless a timer or a message resets it to 0 first."""
 
     def start(self):
         self.steps = 0

@@ -1,7 +1,7 @@
-"""If states differ only in which process is which, a long search stores only one of them.
+"""Tests of symmetry reduction, which merges states that differ by a permutation of processes.
 
-For example, it makes no difference whether only voter 1 or only voter 2 has voted.  The number of
-states in the answer still counts all of them.
+For example, it makes no difference whether only voter 1 or only voter 2 has voted.  Only long
+searches use the reduction, and the reported number of states still includes the merged ones.
 """
 
 from typing import Any
@@ -50,9 +50,9 @@ class Candidate(Process):
 
 @pytest.fixture
 def held(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """Let even small searches use symmetry, and return a list with the numbers of stored states.
+    """Enable symmetry reduction even in small searches, and return a log of the stored states.
 
-    The breadth-first search adds a number to the list after each level.
+    The breadth-first search appends the number of stored states to this list after each level.
     """
     held, expand = list[int](), SymmetricStore.expand
 
@@ -88,5 +88,5 @@ def test_the_answer_is_that_of_a_search_without_symmetry(
     assert [one.verdict for one in found.results] == [Verdict.VIOLATED, Verdict.HOLDS]
     assert [one.length for one in found.results] == [one.length for one in expected.results]
     assert (found.states, found.transitions) == (expected.states, expected.transitions)
-    # Spoilers are interchangeable until process 0 counts to 3.
+    # The reduction pays off even for spoilers, which are symmetric until process 0 counts to 3.
     assert held[-1] * 10 < found.states

@@ -1,4 +1,4 @@
-"""A saved violating run of a user's own protocol can be used as a regression test."""
+"""A saved counterexample of a user's own protocol can be used as a regression test."""
 
 import json
 from pathlib import Path

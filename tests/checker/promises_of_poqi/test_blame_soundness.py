@@ -1,4 +1,4 @@
-"""Honest nodes never sign messages that prove them faulty: the property ``blame-soundness``.
+"""Tests of ``blame-soundness``: honest nodes never sign messages that prove them faulty.
 
 Some questions have only one honest node.  One is enough, because faulty nodes can send it
 everything that honest nodes could send.
@@ -62,8 +62,8 @@ def test_no_honest_node_is_convicted_in_any_run(asked: Question) -> None:
 def careless(name: str) -> Property:
     """Return a wrong version of the property ``blame-soundness``, which convicts honest nodes.
 
-    Some variants of the protocol allow a behaviour that others forbid.  Here, the behaviour
-    ``name``, such as ``double-decision``, proves a fault in all variants.
+    The misbehaviour ``name``, such as ``double-decision``, counts as proof of a fault even under
+    readings that allow it.
     """
     misbehaviours = [
         misbehaviour._replace(readings={}) if misbehaviour.name == name else misbehaviour

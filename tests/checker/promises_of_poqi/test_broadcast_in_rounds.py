@@ -21,7 +21,7 @@ from poqi_traces.files.trace_file import from_text
 
 
 def broken(question: Question) -> dict[str, int | None]:
-    """Return the violated properties with the length of their runs, after replaying each run."""
+    """Replay each counterexample, and map each violated property to the length of its run."""
     found = answer(question)
     assert found.exhausted is None
     for result in found.results:
@@ -62,7 +62,7 @@ def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:
 
 @pytest.mark.parametrize("pattern", ["?AB", "A?A", "AB?A"])
 def test_nodes_settle_on_exactly_the_evidence_that_the_checker_lists(pattern: str) -> None:
-    """The evidence has every honest prediction, and at most one from the faulty node."""
+    """The evidence contains every honest prediction, and at most one from the faulty node."""
     settled: set[Evidence] = set()
 
     def collect(records: Records, predicted: Predicted) -> None:
@@ -100,7 +100,7 @@ def test_two_samples_of_three_nodes() -> None:
 
 
 def test_five_nodes_of_which_two_are_faulty_agree_on_what_one_of_them_says() -> None:
-    """One faulty node signs two different predictions, and both faulty nodes pass them on."""
+    """One faulty node signs two different predictions, and both faulty nodes relay them."""
     question = Question(
         5,
         2,

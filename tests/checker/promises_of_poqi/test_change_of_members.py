@@ -1,6 +1,6 @@
 """Nodes still agree if members are replaced between two samples.
 
-One node may learn of the change late, and replaced members go on voting with their old keys.
+One node may learn of the change late, and replaced members keep voting with their old keys.
 """
 
 import pytest
@@ -49,7 +49,7 @@ def test_a_change_of_members_is_safe_if_nodes_decide_it_in_different_ballots():
 def test_a_stolen_old_key_deceives_a_node_that_is_late():
     """Node 0 lies, and steals the old key of node 1 while a late node still has the old members.
 
-    The votes of nodes 0 and 1 and of the late node are a quorum of the old members.
+    Nodes 0 and 1 and the late node together form a quorum of the old members.
     """
     (change,) = member_changes(4, 1, LAST_REPLACED, byzantine=(0,), stolen=(1,))
     run = broken(ChangingMembers(change), "agreement")
@@ -57,7 +57,7 @@ def test_a_stolen_old_key_deceives_a_node_that_is_late():
 
 
 def test_rewards_that_do_not_follow_their_node_are_noticed(monkeypatch):
-    """Node 0 leaves, so all others get a new number, but here rewards stay with the old numbers."""
+    """Node 0 leaves and the others are renumbered, but here the rewards keep the old numbers."""
 
     def by_place(state, config, node, stays):
         return initial(config, node, state.view, state.sample, state.rewards[: config.nodes])

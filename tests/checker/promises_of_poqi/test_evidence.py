@@ -49,7 +49,7 @@ def small(changes: dict[str, str], pattern: str, ballots: int = 1) -> Question:
 
 @pytest.mark.parametrize("changes", [{}, {"support": "1"}], ids=["whole", "a liar alone"])
 def test_anonymous_signers_change_no_verdict_and_no_length(changes: dict[str, str]) -> None:
-    """The default engine merges states that differ only in who has signed a certificate."""
+    """The default engine merges states that differ only in the signers of a certificate."""
     # Without these limits, the default engine would not explore all nodes together.
     question = replace(small(changes, "A?B"), adversary_labels=1, adversary_evidence=2)
     assert not evidence_first_applies(question)
@@ -59,8 +59,8 @@ def test_anonymous_signers_change_no_verdict_and_no_length(changes: dict[str, st
 def compare_with_the_whole_search(question: Question, monkeypatch: pytest.MonkeyPatch) -> Verdicts:
     """Answer a question in two ways, check that the verdicts are the same, and return them.
 
-    One way is to check agreement on evidence first, and then the labels that follow from evidence.
-    The other way is to explore all nodes together.
+    One way checks agreement on evidence first, and then the labels computed from the evidence.  The
+    other explores all nodes together.
     """
     composed = verdicts(question)
     with monkeypatch.context() as patch:
@@ -73,7 +73,7 @@ def compare_with_the_whole_search(question: Question, monkeypatch: pytest.Monkey
 def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Checking evidence first, and then the labels that follow, finds the same as a full search.
+    """Checking agreement on evidence first, then the labels, gives the verdicts of a full search.
 
     The protocol lacks one or two of its parts, such as locks, so some properties are violated.
     """

@@ -27,9 +27,9 @@ def verdict(question: Question) -> tuple[Verdict, int | None]:
 
 
 def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says() -> None:
-    """The checker explores every pattern of numbers.
+    """With numbers as answers, the checker explores every pattern of predictions.
 
-    With classes, it leaves out patterns that differ only in the names of labels.
+    Only with classes can it skip patterns that differ by a permutation of labels.
     """
     question = Question(4, 1, NUMBERS, properties=(RANGE,))
     assert question.instances_count == len([*question.instances()]) == 4 * 2**3

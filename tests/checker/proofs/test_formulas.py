@@ -1,4 +1,4 @@
-"""A formula that is translated from z3 to Python is true exactly if z3 says so.
+"""A formula translated from z3 to Python has the same truth value as in z3.
 
 The formulas are random, and are about a few people and places: who knows whom, and who lives where.
 """
@@ -42,7 +42,7 @@ def random_structure(random: Random) -> tuple[Structure, list[z3.BoolRef]]:
     """Return random facts about people and places, such as who knows whom, in two forms.
 
     Returns:
-        The facts as arguments for a translated formula, and as constraints for z3.
+        ``(arguments for a translated formula, constraints for z3)``.
     """
     things = {
         sort.name(): [

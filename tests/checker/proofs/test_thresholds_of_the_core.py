@@ -1,4 +1,4 @@
-"""The protocol's code uses the thresholds for which theorems are proved, such as quorum sizes."""
+"""The protocol's code uses the same thresholds, such as quorum sizes, as the proved theorems."""
 
 from dataclasses import replace
 from fractions import Fraction

@@ -1,4 +1,4 @@
-"""Answers to whole questions: with several worker processes, with limits, and after Ctrl-C."""
+"""Tests of answering a question with several workers, under limits, and after Ctrl-C."""
 
 from dataclasses import replace
 
@@ -121,9 +121,7 @@ def test_ctrl_c_ends_the_search_and_keeps_its_results(monkeypatch: pytest.Monkey
 
 @pytest.mark.parametrize("engine", ["full", "reduced"])
 def test_progress_tells_where_the_search_is(engine: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(
-        budget, "_SECONDS_BETWEEN_CHECKS", 0.001
-    )  # The search may end after a moment.
+    monkeypatch.setattr(budget, "_SECONDS_BETWEEN_CHECKS", 0.001)  # The search may be very short.
     small = replace(SWEPT, engine=engine, predictions=parse_patterns("?AB"))
     reports: list[Progress] = []
     found = answer(small, Limits(workers=1), reports.append)

@@ -1,6 +1,6 @@
 """The directed search finds a violation for which the exhaustive search would take hours.
 
-It runs beside the exhaustive search, and takes random walks to likely violations.
+It runs alongside the exhaustive search, and steers random walks towards likely violations.
 """
 
 from dataclasses import replace
@@ -20,8 +20,7 @@ from poqi_core.readings import HARDENED
 LIAR_DECIDES = Question(
     4, 1, replace(HARDENED, support=1), properties=(property_named("decided-validity"),)
 )
-"""A question in which a liar's label can be decided, and whose instances are all too large for a
-complete search."""
+"""A question in which a liar's label can be decided; too large for an exhaustive search."""
 
 BOUNDED = replace(
     LIAR_DECIDES,
@@ -30,7 +29,7 @@ BOUNDED = replace(
     adversary_labels=1,
     adversary_evidence=2,
 )
-"""A question in which a liar's label can be decided, with bounds that allow a complete search."""
+"""A question in which a liar's label can be decided; small enough for an exhaustive search."""
 
 
 def test_a_violation_is_found_where_no_instance_can_be_finished(

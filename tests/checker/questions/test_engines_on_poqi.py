@@ -27,7 +27,7 @@ def assert_same_answers(question: Question, one: QuestionResult, other: Question
         told = f"{mine.name} of {question}"
         assert (mine.name, mine.verdict) == (theirs.name, theirs.verdict), told
         assert mine.steps == theirs.steps, told
-        # If agreement on evidence is checked first, it is not known whether a property applied.
+        # Checking agreement on evidence first cannot tell whether a property holds vacuously.
         assert mine.vacuous == theirs.vacuous or evidence_first_applies(question), told
 
 

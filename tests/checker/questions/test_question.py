@@ -1,6 +1,6 @@
-"""The cases that a question to the checker covers, and errors for contradictory questions.
+"""Tests of the instances that a question covers, and of errors for contradictory questions.
 
-A case says which nodes are faulty, and which label each honest node predicts.
+An instance says which nodes are faulty, and which label each honest node predicts.
 """
 
 from itertools import chain, combinations, islice, permutations, product
@@ -29,9 +29,9 @@ SMALL = st.integers(1, 4)
 
 
 def renamings(pattern: Pattern, groups: list[int]) -> set[Pattern]:
-    """Return all patterns that arise from ``pattern`` if labels of the same group swap their names.
+    """Return all patterns obtained from ``pattern`` by permuting labels within each group.
 
-    ``groups`` has the sizes of the groups: (2, 1) stands for labels 0 and 1, and label 2 alone.
+    ``groups`` lists the group sizes: (2, 1) stands for labels 0 and 1, and label 2 alone.
     """
     labels = iter(range(sum(groups)))
     orders = [permutations(list(islice(labels, group))) for group in groups]

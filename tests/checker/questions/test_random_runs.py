@@ -1,4 +1,4 @@
-"""Random runs never contradict the exhaustive search, and have faults of every kind."""
+"""Random runs never contradict the exhaustive search, and cover every kind of fault."""
 
 import threading
 import time
@@ -71,7 +71,7 @@ def test_random_byzantine_messages_are_among_those_of_the_checker(
 
 
 def small_questions() -> Iterator[Question]:
-    """Yield small random questions, in turn about different networks and kinds of faults."""
+    """Yield small random questions, cycling through different networks and kinds of faults."""
     asynchronous = (random_question(Random(seed), most_nodes=3) for seed in range(900, 2_000))
     sources = (
         asynchronous,
@@ -86,7 +86,7 @@ def small_questions() -> Iterator[Question]:
 
 @pytest.mark.parametrize("count", [8, pytest.param(1_000, marks=pytest.mark.long)])
 def test_random_runs_never_contradict_the_exhaustive_search(count: int) -> None:
-    """If a random run violates a property, the exhaustive search finds a run that is not longer."""
+    """If a random run violates a property, the exhaustive search finds a run at most as long."""
     asked = compared = violated = 0
     for question in for_a_while(islice(small_questions(), count)):
         asked += 1

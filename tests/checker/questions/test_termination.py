@@ -1,10 +1,10 @@
 """Termination: the checker finds runs in which some node never decides.
 
-If nodes can get beyond the bounds of the question, the verdict is undetermined.
+If nodes can exceed the bounds of the question, the verdict is undetermined.
 
-The verdicts are compared with a simple search, the *oracle*.  It finds all states in which some
-node is undecided, and tests whether a run can stay in these states for ever.  The run must be fair:
-an event that stays possible happens in the end (weak fairness, as ``WF`` in TLA+).
+The verdicts are compared with a plain search, the *oracle*.  It finds all states in which some node
+is undecided, and tests whether a run can stay in these states forever.  The run must be weakly fair
+(``WF`` in TLA+): an event that stays enabled eventually happens.
 """
 
 from collections.abc import Hashable
@@ -83,7 +83,7 @@ class TestBounds:
     def test_a_bound_that_was_hit_is_neither_success_nor_a_dead_end(
         self, network: str, engine: str
     ) -> None:
-        """Two of four nodes disagree with the primary, so all go on to the second view.
+        """Two of four nodes disagree with the primary, so all move to the second view.
 
         The second view is beyond the bounds of the question, so the verdict is undetermined.
         """
@@ -95,7 +95,7 @@ class TestBounds:
         assert ask("AABB", "asynchronous", views=1, engine="fast").beyond
 
     def test_ballots_can_be_changed_for_ever_so_termination_is_asked_by_name(self) -> None:
-        """By default, ``termination`` is not checked if nodes can change ballots for ever."""
+        """By default, ``termination`` is not checked if nodes can change ballots forever."""
         asked = {
             (network, most): TERMINATION
             in Question(4, 1, HARDENED, network=network, adversary_evidence=most).properties
@@ -114,10 +114,9 @@ def stays_undecided(
     plain: PlainExplorer[State, Event, Message, Shown, Seen],
     undecided: "set[World[State, Message, Seen]]",
 ) -> bool:
-    """Return whether some fair run stays in the states ``undecided`` for ever from some moment on.
+    """Return whether some fair run eventually stays within the states ``undecided`` forever.
 
-    In a fair run, an event that stays possible happens in the end, except for the messages of
-    faulty nodes.
+    Weak fairness applies to all events except the messages of faulty nodes.
     """
     system = plain.system
     graph: nx.DiGraph[Hashable] = nx.DiGraph()
@@ -143,7 +142,7 @@ def stays_undecided(
 def undecided_for_ever(question: Question) -> bool | None:
     """Search for a fair run in which some node never decides, and return whether there is one.
 
-    Returns None if a node can use up the views or ballots that the question allows.
+    Returns None if a node can exhaust the views or ballots that the question allows.
     """
     (instance,) = question.instances()
     observer = RecordObserver(instance, [TERMINATION])

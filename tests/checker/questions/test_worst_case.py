@@ -1,4 +1,4 @@
-"""The checker computes correctly the worst that faulty nodes can do to a sample.
+"""The checker correctly computes the worst that faulty nodes can do to a sample.
 
 For example, faulty nodes may be able to make honest nodes decide a wrong label.
 """
@@ -130,7 +130,7 @@ def decided_after_conflict(
 def test_a_conflict_ends_with_one_of_the_expected_labels_for_all_rewards(
     labels: list[int], faulty: set[int], seed: int
 ) -> None:
-    """The rewards can select the label of any node, and a faulty node can say any label."""
+    """After a conflict, the rewards can select any node's label, and a liar's can be anything."""
     pattern = tuple(None if node in faulty else label for node, label in enumerate(labels))
     predicted = frozenset(label for label in pattern if label is not None)
     attained = labels_after_conflict(pattern)
@@ -180,7 +180,7 @@ def test_the_worst_case_of_evidence_equals_brute_force(labels: list[int], faulty
 def test_a_core_in_which_it_matters_who_gives_an_answer_is_noticed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """The checker notices if changed protocol code ignores the predictions of a certain node."""
+    """The checker notices if modified protocol code ignores one specific node's predictions."""
 
     def without_node_0(*given: Any) -> SampleOutcome:
         *before, evidence = given

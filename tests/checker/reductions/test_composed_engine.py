@@ -1,4 +1,4 @@
-"""The engine ``composed``, which explores each view alone and joins the views into runs."""
+"""Tests of the ``composed`` engine, which explores each view separately and joins the views."""
 
 from collections import Counter
 from dataclasses import replace
@@ -97,7 +97,7 @@ def test_shortest_runs_are_only_searched_in_instances_that_can_have_them() -> No
 
 
 def test_composed_views_find_the_same_counterexamples_as_the_reduced_engine() -> None:
-    """The questions are about random variants of the protocol.
+    """The ``composed`` and ``reduced`` engines are compared on random variants of the protocol.
 
     Each question covers all predictions of the honest nodes, and every choice of the faulty nodes.
     """
@@ -118,7 +118,7 @@ def test_composed_views_find_the_same_counterexamples_as_the_reduced_engine() ->
 
 
 def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> None:
-    """In lock-step rounds, the engine ``composed`` gives the same verdict as ``reduced``, or none.
+    """In lock-step rounds, the ``composed`` engine agrees with ``reduced`` or gives no verdict.
 
     It answers ``undetermined`` if it finds a violation in the asynchronous network, but cannot
     replay the run in rounds.

@@ -1,7 +1,7 @@
-"""The engine ``composed`` finds the same records, violations and worst cases as a full search.
+"""The ``composed`` engine finds the same records, violations and worst cases as a full search.
 
-The engine explores each view of the published protocol alone, and joins the views into runs.  A
-full search explores all nodes together, in every order of events.
+The engine explores each view of the published protocol separately, and joins the views into runs.
+A full search explores all nodes together, in every order of events.
 """
 
 from collections import defaultdict
@@ -50,9 +50,9 @@ class Flat:
     question: Question
     instance: Instance
     records: set[Records]
-    """The records of the honest nodes in each state that they can reach."""
+    """The records of the honest nodes in each reachable state."""
     stuck: set[Records]
-    """The records in those states in which no honest node can do anything more."""
+    """The records in the states in which no honest node can take a step."""
 
     def breaks(self, entry: Property) -> bool:
         predicted = self.instance.predicted_by_honest
@@ -64,7 +64,7 @@ class Flat:
 
 
 def unreduced(questions: Iterator[Question], states: int) -> Iterator[Flat]:
-    """Search all states for each question, and yield the result if there are at most ``states``."""
+    """Yield the full search of each question that has at most ``states`` states."""
     for question in questions:
         (instance,) = question.instances()
         silent_observer = SilentObserver(RecordObserver(instance, PROPERTIES))
@@ -100,10 +100,9 @@ def assert_same_verdicts(flat: Flat) -> set[str]:
 
 
 def assert_same_worst_case(flat: Flat) -> None:
-    """Check what :class:`.PublishedProtocol` says about the harm that faulty nodes can do.
+    """Check the worst case that :class:`.PublishedProtocol` computes against a full search.
 
-    It must say the same as the full search ``flat``, for example about the labels that an honest
-    node can be made to decide.
+    For example, both must agree on the labels that an honest node can be made to decide.
     """
     question, instance = flat.question, flat.instance
     (pattern,) = instance.predicted
@@ -157,16 +156,16 @@ def test_composed_views_show_what_the_unreduced_engine_sees(
 
 
 def covers(found: Records, missing: Records, watched: Collection[int]) -> bool:
-    """Return whether a state that the engine ``composed`` finds makes up for a missing one.
+    """Return whether a state found by the ``composed`` engine subsumes a state that it omits.
 
     Args:
         found: the record of each honest node in the state that the engine finds.
         missing: the record of each honest node in the state that the engine leaves out.
-        watched: the indices of the honest nodes of which the engine keeps the whole record.  Of the
-            other nodes it keeps only the conflict samples.
+        watched: the indices of the honest nodes whose whole record the engine keeps.  For the other
+            nodes it keeps only the conflict samples.
     """
-    # The watched nodes must have done the same in ``found`` as in ``missing``, or more.  But a
-    # further conflict sample could hide a violation, as ``total-order`` ignores these samples.
+    # A watched node's record in ``found`` must extend its record in ``missing``.  But an extra
+    # conflict sample could hide a violation, as ``total-order`` ignores these samples.
     return all(
         set(mine.conflicts) <= set(theirs.conflicts)
         if index not in watched
@@ -177,16 +176,15 @@ def covers(found: Records, missing: Records, watched: Collection[int]) -> bool:
 
 
 def assert_shown(instance: Instance, everything: Set[Records], watched: Collection[int]) -> None:
-    """Compare the records that the engine ``composed`` finds with those in ``everything``.
+    """Compare the records that the ``composed`` engine finds with those in ``everything``.
 
-    The engine may leave out a state if it finds another in which the nodes have done the same and
-    more.
+    The engine may omit a state if it finds another one that subsumes it (:func:`covers`).
 
     Args:
         instance: the instance that the engine explores.
-        everything: the records of the honest nodes in each state that they can reach.
-        watched: the indices of the honest nodes of which the engine keeps the whole record.  Of the
-            other nodes it keeps only the conflict samples.
+        everything: the records of the honest nodes in each reachable state.
+        watched: the indices of the honest nodes whose whole record the engine keeps.  For the other
+            nodes it keeps only the conflict samples.
     """
     views = SeveralSamplesViews(engine_for(instance).explored_views, instance)
     search = views.watching([instance.honest[index] for index in watched])
@@ -199,7 +197,7 @@ def assert_shown(instance: Instance, everything: Set[Records], watched: Collecti
         for records in everything
     }
     assert composed <= seen, instance
-    # ``covers`` is False unless the watched nodes have the same conflict samples in both.
+    # Index by the watched nodes' conflict samples, since ``covers`` requires them to be equal.
     alike = defaultdict[tuple[object, ...], list[Records]](list)
     for one in composed:
         alike[tuple(one[index].conflicts for index in watched)].append(one)
@@ -215,7 +213,7 @@ def assert_shown(instance: Instance, everything: Set[Records], watched: Collecti
 def test_two_samples_show_what_the_unreduced_engine_sees(
     first_seed: int, number: int, states: int
 ) -> None:
-    """With two samples, the engine ``composed`` finds the same records as a full search."""
+    """With two samples, the ``composed`` engine finds the same records as a full search."""
     violated: set[str] = set()
     flats = islice(unreduced(composable_questions_of_two_samples(first_seed), states), number)
     for flat in for_a_while(flats, lambda: "agreement" in violated):
@@ -252,10 +250,10 @@ def test_the_search_goes_as_the_example_in_several_samples_says() -> None:
 def test_all_that_two_nodes_can_do_is_found_without_records_of_the_others(
     nodes: int, samples: int, seeds: Sequence[int]
 ) -> None:
-    """The engine finds all that two nodes can do, even if it records little about the others.
+    """The engine finds all behaviours of two watched nodes, even without the others' records.
 
-    A full search would take too long here.  So the result is compared with that of the same engine
-    when it records all that every node does.
+    A full search would take too long here, so the reference is the same engine with all nodes
+    watched.
     """
     for seed in seeds:
         random = Random(seed)

@@ -1,8 +1,8 @@
-"""The protocol's code meets the conditions V1, V3 and V4 of the engine ``composed``.
+"""The protocol's code meets the conditions V1, V3 and V4 of the ``composed`` engine.
 
-The engine explores each view alone, and counts the messages of similar nodes.  Sections 11 and 12
-of ``docs/reductions.md`` explain the conditions.  Here nodes in random states get random events,
-with random readings among those that the engine supports.
+The engine explores each view separately, and counts the messages of similar nodes.  Sections 11 and
+12 of ``docs/reductions.md`` explain the conditions.  The tests send random events to nodes in
+random states, under random supported readings.
 """
 
 from collections import Counter
@@ -27,7 +27,7 @@ LABELS = 3
 
 
 class Heard(NamedTuple):
-    """An event, and the content of the message if the event is a message."""
+    """An event, with its content if it is a message."""
 
     event: Event
     kind: MessageContent | None
@@ -129,9 +129,9 @@ def test_a_counted_delivery_can_wait_for_any_other_event_of_the_view(seed: int) 
 
 
 def assert_alike_for_ever(here: Situation, one: NodeState, other: NodeState) -> None:
-    """Check that a node acts the same from both states, with random events of the view.
+    """Check that a node behaves identically from both states under random events of the view.
 
-    The two states differ only in the messages that the node has counted, which no longer matter.
+    The states differ only in counted messages that no longer matter.
     """
     for _ in range(30):
         events = [here.draw().event for _ in range(12)]

@@ -1,4 +1,4 @@
-"""The checker finds the same violations in lock-step rounds as a plain search of every order."""
+"""In lock-step rounds, the checker finds the same violations as a search without reductions."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -32,9 +32,9 @@ def compare_with_a_plain_search(
     *,
     signed: bool = False,
 ) -> None:
-    """Check that the engines ``reduced`` and ``full`` find the same as a plain search.
+    """Check that the ``reduced`` and ``full`` engines agree with a plain search.
 
-    The plain search (:class:`.PlainRounds`) tries every order of events, without any shortcut.
+    The plain search (:class:`.PlainRounds`) tries every order of events, without reductions.
 
     Args:
         questions: questions about lock-step rounds, each with a single instance.
@@ -42,8 +42,7 @@ def compare_with_a_plain_search(
         most: the number of states that the plain search may visit for a question.  Larger questions
             are skipped.
         expected: the names of properties that must each be violated for at least one question.
-        signed: True to check the properties about signed messages in place of those in the
-            question.
+        signed: True to check the properties about signed messages instead of those in the question.
     """
     violated: set[str] = set()
     compared = 0
@@ -145,10 +144,10 @@ def test_worse_faults_break_more(readings: Readings) -> None:
 
 
 def test_in_rounds_signers_of_a_lock_are_anonymous() -> None:
-    """The search does not tell apart which nodes have signed a lock.
+    """The search merges states that differ only in which nodes have signed a lock.
 
-    A lock needs the signatures of four nodes, and five nodes can sign.  So there are five groups of
-    possible signers.  The search treats these groups alike, and needs fewer than 100 states.
+    A lock needs four signatures, and five nodes can sign, so there are five possible sets of
+    signers.  Merging them keeps the search below 100 states.
     """
     question = Question(
         nodes=6,

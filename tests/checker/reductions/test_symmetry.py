@@ -1,6 +1,6 @@
-"""The checker skips cases that differ only in the names of labels or in the first primary.
+"""Tests of symmetry reduction over the names of labels and the choice of the first primary.
 
-Its answers are the same as when it checks each case.
+The answers must be the same as when the checker explores every instance.
 """
 
 from dataclasses import replace

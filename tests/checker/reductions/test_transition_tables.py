@@ -1,7 +1,7 @@
-"""The checker finds as many states and steps as a simple search that stores no results.
+"""With transition tables, the checker counts as many states and steps as without a cache.
 
-The checker calls the protocol's code once for each state of a node and each event, and looks up the
-result later. The simple search in this file calls the code at every step.
+The checker calls the protocol's code once per node state and event, and caches the result.  The
+plain search in this file calls the code at every step.
 """
 
 from dataclasses import replace
@@ -50,7 +50,7 @@ def offered(instance: Instance, node: int) -> list[Event]:
 
 
 def explore(instance: Instance) -> tuple[int, int]:
-    """Return the number of states that honest nodes can reach, and of steps that change a node."""
+    """Return ``(reachable states, steps that change a node)``, counted without a cache."""
     honest, config = instance.honest, instance.config
     start: World = (
         tuple(initial(config, node, instance.start_view) for node in honest),

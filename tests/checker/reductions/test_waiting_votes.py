@@ -1,4 +1,4 @@
-"""The search can leave out votes of faulty nodes that do not complete a quorum."""
+"""The search can skip a faulty node's votes as long as they do not complete a quorum."""
 
 from dataclasses import replace
 
@@ -17,7 +17,7 @@ from poqi_core.readings import HARDENED, LITERAL, PAPER, Readings
 UNCACHED_TEST = late_votes_change_nothing.lets_votes_wait.__wrapped__.__wrapped__
 """The function ``lets_votes_wait`` without its caches, so that each call tests the protocol's code.
 
-It returns whether a node does the same if votes of faulty nodes arrive later."""
+It returns whether a node behaves the same if votes of faulty nodes are delayed."""
 
 
 @pytest.mark.parametrize(
@@ -36,7 +36,7 @@ def test_a_core_with_a_smaller_quorum_is_noticed(
 
 
 def test_votes_of_a_single_liar_can_be_left_out() -> None:
-    """Without these votes, the search has less than a tenth of the states."""
+    """Skipping the liar's votes leaves a node with less than a tenth of its states."""
     instance = Instance(Config(4, 1, LITERAL, samples=1), ((0, None, 0, 1),), views=4)
     reached = []
     for lets_votes_wait in (False, True):
