@@ -1,4 +1,4 @@
-"""Certificates: clients can verify them without a network, and must refuse changed ones."""
+"""Clients can verify certificates offline, and must reject modified ones."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -34,7 +34,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def signed(folder: Path, *nodes: int) -> Certificate:
-    """Return a certificate that ``INPUTS`` have the labels 3 and 5, signed by these nodes."""
+    """Return a certificate, signed by ``nodes``, that gives ``INPUTS`` the labels 3 and 5."""
     result = result_hash(request_of(INPUTS)[0], (3, 5))
     said = answer_bytes(read_cluster(folder), 8, [result])
     signatures = {

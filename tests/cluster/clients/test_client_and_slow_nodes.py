@@ -1,4 +1,4 @@
-"""Clients soon get an answer even if a node hangs or does not run."""
+"""Clients get an answer quickly even if a node hangs or is down."""
 
 import socket
 import ssl
@@ -33,7 +33,7 @@ class Quick(BaseHTTPRequestHandler):
 
 
 def serving(port, certificate):
-    """Start a server that answers for a node at a port; return the server and its thread."""
+    """Start a server that stands in for a node at ``port``; return ``(server, thread)``."""
     server = HTTPServer(("127.0.0.1", port), Quick)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate)
@@ -45,7 +45,7 @@ def serving(port, certificate):
 
 @pytest.fixture
 def nodes(tmp_path):
-    """Create a cluster in which node 0 hangs, node 1 answers, and nodes 2 and 3 do not run."""
+    """Create a cluster in which node 0 hangs, node 1 answers, and nodes 2 and 3 are down."""
     port = free_port(8)
     cluster = create(tmp_path / "lab", ["127.0.0.1"] * 4, [""] * 4, 1, (), port)
     frozen = socket.create_server(("127.0.0.1", port + 1))
@@ -89,7 +89,7 @@ def test_once_enough_have_answered_a_frozen_node_is_not_waited_for(nodes, monkey
 
 
 def test_a_node_is_found_at_whichever_address_of_its_name_it_answers(nodes, tmp_path, monkeypatch):
-    """The host name of the node has three addresses.
+    """The host name of the node resolves to three addresses, and only the third is right.
 
     Nothing listens at the first, and a node of another cluster answers at the second.
     """

@@ -1,4 +1,4 @@
-"""Clients with a name, a token and a limit of their own in ``clients.toml``."""
+"""Tests of clients with their own name, token and rate limit in ``clients.toml``."""
 
 import asyncio
 from pathlib import Path
@@ -73,7 +73,7 @@ def test_a_client_waits_as_long_as_its_rate_says(monkeypatch: pytest.MonkeyPatch
     assert client.seconds_to_wait(4) == 0
     assert client.seconds_to_wait(100) == pytest.approx(0.4)
     now += 0.4
-    assert client.seconds_to_wait(100) == 0  # Larger requests than the rate are allowed once.
+    assert client.seconds_to_wait(100) == 0  # One request may exceed the rate.
     assert client.seconds_to_wait(1) == pytest.approx(9.1)
     asked = 0
     for _ in range(10_000):
@@ -85,7 +85,7 @@ def test_a_client_waits_as_long_as_its_rate_says(monkeypatch: pytest.MonkeyPatch
 def test_a_client_in_python_waits_when_all_nodes_tell_it_to(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(https_requests, "_PATIENCE", PATIENCE)  # It asks no second node instead.
+    monkeypatch.setattr(https_requests, "_PATIENCE", PATIENCE)  # No failover to another node.
 
     async def scenario(lab: Lab) -> None:
         for number in range(4):
@@ -111,7 +111,7 @@ def test_a_client_in_python_waits_when_all_nodes_tell_it_to(
 def test_a_running_node_reads_its_settings_anew(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The settings name a model; if it cannot be loaded, the node keeps all its old settings."""
+    """If the model in the reloaded settings cannot be loaded, the node keeps all old settings."""
     monkeypatch.syspath_prepend(str(tmp_path))
     (tmp_path / "mine.py").write_text("def nine(rows): return [9] * len(rows)", encoding="utf-8")
 

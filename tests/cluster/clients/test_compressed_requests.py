@@ -1,4 +1,4 @@
-"""Nodes accept requests that are compressed with gzip or deflate, up to a largest size."""
+"""Nodes accept requests that are compressed with gzip or deflate, up to a maximum size."""
 
 import gzip
 import zlib

@@ -41,7 +41,7 @@ def test_an_input_that_hangs_every_model_delays_others_once_and_briefly(tmp_path
 
 @pytest.fixture
 def pool():
-    """Create an empty pool of requests, and a function that adds a client's request to it."""
+    """Return an empty request pool, and a function that adds a client's request to it."""
     requests = RequestPool(QuickModel(), lambda: None)
 
     def ask(client, number, count=1):
@@ -71,10 +71,7 @@ def test_who_asks_for_little_is_not_behind_all_that_others_ask_for(pool):
 
 
 def test_answered_requests_take_no_more_memory_than_their_limit(pool, monkeypatch):
-    """The limit counts all memory that Python needs for the requests.
-
-    A short request needs much more memory than its data alone.
-    """
+    """The memory limit includes Python's overhead, which dominates for short requests."""
     monkeypatch.setattr("poqi_cluster.node.kept_for_others._MOST", 1 << 20)
     requests, ask = pool
     tracemalloc.start()
@@ -94,7 +91,7 @@ def test_answered_requests_take_no_more_memory_than_their_limit(pool, monkeypatc
 
 
 class DeadlyModel(QuickModel):
-    """Model whose process ends if an input is 66, and then needs some time to start again."""
+    """Model whose process dies if an input is 66, and takes some time to restart."""
 
     async def classify(self, inputs, *, in_parts=False):
         labels = await super().classify(inputs)

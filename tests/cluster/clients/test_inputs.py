@@ -1,4 +1,4 @@
-"""Inputs as JSON values: equal values have the same bytes and the same hash everywhere."""
+"""Tests of JSON inputs: equal values have the same encoding and hash everywhere."""
 
 import numpy as np
 import pytest

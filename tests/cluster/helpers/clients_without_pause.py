@@ -1,4 +1,4 @@
-"""Clients that ask a cluster of real processes without a pause."""
+"""Clients that continuously send requests to a cluster of real processes."""
 
 import sys
 import threading
@@ -12,7 +12,7 @@ POQI = [sys.executable, "-m", "poqi", "cluster"]
 
 
 class Clients:
-    """Four clients that ask without a pause; each answer must arrive, and be right."""
+    """Four clients that send requests continuously; each must get a correct answer."""
 
     def __init__(self, folder):
         self.folder, self.answers, self.problems = folder, [], []

@@ -1,6 +1,6 @@
 """A cluster in one process, for tests: real connections, journals and signatures.
 
-The models are fake: as the label of an input they return its first number, or what a test sets.
+The models are fake: they label an input with its first number, unless a test sets the answer.
 """
 
 import asyncio
@@ -29,15 +29,14 @@ from poqi_cluster.storage.journal_entries import MessageEntry
 from poqi_cluster.storage.run_from_journals import trace_of
 
 PATIENCE = 240.0
-"""Seconds after which a test fails if something has not happened.  Usually it takes a moment, but
-the machine can be busy."""
+"""Timeout in seconds for anything that a test waits for; generous, as the machine can be busy."""
 
 _PORTS = 400
-"""Number of ports that a process with tests reserves for itself."""
+"""Number of ports that each test process reserves."""
 
 
 def inputs(*labels: int) -> Inputs:
-    """Return inputs to which :class:`QuickModel` gives the labels ``labels`` by default."""
+    """Return inputs that :class:`QuickModel` classifies as ``labels`` by default."""
     return np.array([[label, 7] for label in labels], np.uint8)
 
 
@@ -60,13 +59,10 @@ class QuickModel(ModelProcess):
 
 @cache
 def _own_ports() -> tuple[socket.socket, Iterator[int]]:
-    """Reserve ports for this process, since other processes may run tests at the same time.
+    """Reserve a range of ports, since other processes may run tests at the same time.
 
-    Returns:
-        Two values:
-
-        - a socket at the first port, which shows other processes that all these ports are taken,
-        - the numbers of the other ports, in an endless cycle.
+    Returns ``(socket, ports)``: a socket on the first port, which marks the range as taken, and an
+    endless cycle of the remaining ports.
     """
     first = next(filter(_is_free, range(20_000, 32_000, _PORTS)))
     own = cycle(range(first + 1, first + _PORTS))
@@ -74,7 +70,7 @@ def _own_ports() -> tuple[socket.socket, Iterator[int]]:
 
 
 def free_port(ports: int) -> int:
-    """Return the first of ``ports`` free ports in a row."""
+    """Return the first of ``ports`` consecutive free ports."""
     _, own = _own_ports()
     for _ in range(_PORTS):
         found = [next(own) for _ in range(ports)]
@@ -109,7 +105,7 @@ class LabService(Service):
 
 
 class Lab:
-    """Cluster for a test, which can kill nodes, cut them off and start them again."""
+    """Test cluster whose nodes can be killed, partitioned and restarted."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -128,7 +124,7 @@ class Lab:
         return {number: service.node for number, service in self.services.items()}
 
     def start(self, *numbers: int, folder: Path | None = None) -> None:
-        """Start the nodes ``numbers``, or a single node from another ``folder`` than usual."""
+        """Start the nodes ``numbers``; ``folder`` overrides the folder of a single node."""
         for number in numbers:
             service = LabService(self, number, folder or self.folder / f"node{number}")
             self.services[number] = service
@@ -136,10 +132,9 @@ class Lab:
             self._tasks[number] = asyncio.create_task(service.run(listens.set))
 
     def send(self, send: Callable[..., None], sender: int, peer: int, *what: object) -> None:
-        """Send a message to the node ``peer``, or keep it until a partition ends.
+        """Send a message to the node ``peer``, or hold it back until a partition heals.
 
-        The message is kept if the partition separates ``sender`` from ``peer``.  TCP would also
-        deliver it late.
+        A message across the partition is delayed rather than lost, as with TCP.
 
         Args:
             send: the function that really sends the message.
@@ -153,7 +148,7 @@ class Lab:
             self._held.append(partial(send, peer, *what))
 
     def partition(self, *numbers: int) -> None:
-        """Begin a partition: nodes in ``numbers`` and all other nodes cannot reach each other."""
+        """Partition the network between the nodes ``numbers`` and all other nodes."""
         self._apart = set(numbers)
 
     def heal(self) -> None:
@@ -166,7 +161,7 @@ class Lab:
     async def kill(self, *numbers: int) -> None:
         """Stop nodes at once, like killed processes; what is not on the disk is lost."""
         for number in numbers:
-            # asyncio would leave the port open, but a killed process closes it.
+            # Wait until the node listens: if cancelled earlier, asyncio would leak its port.
             listens = asyncio.create_task(self._listens[number].wait())
             await asyncio.wait([listens, self._tasks[number]], return_when="FIRST_COMPLETED")
             listens.cancel()
@@ -194,7 +189,7 @@ class Lab:
                 await asyncio.sleep(0.01)
 
     async def ask(self, *labels: int, at: int = 0) -> Certificate:
-        """Send a request to the node ``at``, and check that the answer has ``labels``.
+        """Send a request to the node ``at``, and check that the answer contains ``labels``.
 
         The request has an input for each label, and all models give this label to the input by
         default.
@@ -205,7 +200,7 @@ class Lab:
         return certificate
 
     async def caught_up(self) -> None:
-        """Wait until all nodes wait for the same sample."""
+        """Wait until all nodes have caught up to the same sample."""
         await self.until(lambda: len({node.state.sample for node in self.nodes.values()}) == 1)
 
     async def stop(self) -> None:
@@ -218,7 +213,7 @@ def run_lab(
 ) -> Path:
     """Run the test function ``scenario`` with a cluster, and return the folder of the cluster.
 
-    The cluster has four nodes, and those in ``nodes`` run at first.
+    The cluster has four nodes, and those in ``nodes`` are started first.
     """
 
     async def whole() -> None:
@@ -230,7 +225,7 @@ def run_lab(
             await lab.stop()
 
     lab = Lab(folder / "lab")
-    # This thread can have a running event loop, which tests in a browser leave behind.
+    # Use a new thread, since browser tests can leave a running event loop in this one.
     with ThreadPoolExecutor(1) as executor:
         executor.submit(uvloop.run, whole()).result()
     return lab.folder
@@ -245,7 +240,7 @@ def check_journals(folder: Path) -> None:
 
 
 def has_signed(journal: Path, node: int, sample: int) -> bool:
-    """Return whether a journal on the disk has labels for ``sample``, signed by ``node``."""
+    """Return whether a journal on disk contains labels for ``sample``, signed by ``node``."""
     return any(
         isinstance(entry, MessageEntry)
         and entry.sender == node

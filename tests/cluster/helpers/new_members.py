@@ -12,7 +12,7 @@ from poqi_cluster.members.valid_changes import propose_change
 
 
 class NewMember:
-    """New node, with the change that makes it a member of the cluster ``lab``.
+    """New node, together with the change that makes it a member of the cluster ``lab``.
 
     It replaces the node with the same ``number``, or is added if there is none.  The nodes in
     ``approving`` have signed the change.
@@ -30,7 +30,7 @@ class NewMember:
         self.change = json.encode(change)
 
     def start(self, other=0):
-        """Start the new node with the list of members that the node ``other`` has."""
+        """Start the new node with the list of members known to the node ``other``."""
         folder, known = (self.lab.folder / f"node{one}" for one in (self.number, other))
         shutil.rmtree(folder, ignore_errors=True)
         write_node(folder, read_cluster(known), self.node)
@@ -39,7 +39,7 @@ class NewMember:
 
 
 async def begun(lab, epoch, *nodes):
-    """Wait until ``nodes`` are in an epoch; if none are given, all running nodes."""
+    """Wait until ``nodes`` (by default all running nodes) are in ``epoch``."""
     await lab.until(
         lambda: {lab.nodes[one].folder.cluster.epoch for one in nodes or lab.nodes} == {epoch}
     )

@@ -23,7 +23,7 @@ class Operators:
     async def open(self, *numbers):
         """Let these nodes answer clients and commands over HTTPS.
 
-        After a node got new keys, call this again, so that it answers with the new keys.
+        Call this again after a node's keys have changed, so that it serves with the new keys.
         """
         for number in numbers:
             await self.close(number)
@@ -38,8 +38,8 @@ class Operators:
     async def run(self, *words, status=Exit.OK):
         """Run ``poqi cluster`` with the arguments ``words``, and return what it prints.
 
-        If the command should succeed, it may wait long until the nodes are connected, as the
-        machine can be busy.  Otherwise it waits half a second.
+        A command that is expected to succeed gets a long timeout for the nodes to connect, as the
+        machine can be busy.  Any other command gets half a second.
 
         Args:
             words: the arguments, such as ``"remove", folder, 3``.

@@ -1,6 +1,6 @@
 """Program that runs nodes of an earlier release, to test upgrades.
 
-PYTHONPATH must lead to the code of the release.  ``released_nodes.py FOLDER PORT`` creates a
+PYTHONPATH must point to the code of the release.  ``released_nodes.py FOLDER PORT`` creates a
 cluster in a new folder.  Then it reads the commands ``start N``, ``stop N`` and ``end`` from the
 standard input.  The models return the first number of each input as its label.
 """
@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from poqi_cluster.cluster_file import create, read_node
-from poqi_cluster.model import ModelProcess  # Released code has it under this name.
+from poqi_cluster.model import ModelProcess  # The module's name in the earlier release.
 
 from poqi_cluster.node import Node
 

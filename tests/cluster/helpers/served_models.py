@@ -11,17 +11,16 @@ from cluster_world import free_port
 
 
 class Server(HTTPServer):
-    """A server with one model, which has the name ``known``."""
+    """A server with a single model, named ``known``."""
 
     def __init__(self, port: int, about: Mapping[str, object], *outputs: object) -> None:
         super().__init__(("127.0.0.1", port), _Handler)
         self.about, self.outputs = about, outputs
         self.asked: dict[str, list[dict[str, object]]] = {}
-        """Latest request for labels, as JSON.  The key ``inputs`` has the data to classify, and the
-        key ``outputs`` says which results the client wants."""
+        """Latest inference request as JSON, with the keys ``inputs`` and ``outputs``."""
         self.refusal = ""
         self.others: dict[str, object] = {}
-        """Answers to GET requests for paths other than that of the model.  The key is the path."""
+        """Path -> response, for GET requests to paths other than the model's."""
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -54,7 +53,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._say(200, {"outputs": self.server.outputs})
 
     def _repeat(self, data: bytes) -> None:
-        """Answer with the inputs as the model's output; fail for more than three inputs."""
+        """Echo the inputs as the model's output; fail for more than three inputs."""
         (tensor,) = self.server.asked["inputs"]
         rows, columns = cast("list[int]", tensor["shape"])
         size = {"binary_data_size": len(data)}

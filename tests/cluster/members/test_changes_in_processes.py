@@ -1,4 +1,4 @@
-"""Nodes in processes of their own: one is replaced and one killed, while clients ask."""
+"""Tests with one process per node: under client load, one node is replaced and one killed."""
 
 import os
 import shutil

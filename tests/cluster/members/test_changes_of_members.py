@@ -1,4 +1,4 @@
-"""The members of a cluster change while clients ask for labels, and while nodes are down."""
+"""Tests of changes of members under client load and while nodes are down."""
 
 import asyncio
 import shutil
@@ -56,9 +56,9 @@ def test_a_node_whose_disk_is_gone_is_replaced_while_clients_ask(tmp_path):
 
 @pytest.mark.parametrize("killed", [(1,), (0, 1, 2, 3)])
 def test_nodes_that_are_killed_between_two_epochs_get_to_the_next(tmp_path, killed):
-    """The nodes have decided a change of members, but do not have the proof of it yet.
+    """All nodes stop after deciding a change of members, but before they have its proof.
 
-    A power failure can stop all of them at this moment.
+    A power failure can cause this.
     """
 
     async def scenario(lab):
@@ -144,7 +144,7 @@ def test_a_member_that_leaves_tells_the_others_first(tmp_path):
 def test_a_node_that_knows_nobody_any_more_needs_two_files_of_another(tmp_path):
     """All other nodes got new keys while node 3 was away, so it cannot connect to them.
 
-    With ``cluster.toml`` and ``epochs.json`` from another node, it can.
+    Copying ``cluster.toml`` and ``epochs.json`` from another node lets it reconnect.
     """
 
     async def scenario(lab):
@@ -213,7 +213,7 @@ def test_no_answer_is_lost_while_nodes_are_replaced_and_killed(tmp_path, changes
                 while labels not in answers:
                     if not going:
                         return
-                    patience *= 2  # The machine can be busy.
+                    patience *= 2  # Back off, as the machine can be busy.
                     asked = lab.nodes[random.choice(list(lab.nodes))].classify(inputs(*labels))
                     with suppress(TimeoutError):  # If the node was killed, ask another one.
                         answers[labels] = await asyncio.wait_for(asyncio.shield(asked), patience)

@@ -1,4 +1,4 @@
-"""Operators change the members fifty times in a row by commands, while nodes are killed."""
+"""Operators make fifty consecutive changes of members by command, while nodes are killed."""
 
 import os
 import re
@@ -38,7 +38,7 @@ class Cloud:
         self._killer = threading.Thread(target=self._kill_at_random)
 
     def start(self, path):
-        """Start the node in the folder ``path``, unless it runs."""
+        """Start the node in the folder ``path``, unless it is already running."""
         if path not in self.processes or self.processes[path].poll() is not None:
             self.processes[path] = subprocess.Popen([*POQI, "start", path], env=self.environment)
 
@@ -68,7 +68,7 @@ class Cloud:
                 self.kills += 1
 
     def change(self, *words):
-        """Run a ``poqi cluster`` command, and repeat it until the nodes have decided the change.
+        """Run a ``poqi cluster`` command, and retry it until the nodes have decided the change.
 
         Returns the folder of the new node; None if the change has no new node.
         """
@@ -112,7 +112,7 @@ class Cloud:
                 self.processes.pop(path).wait()
 
     def path_of(self, number):
-        """Return the folder of the node that has this number now.
+        """Return the folder of the node that currently has this number.
 
         The folder keeps its name if the number of the node changes.
         """
@@ -137,7 +137,7 @@ class Cloud:
 
 @pytest.mark.long
 def test_no_answer_is_lost_in_fifty_changes_of_members_while_nodes_are_killed(tmp_path):
-    """The environment variable ``POQI_CHANGES`` sets another number of changes."""
+    """The environment variable ``POQI_CHANGES`` overrides the number of changes."""
     (tmp_path / "quick.py").write_text(MODEL)
     lab, port = tmp_path / "lab", str(free_port(20))
     subprocess.run([*POQI, "create", lab, "--model", "quick:first", "--port", port], check=True)
@@ -149,7 +149,7 @@ def test_no_answer_is_lost_in_fifty_changes_of_members_while_nodes_are_killed(tm
     assert clients.problems == []
     assert cloud.kills > CHANGES / 10
     known = read_epochs(lab).clusters()
-    assert len(known) > CHANGES  # One can be made twice, if a node was killed and could not tell.
+    assert len(known) > CHANGES  # A retry after a kill can apply a change twice.
     assert len({document["epoch"] for _, document in clients.answers}) > CHANGES / 2
     for shown, document in clients.answers:
         verify(known[document["epoch"]], document, shown)

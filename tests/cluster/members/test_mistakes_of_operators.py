@@ -1,4 +1,4 @@
-"""Commands of ``poqi cluster`` refuse changes of members that operators could not undo."""
+"""The ``poqi cluster`` commands refuse changes of members that operators could not undo."""
 
 import asyncio
 import shutil
@@ -56,7 +56,7 @@ def test_a_new_node_must_run_before_the_others_need_it_to_decide(tmp_path, capsy
 
 
 def test_add_uses_the_folder_that_a_refused_add_has_made(tmp_path, capsys):
-    """The command ``add`` makes a folder, but is refused because node 3 does not run.
+    """The command ``add`` makes a folder, but is refused because node 3 is down.
 
     The operator removes node 3 and repeats ``add``, which must not make a second folder.
     """
@@ -107,7 +107,7 @@ def test_nothing_is_put_aside_if_too_few_are_there_to_decide(tmp_path, capsys):
 
 
 def test_new_keys_that_others_approve_are_not_written_over(tmp_path, capsys):
-    """An operator runs ``rotate`` twice, which makes new keys for node 1 and a ``change.json``.
+    """An operator runs ``rotate`` twice to create new keys for node 1 and a ``change.json``.
 
     The operators of the other nodes approve the file from the first run.  So the second run must
     keep the keys of the first.
@@ -153,7 +153,7 @@ def test_a_node_that_has_moved_up_is_not_removed_by_mistake(tmp_path, capsys):
         kept = shutil.copytree(folder / "node4", tmp_path / "kept")
         said = await operators.run("remove", folder, "node4")
         assert "node 3 leaves; of 3 nodes 0 may lie\none faulty node can" in said
-        kept.rename(folder / "node4")  # As if the command had ended before it moved the folder.
+        kept.rename(folder / "node4")  # As if the command had died before moving the folder.
         said = await operators.run("remove", folder, "node4")
         assert f"the node of {folder / 'node4'} has left already" in said
 
@@ -171,7 +171,7 @@ def test_a_new_cluster_is_made_of_two_nodes_that_are_left_of_four(tmp_path, caps
             await operators.delete_node(number)
         await operators.close(0, 1)
         await lab.kill(0, 1)
-        for file in "cluster.toml", "token":  # The folders of the nodes also have this content.
+        for file in "cluster.toml", "token":  # Redundant: the nodes' folders have copies.
             (folder / file).unlink()
         said = await operators.run("recover", folder)
         assert f"node 1 goes on: {folder / 'node1'}\nnode 2 is new: {folder / 'node2'}" in said

@@ -1,4 +1,4 @@
-"""Commands of operators that change the members, while nodes answer."""
+"""Tests of the operator commands that change the members of a running cluster."""
 
 import asyncio
 import shutil
@@ -57,7 +57,7 @@ def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, ca
         await operators.open(1)
         await operators.classify(client, 5)
         await lab.kill(3)
-        await operators.run("rotate", folder, 3)  # A stopped node takes its new keys at the start.
+        await operators.run("rotate", folder, 3)  # A stopped node adopts new keys at startup.
         await operators.start(folder / "node3", 3)
         await lab.connected()
         said = await operators.run("remove", folder, 0)
@@ -71,7 +71,7 @@ def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, ca
 def asked_as_the_first_release_does(cluster, token, node, label):
     """Send a request with the headers of a client of the first release.
 
-    Returns the HTTP status and the text of the answer.
+    Returns the HTTP status and the body of the response.
     """
     host, port = host_and_port(cluster.members[node].http)
     connection = HTTPSConnection(host, port, context=client_context(cluster), timeout=PATIENCE)

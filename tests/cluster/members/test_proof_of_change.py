@@ -1,4 +1,4 @@
-"""Proofs of changes of members: which are valid, and which are refused."""
+"""Tests of which proofs of a change of members are accepted, and which are refused."""
 
 from dataclasses import replace
 from unittest.mock import Mock
@@ -43,7 +43,7 @@ def change(folder, *approving):
 def link(folder, signers=(0, 1), approving=(0, 1, 3), label=ACCEPTED):
     """Return a proof that the nodes have decided to give node 2 new keys.
 
-    Some arguments make the proof invalid.
+    Overriding the defaults can make the proof invalid.
 
     Args:
         folder: the folder of the cluster.
@@ -113,7 +113,7 @@ def test_a_node_that_was_killed_between_writing_two_files_can_go_on(folder, monk
 
 
 def test_the_file_keeps_the_latest_changes_alone(folder, monkeypatch):
-    """After four changes of members, ``epochs.json`` has the proofs of the last two."""
+    """With a limit of two, ``epochs.json`` keeps the proofs of the last two of four changes."""
     monkeypatch.setattr(epochs_file, "_MOST_CHANGES", 2)
     clusters = [read_cluster(folder)]
     for epoch in range(4):

@@ -1,4 +1,4 @@
-"""Models of nodes: which functions can be a model, and which answers are labels or scores."""
+"""Tests of which functions can serve as a model, and which answers count as labels or scores."""
 
 import asyncio
 from pathlib import Path
@@ -33,7 +33,8 @@ def test_a_model_gives_scores_or_labels(
 @pytest.mark.parametrize(
     ("said", "classes", "reason"),
     [
-        # A model may repeat a number from its input, and this one would accept a change of members.
+        # A model may echo a number from its input, and this number is the label that accepts a
+        # change of members.
         (["3", "2147483647"], (), "the model answers 2147483647"),
         ([[0.9], [0.2]], (), r"single column of scores .* numpy.column_stack\(\[1 - p, p\]\)"),
         ([0.9, 0.2], (), "single column of scores"),
@@ -95,9 +96,9 @@ def nan(rows):
 
 
 def asked(function: str, inputs: Inputs, folder: Path, monkeypatch: pytest.MonkeyPatch):
-    """Run a function from the source text ``MOODS`` as a model in its own process.
+    """Run ``function`` from the source text ``MOODS`` as a model in its own process.
 
-    Returns the labels of ``inputs``, and the reason why some have no label.
+    Returns ``(labels of the inputs, reason why some have no label)``.
     """
     (folder / "moods.py").write_text(MOODS, encoding="utf-8")
     monkeypatch.syspath_prepend(str(folder))

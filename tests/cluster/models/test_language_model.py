@@ -14,7 +14,7 @@ CLASSES = ("Negative", "Positive")
 
 
 class _Api(BaseHTTPRequestHandler):
-    """API that takes the text of a question as an order, such as ``wait`` or ``refuse``."""
+    """Mock API that treats the text of a question as a command, such as ``wait`` or ``refuse``."""
 
     waited: set[str]
 
@@ -52,7 +52,7 @@ class _Api(BaseHTTPRequestHandler):
 
 @pytest.fixture
 def api() -> Iterator[str]:
-    """Start an API whose language model repeats the text of a question; return its address."""
+    """Start a mock API whose language model echoes the question; return its address."""
     _Api.waited = set()
     with ThreadingHTTPServer(("127.0.0.1", 0), _Api) as server:
         Thread(target=server.serve_forever, args=(0.01,)).start()
@@ -68,7 +68,7 @@ def test_each_text_gets_a_class_or_none(api: str) -> None:
         "It is positive": None,
         "refuse": None,
         "filter": None,
-        "wait, positive": None,  # The question is repeated, and then has this answer.
+        "wait, positive": None,  # Retried after HTTP 429, but the echo is not a class.
         "wait for ever": None,
     }
     assert choose(list(questions), CLASSES, api, "m", seconds=5) == [*questions.values()]

@@ -98,7 +98,7 @@ def test_a_node_starts_before_the_server_of_its_model(capsys: pytest.CaptureFixt
 
 
 def test_numbers_go_as_bytes_in_batches_that_the_server_takes() -> None:
-    """JSON has no numbers of 16 bits, and a Triton server refuses batches that are too large."""
+    """FP16 numbers are sent as binary data, in batches within the Triton server's limit."""
     tensor = {"name": "rows", "datatype": "FP16", "shape": [-1, 4]}
     rows = np.random.default_rng(0).random((20, 4))
     with serving({"inputs": [tensor], "outputs": [tensor]}) as server:
@@ -129,7 +129,7 @@ def test_grey_pictures_get_the_axis_of_their_colour() -> None:
 
 
 def test_records_for_one_tensor_need_the_order_of_its_columns() -> None:
-    """Fields of a record have no order, and a wrong order can give a wrong label."""
+    """Record fields are unordered, and guessing the column order could give a wrong label."""
     people = [{"age": 30, "pay": 2.5, "job": 4}, {"age": 50, "pay": 9, "job": 7}]
     with serving({"inputs": [{"name": "x", "datatype": "FP32", "shape": [-1, 3]}]}, SCORES) as one:
         with pytest.raises(ValueError, match=r"takes one tensor, x; list its columns, .*\?fields="):
@@ -144,7 +144,7 @@ def test_records_for_one_tensor_need_the_order_of_its_columns() -> None:
 def test_a_port_that_takes_connections_and_closes_them_is_a_server_that_is_not_up_yet(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """Docker opens the port of a container before the server in it listens."""
+    """Docker opens a container's port before the server listens, so a node must keep waiting."""
     with socket.create_server(("127.0.0.1", 0)) as docker:
         port = docker.getsockname()[1]
         Thread(target=lambda: docker.accept()[0].close()).start()

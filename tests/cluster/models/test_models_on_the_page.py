@@ -91,7 +91,7 @@ def test_four_networks_that_read_reviews(function: str, folder: Path) -> None:
 def test_a_language_model_behind_an_api(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The function ``judge`` from ``docs/cluster.md`` asks a language model over HTTP.
 
-    Here a small server in the test answers, with a model that runs on this machine.
+    Here a small test server answers, backed by a local model.
     """
     transformers = pytest.importorskip("transformers")
     tokenizer = transformers.AutoTokenizer.from_pretrained("google/flan-t5-base")

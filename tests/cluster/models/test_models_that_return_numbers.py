@@ -1,4 +1,4 @@
-"""Models that return numbers: the nodes decide the median, and prove it to clients."""
+"""If models return numbers, the nodes decide the median, and prove it to clients."""
 
 import asyncio
 
@@ -74,9 +74,9 @@ def test_nodes_decide_the_median_and_prove_it(tmp_path):
 
 
 def test_members_change_where_answers_are_numbers(tmp_path, capsys):
-    """Nodes decide a change of members like an input, here by the median of their votes.
+    """A change of members is voted on like an input, so here it is decided by the median.
 
-    So a single liar cannot decide it.
+    A single liar therefore cannot decide it.
     """
     create(tmp_path / "lab", ["127.0.0.1"] * 4, [""] * 4, 1, (), free_port(8), decimals=0)
 

@@ -1,4 +1,4 @@
-"""Alert rules and the dashboard use only metrics that a node has."""
+"""Alert rules and the dashboard use only metrics that nodes export."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""Log of a node: an operator reads each problem once when it begins, and once when it is over."""
+"""A node logs each problem once when it begins, and once when it ends."""
 
 from collections.abc import Collection
 

@@ -29,7 +29,7 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def said_at(lab: Lab, number: int, path: str) -> str:
-    """Return what a node answers to an HTTPS request for ``path``."""
+    """Return a node's response to an HTTPS request for ``path``."""
     folder = lab.nodes[number].folder
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE

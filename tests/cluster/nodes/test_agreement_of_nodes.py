@@ -1,4 +1,4 @@
-"""Agreement of real nodes while some of them fail."""
+"""Real nodes agree even while some of them fail."""
 
 import asyncio
 import os
@@ -67,9 +67,9 @@ def test_a_label_on_which_the_models_are_split_is_called_a_tie(tmp_path: Path) -
 def test_clients_that_ask_again_and_again_are_answered_together(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """After a decision, nodes wait a moment until the same clients have asked again.
+    """After a decision, nodes briefly wait for the same clients' next requests, to batch them.
 
-    The moment is longer here than usual, as the machine can be busy.
+    The test lengthens this wait, as the machine can be busy.
     """
     monkeypatch.setattr(collecting_requests, "_LONGEST_PAUSE", 1.0)
     requests = 20
@@ -91,11 +91,11 @@ def test_clients_that_ask_again_and_again_are_answered_together(
 def test_a_dead_leader_costs_one_change_of_ballot(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Node 3 gives up on the dead leader just before node 0 does, and tells node 0.
+    """Node 3 times out on the dead leader just before node 0 does, and tells node 0.
 
-    Node 0 then changes to the next ballot, and must not give up on the next leader at once.
+    Node 0 then enters the next ballot, and must not time out on the new leader immediately.
     """
-    monkeypatch.setattr(timeouts, "_LEAST_PATIENCE", 20.0)  # No ballot fails on a busy machine.
+    monkeypatch.setattr(timeouts, "_LEAST_PATIENCE", 20.0)  # No spurious timeouts under load.
 
     async def scenario(lab: Lab) -> None:
         node, held = lab.nodes[0], list[bytes]()
@@ -267,7 +267,8 @@ def test_a_model_that_says_nan_abstains_for_that_input_alone() -> None:
 def test_a_node_goes_on_with_a_torn_journal_but_not_with_a_damaged_one(tmp_path: Path) -> None:
     """A torn journal ends in the middle of a record, as when a node is killed while it writes.
 
-    With a damaged journal, a node could contradict what it has signed.
+    A node can resume from a torn journal, but with a damaged one it could contradict what it has
+    signed.
     """
 
     async def scenario(lab: Lab) -> None:
@@ -404,9 +405,9 @@ def test_nothing_leaves_a_node_whose_disk_has_failed_once(tmp_path: Path) -> Non
 
 
 def test_nobody_is_blamed_if_journals_are_read_one_after_the_other(tmp_path: Path) -> None:
-    """The nodes run while their journals are copied.
+    """The journals are copied one by one while the nodes are running.
 
-    So a copy can have a message that is missing in the earlier copy of its sender's journal.
+    A later copy can thus contain a message that is missing from the copy of its sender's journal.
     """
     seen = tmp_path / "seen"
 
@@ -422,7 +423,7 @@ def test_nobody_is_blamed_if_journals_are_read_one_after_the_other(tmp_path: Pat
 
 
 def test_a_node_with_an_old_copy_of_its_journal_is_convicted(tmp_path: Path) -> None:
-    """The old copy lacks the latest signatures of the node, so the node signs other labels.
+    """A node restored from an old journal forgets its latest signatures, and signs other labels.
 
     The other nodes still agree.
     """

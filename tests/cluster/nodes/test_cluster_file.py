@@ -1,4 +1,4 @@
-"""Files of a cluster: errors name the damaged file, and what is wrong in it."""
+"""Errors about a cluster's files name the damaged file, and what is wrong in it."""
 
 import re
 import shutil

@@ -1,4 +1,4 @@
-"""Attacks of a faulty node on honest nodes and their clients have no lasting effect."""
+"""A faulty node's attacks have no lasting effect on honest nodes or their clients."""
 
 import asyncio
 import tracemalloc
@@ -33,7 +33,7 @@ def possess(node: ClusterNode) -> None:
 
 @pytest.fixture
 def _impatient(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let nodes wait only 0.1 seconds for the first leader, and longer for each later one."""
+    """Shorten the timeout for the first leader to 0.1 seconds; later ballots wait longer."""
     monkeypatch.setattr(timeouts, "_LEAST_PATIENCE", 0.1)
 
 

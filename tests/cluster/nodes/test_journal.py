@@ -30,7 +30,7 @@ OUTAGE = Path(__file__).parents[2] / "released" / "d83d1e6" / "outage.zip"
 
 @pytest.fixture
 def outage(tmp_path):
-    """Return a cluster of the first release whose nodes were stopped in the middle of a sample.
+    """Return a first-release cluster that was stopped in the middle of a sample.
 
     Its addresses are changed to free ports.
     """
@@ -63,9 +63,9 @@ def test_nodes_go_on_with_the_journals_of_the_first_release(outage, tmp_path):
 
 
 def test_every_flipped_bit_is_noticed(outage):
-    """Records in a journal begin with their length.
+    """Journal records are length-prefixed, so a flipped bit can corrupt a length.
 
-    If a length is wrong, the node must not silently skip the rest of the file.
+    The node must then report damage, and not silently skip the rest of the file.
     """
     old = (outage / "node0" / JOURNAL).read_bytes()
     restore(outage / "node0")
@@ -83,9 +83,9 @@ def test_every_flipped_bit_is_noticed(outage):
 
 
 def test_a_journal_that_a_power_failure_left_with_a_gap_is_no_damaged_one(tmp_path, monkeypatch):
-    """The gap is in records that the node had not flushed to the disk yet.
+    """A power failure leaves a gap in journal records that were not flushed to disk yet.
 
-    A node sends messages only after a flush.  So no other node knows anything that is lost.
+    This is harmless: a node sends messages only after a flush, so no peer has seen what was lost.
     """
     lab = tmp_path / "lab"
     create(lab, ["127.0.0.1"] * 4, [""] * 4, 1, (), 7100)
@@ -159,7 +159,7 @@ def test_a_journal_names_what_wrote_it_and_a_later_format_is_refused(outage):
 def test_nodes_that_were_all_stopped_answer_with_a_core_that_acts_otherwise(
     tmp_path, monkeypatch, acts
 ):
-    """After each stop, all nodes run other protocol code, as after an upgrade.
+    """After each stop, all nodes restart with different protocol code, as after an upgrade.
 
     They stop between two samples, or when some of them have committed or decided a sample.
     """
@@ -203,7 +203,7 @@ def test_nodes_that_were_all_stopped_answer_with_a_core_that_acts_otherwise(
 def test_a_node_whose_new_core_acts_otherwise_does_not_contradict_itself(tmp_path, monkeypatch):
     """Node 3 restarts during a sample, with protocol code that signs other labels than before.
 
-    Node 3 must not contradict its earlier signatures, so it goes on in the next ballot.
+    Node 3 must not contradict its earlier signatures, so it continues in the next ballot.
     """
     step = core_and_journal.step
 
@@ -233,9 +233,9 @@ def test_a_node_whose_new_core_acts_otherwise_does_not_contradict_itself(tmp_pat
 
 
 def test_a_journal_that_ends_too_early_between_two_records_is_noticed_by_the_others(tmp_path):
-    """The journal looks like that of a node that was just killed.
+    """The journal is truncated at a record boundary, so it looks intact to its own node.
 
-    But other nodes have signatures of the node that are missing in it.
+    But peers hold signatures of the node that the journal lacks.
     """
 
     async def scenario(lab):

@@ -1,4 +1,4 @@
-"""Nodes keep old requests and decisions for nodes that were away, in limited memory."""
+"""Nodes keep old requests and decisions for peers to catch up, in bounded memory."""
 
 import numpy as np
 

@@ -1,4 +1,4 @@
-"""A node can listen at another address than the one at which other nodes reach it."""
+"""A node's listening address can differ from the address at which its peers reach it."""
 
 import socket
 from pathlib import Path
@@ -52,7 +52,7 @@ def node_at(folder: Path, host: str, port: int, **settings: str) -> NodeFolder:
 
 
 def places(node: NodeFolder) -> list[tuple[str, int]]:
-    """Return the addresses at which a node listens: for other nodes, and for clients."""
+    """Return a node's two listening addresses: for peers, and for clients."""
     listeners = [*listen_for_nodes(node), *listen_for_clients(node)]
     found = [one.getsockname()[:2] for one in listeners]
     for listener in listeners:
@@ -67,7 +67,7 @@ def test_a_node_listens_where_its_machine_is_and_not_where_others_find_it(
     own = node_at(tmp_path / "own", "127.0.0.1", port)
     assert places(own) == [("127.0.0.1", port), ("127.0.0.1", port + 1)]
     behind_nat = node_at(tmp_path / "nat", "192.0.2.7", port)
-    # Debian maps a machine's own name to 127.0.1.1.
+    # Debian maps a machine's own name to 127.0.1.1, which peers cannot reach.
     named = node_at(tmp_path / "named", "alpha.example", port)
     for node in behind_nat, named:
         assert places(node) in ([(host, port), (host, port + 1)] for host in ("::", "0.0.0.0"))

@@ -1,4 +1,4 @@
-"""Nodes of earlier releases work together with nodes of this release, and can be upgraded."""
+"""Nodes of earlier releases interoperate with nodes of this release, and can be upgraded."""
 
 import asyncio
 import os
@@ -145,7 +145,7 @@ from poqi_cluster.cluster_file import read_cluster
 document = json.loads(Path("{tmp_path}/new.cert").read_text())
 verify(read_cluster(Path("{tmp_path}/lab/node0")), document, numpy.array([[3, 7], [4, 7]], "u1"))
 """
-    # From elsewhere, Python would import what lies in the current folder first.
+    # Run in the release's folder, since Python imports from the current folder first.
     program = [sys.executable, "-c", check]
     subprocess.run(program, env=environment(released), cwd=released, check=True)
 

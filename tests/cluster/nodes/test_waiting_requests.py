@@ -16,7 +16,7 @@ from poqi_cluster.node.timeouts import patience
 
 
 def photo(label, size=300_000):
-    """Return an input of ``size`` bytes, to which the models give ``label``."""
+    """Return an input of ``size`` bytes that the models classify as ``label``."""
     return np.full((1, size), label, np.uint8)
 
 
@@ -26,9 +26,9 @@ async def answered(*certificates):
 
 
 def test_nodes_that_come_back_to_a_backlog_answer_it(tmp_path, monkeypatch):
-    """The waiting requests are sent piece by piece.
+    """A backlog of requests is sent to a returning node in chunks.
 
-    All at once they would be too much for a connection, which would break again and again.
+    Sent at once, it would overload the connection, which would then break repeatedly.
     """
     monkeypatch.setattr(transfer, "_MOST_WAITING", 1_000_000)
 
@@ -58,7 +58,7 @@ def test_requests_whose_clients_have_left_are_dropped_by_all_nodes(tmp_path):
 
 
 def test_a_long_request_goes_over_a_slow_link_once_and_holds_up_no_other(tmp_path, monkeypatch):
-    """A short request is answered while the long one is still on its way.
+    """A short request is answered while the long one is still in transit.
 
     Then the connection gets fast, so that the test ends soon.
     """
@@ -66,7 +66,7 @@ def test_a_long_request_goes_over_a_slow_link_once_and_holds_up_no_other(tmp_pat
     size, sent, is_slow = 8_000_000, [], True
 
     def slowly(incoming, data):
-        """Limit the connection to a million bytes a second."""
+        """Throttle the connection to 1 MB/s."""
         receive(incoming, data)
         if is_slow and len(data) > 1000:
             incoming.transport.pause_reading()
@@ -122,10 +122,7 @@ def test_a_node_that_was_away_for_long_is_told_everything(tmp_path):
 
 
 def test_a_peer_that_is_silent_counts_as_away_until_it_is_heard_again(tmp_path, monkeypatch):
-    """Node 0 notices by itself that it hears nothing from node 3.
-
-    TCP would notice only after minutes.
-    """
+    """Node 0 detects that node 3 is silent, which would take TCP minutes."""
     monkeypatch.setattr(connecting, "_CHECK_EVERY", 0.2)
     monkeypatch.setattr(transfer, "_HEARTBEAT_EVERY", 0.05)
     receive, frozen = Incoming.data_received, {3}
@@ -153,9 +150,9 @@ def test_an_outage_does_not_lengthen_the_next_timeouts():
 
 
 def test_a_connection_that_breaks_on_one_side_costs_no_request(tmp_path):
-    """Node 1 loses its connection to node 0, from which it has a request.
+    """Node 1 loses its connection to node 0, which has forwarded a request to it.
 
-    It must keep the request.  Node 0 does not notice the loss, and would not send it again.
+    Node 1 must keep the request, since node 0 does not notice the loss and would not resend it.
     """
 
     async def scenario(lab):
