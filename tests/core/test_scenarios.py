@@ -1,11 +1,11 @@
-"""The protocol gives the answers that are written in the files in ``scenarios``.
+"""The protocol produces the output recorded in the files in ``scenarios``.
 
-Each file is a text with Python commands, and after each command what it prints.  Commands can use
-everything in ``simulated_nodes.py``, ``message_types.py`` and ``events.py``.  To print nothing, a
-command assigns its result to a variable.
+Like a doctest, each file is prose with Python commands, each followed by its output.  Commands can
+use everything in ``simulated_nodes.py``, ``message_types.py`` and ``events.py``.  To print nothing,
+a command assigns its result to a variable.
 
-``POQI_REWRITE_SCENARIOS=1 pytest tests/core/test_scenarios.py`` writes the new answers into the
-files.  Compare them with the paper and with the text between the commands.
+``POQI_REWRITE_SCENARIOS=1 pytest tests/core/test_scenarios.py`` writes the new output into the
+files.  Compare it with the paper and with the text between the commands.
 """
 
 import os
@@ -24,10 +24,7 @@ SCENARIOS = sorted((Path(__file__).parent / "scenarios").glob("*.txt"))
 
 
 def answered(text: str) -> tuple[str, set[Clause]]:
-    """Run the commands in ``text``, and return the text with what they print now.
-
-    Also returns the rules of the protocol that the nodes have applied.
-    """
+    """Run the commands in ``text``; return ``(text with their current output, rules applied)``."""
     names: dict[str, object] = {
         **vars(message_types),
         **vars(events),

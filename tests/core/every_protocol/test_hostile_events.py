@@ -1,4 +1,4 @@
-"""An honest node can handle every message of a faulty node, in limited memory."""
+"""An honest node can handle every message of a faulty node, in bounded memory."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import fields, is_dataclass, replace
@@ -27,7 +27,7 @@ Value = TypeVar("Value")
 
 
 def spoiled(random: Random, value: Value) -> Value:
-    """Return ``value`` with a random mistake, such as a huge number or a tuple that is too long."""
+    """Return ``value`` with a random corruption, such as a huge number or an overlong tuple."""
     made: object = value
     if isinstance(value, Softmax):
         if random.random() < 0.3:
@@ -126,7 +126,7 @@ def test_a_prediction_for_the_sample_is_malformed_likewise() -> None:
 
 
 def words(value: object) -> Iterator[int]:
-    """Yield the size of every number in a state, in words of 64 bits."""
+    """Yield the size of every number in a state, in 64-bit words."""
     if isinstance(value, tuple):
         for entry in value:
             yield from words(entry)

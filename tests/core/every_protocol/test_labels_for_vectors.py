@@ -1,13 +1,12 @@
 """The model checker may replace probability vectors by labels, without changing any result.
 
-The label of a vector is the class with the highest probability.  The protocol only compares labels,
-and averages vectors with the same label.  So a step gives the same result whether vectors are
-replaced before the step or after it.
+The label of a vector is its argmax.  The protocol only compares labels, and averages vectors with
+the same label.  So a step gives the same result whether vectors are replaced before the step or
+after it.
 
-This needs one fact: if several vectors have their maximum at the same class, so has their average.
-With real numbers that is always true.  In floating point, two almost equal probabilities can become
-equal in the average.  So the average keeps the label of the vectors, and its own maximum does not
-matter.
+This requires that an average of vectors with the same argmax has that argmax too.  That holds for
+real numbers, but in floating point two almost equal probabilities can tie in the average.  So the
+average inherits the label of the vectors, regardless of its own argmax.
 """
 
 import math
@@ -27,7 +26,7 @@ from poqi_core.node.step_outputs import Output, Send
 
 
 def abstract_message(message: Message) -> Message:
-    """Return the message with labels in place of vectors."""
+    """Return the message with labels instead of vectors."""
     match message:
         case NodePrediction(node, prediction, view):
             return NodePrediction(node, label_of(prediction), view)
@@ -106,10 +105,7 @@ def test_the_average_has_its_maximum_where_all_vectors_have_it(
 
 
 def _neighbours(values: list[float]) -> list[Softmax]:
-    """Return a vector with two classes for each of ``values``.
-
-    Class 0 has the value, and class 1 the next larger floating-point number.
-    """
+    """Return a two-class vector for each of ``values``: the value, and the next larger float."""
     return [Softmax.of((value, math.nextafter(value, 1))) for value in values]
 
 

@@ -1,8 +1,8 @@
 """Laws that hold for every variant of the protocol, any number of nodes, and any events.
 
 The function ``step`` never raises an error, and equal arguments give equal results.  If an event
-has no effect, ``step`` returns the same state object and one reason.  The memory of a node is
-limited, and the limit depends only on the number of nodes.
+has no effect, ``step`` returns the same state object and one reason.  The memory of a node has a
+bound that depends only on the number of nodes.
 """
 
 from dataclasses import replace
@@ -47,7 +47,7 @@ def masks(state: NodeState) -> list[int]:
 
 
 def assert_lawful_ballots(config: Config, before: NodeState, after: NodeState) -> None:
-    """Check that what a node remembers about ballots is limited and free of contradictions."""
+    """Check that a node's state about ballots is bounded and consistent."""
     log = after.ballots
     if config.uses_evidence:
         assert after.log == ViewLog()
@@ -70,7 +70,7 @@ def assert_lawful_ballots(config: Config, before: NodeState, after: NodeState) -
 
 
 def assert_lawful_broadcast(config: Config, before: NodeState, after: NodeState) -> None:
-    """Check that what a node remembers of broadcast predictions is limited and consistent."""
+    """Check that a node's state about broadcast predictions is bounded and consistent."""
     log = after.broadcast
     if not config.has_broadcast:
         assert log == BroadcastLog()
@@ -145,10 +145,10 @@ def test_law_step_is_pure_and_total(config: Config, seed: int, length: int) -> N
 
 
 def perform(config: Config, random: Random, length: int) -> SimulatedNodes:
-    """Let random events happen at honest nodes, and return the nodes.
+    """Apply random events to honest nodes, and return the nodes.
 
-    In some runs almost all events come in their usual order.  Only then do nodes get far enough to
-    decide conflict samples.
+    Some runs keep almost all events in their usual order, because otherwise nodes never get far
+    enough to decide conflict samples.
     """
     random_events = RandomEvents(random, config)
     honest = random.randint(1, config.nodes)

@@ -1,4 +1,4 @@
-"""Readings and configurations: which values are valid, and which fit each other."""
+"""Tests of which readings and configurations are valid, and which are compatible."""
 
 from dataclasses import fields, replace
 

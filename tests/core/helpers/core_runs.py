@@ -1,4 +1,4 @@
-"""Helpers for tests that begin a run of a few nodes and add one event after the other."""
+"""Helpers to build a run of a few nodes event by event."""
 
 from dataclasses import replace
 

@@ -44,10 +44,9 @@ def values_of(reading: Reading) -> tuple[str, ...]:
 
 
 def fitting(readings: Readings) -> Readings:
-    """Adapt the options ``timeout`` and ``outcome`` to the option ``agree_on``.
+    """Make the readings ``timeout`` and ``outcome`` compatible with ``agree_on``.
 
-    Some values are not allowed together.  For example, ``timeout=ballot`` needs
-    ``agree_on=evidence``.
+    For example, ``timeout=ballot`` requires ``agree_on=evidence``.
     """
     if readings.agree_on == "evidence":
         timeout = "ballot" if readings.timeout == "vote" else readings.timeout
@@ -60,7 +59,7 @@ def fitting(readings: Readings) -> Readings:
 
 @st.composite
 def readings(draw: st.DrawFn) -> Readings:
-    """Draw a variant of the protocol: a profile in which some random options are changed."""
+    """Draw a variant of the protocol: a profile in which some random readings are changed."""
     base = PROFILES[draw(st.sampled_from(sorted(PROFILES)))]
     names = draw(st.lists(st.sampled_from(REGISTER), unique_by=lambda reading: reading.name))
     return fitting(
@@ -72,7 +71,7 @@ def readings(draw: st.DrawFn) -> Readings:
 
 @st.composite
 def configs(draw: st.DrawFn) -> Config:
-    """Draw a configuration with up to seven nodes, and with options that are allowed together."""
+    """Draw a configuration with up to seven nodes and compatible readings."""
     nodes = draw(st.sampled_from([4, 3, 3, 2, 1, 5, 6, 7]))
     chosen = draw(readings())
     samples = draw(st.sampled_from([3, None, 2, 1]))
@@ -81,7 +80,7 @@ def configs(draw: st.DrawFn) -> Config:
 
 
 def softmax(random: Random, label: Label) -> Softmax:
-    """Draw a vector whose maximum is at ``label``; a label that does not exist gets any vector."""
+    """Draw a vector whose argmax is ``label``, or any vector if ``label`` is out of range."""
     vector = [random.random() / 2 for _ in range(LABELS)]
     if label in range(LABELS):
         vector[label] = (1 + random.random()) / 2
@@ -91,7 +90,7 @@ def softmax(random: Random, label: Label) -> Softmax:
 class RandomEvents:
     """Source of random events for nodes, most of them about their current view or sample.
 
-    With ``vectors``, predictions are probability vectors, and not only labels.  With ``floods``,
+    With ``vectors``, predictions are probability vectors, rather than labels.  With ``floods``,
     each label is a random number below a million, so a node gets very many different messages.
     """
 
@@ -183,7 +182,7 @@ class RandomEvents:
                 return DecisionProof(author, sample, ballot, evidence, self._signers())
 
     def _relay(self, sender: int, state: NodeState) -> Message:
-        """Return a message in which ``sender`` passes on a prediction, signed by some nodes."""
+        """Return a message in which ``sender`` relays a prediction, signed by some nodes."""
         random = self._random
         author = self._member() if random.random() < 0.95 else self._node()
         label = self._labels[author % self._config.nodes]

@@ -1,4 +1,4 @@
-"""A small simulated network: honest nodes, and the messages on their way between them.
+"""A small simulated network: honest nodes, and the messages in transit between them.
 
 Tests decide what arrives, where and when, and which messages faulty nodes send.  A step is printed
 as in the files in ``scenarios``.
@@ -64,7 +64,7 @@ class Step(NamedTuple):
 
     @property
     def facts(self) -> list[Output]:
-        """The node's decisions, rejections and other facts."""
+        """The node's facts: outputs such as decisions and rejections."""
         return [
             output
             for output in self.outputs
@@ -89,7 +89,7 @@ class Step(NamedTuple):
 
 
 class Steps(list[Step]):
-    """List of steps, printed one below the other."""
+    """List of steps that prints them one below the other."""
 
     def __repr__(self) -> str:
         return "\n".join(map(repr, self))
@@ -171,7 +171,7 @@ class SimulatedNodes:
     def sample(self, index: int, predictions: str | Sequence[Prediction | None]) -> Steps:
         """Let each honest node classify sample ``index``.
 
-        ``predictions`` has the label that each node predicts, such as ``ABBA`` for four nodes.
+        ``predictions`` gives the label that each node predicts, such as ``ABBA`` for four nodes.
         """
         return Steps(
             self.happen(node, Sample(index, prediction))
@@ -193,8 +193,8 @@ class SimulatedNodes:
         """Deliver queued messages, oldest first, until none is left.
 
         Args:
-            kinds: the kinds of messages to deliver; none: all kinds.
-            to: the recipients; none: all nodes.
+            kinds: the kinds of messages to deliver; all kinds if empty.
+            to: the recipients; all nodes if empty.
             one_round: True to deliver only messages that are queued now.
         """
         wanted, steps = _wanted(kinds, to), Steps()
@@ -211,7 +211,7 @@ class SimulatedNodes:
         return steps
 
     def drop(self, *kinds: type[Message], to: Iterable[int] = ()) -> None:
-        """Lose queued messages, selected as by :meth:`deliver`."""
+        """Drop queued messages, selected as in :meth:`deliver`."""
         wanted = _wanted(kinds, to)
         self.pending = [delivery for delivery in self.pending if not wanted(delivery)]
 
@@ -266,7 +266,7 @@ def start_nodes(
             faulty node, and ``.`` an honest node whose network has not answered yet.
         profile: the answers to the questions that the paper leaves open.
         faults: the number of faulty nodes that quorums tolerate.
-        samples: the number of samples; None if there is no end.
+        samples: the number of samples; None for no limit.
         start_view: the view in which sample 0 begins.
         keep_early: True if nodes keep messages that arrive too early.
         readings: answers that replace those of the profile, such as ``collect="1"``.
@@ -289,6 +289,6 @@ def evidence(labels: str, sample: int = 0) -> Evidence:
 
 
 def objections(nodes: SimulatedNodes, node: int, *objectors: int, view: int = 0) -> None:
-    """Let ``node`` receive a vote of each of ``objectors`` against the primary of ``view``."""
+    """Deliver to ``node`` a vote against the primary of ``view`` from each of ``objectors``."""
     for objector in objectors:
         nodes.receive(objector, node, ViewChange(objector, view + 1, True, ONE))

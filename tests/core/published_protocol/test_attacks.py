@@ -1,6 +1,6 @@
-"""Attacks on the published protocol that fail.
+"""Tests of attacks that the published protocol withstands.
 
-``scenarios/equivocating_primary.txt`` and ``false_final.txt`` have attacks that succeed.
+``scenarios/equivocating_primary.txt`` and ``false_final.txt`` contain attacks that succeed.
 """
 
 import pytest
@@ -45,7 +45,7 @@ from poqi_core.node.reasons_to_ignore import Reason
     ids=str,
 )
 def test_an_invalid_message_is_ignored_with_the_reason(message: Message, reason: Reason) -> None:
-    """The faulty node 3 sends the message to node 1; node 0 is the primary."""
+    """The faulty node 3 sends an invalid message to node 1; node 0 is the primary."""
     nodes = start_nodes("AAA?", decide="obey")
     assert nodes.receive(3, 1, message).ignored is reason
 
@@ -56,7 +56,7 @@ def test_an_invalid_message_is_ignored_with_the_reason(message: Message, reason:
         ViewChange(3, 1, True, ONE),
         Commit(3, A, A, 0, ONE),
         Commit(3, B, B, 0, ONE),
-        Prepare(0, A, A, 0, ONE),  # Node 3 passes on the prepare of the primary.
+        Prepare(0, A, A, 0, ONE),  # Node 3 relays the primary's prepare.
     ],
     ids=str,
 )

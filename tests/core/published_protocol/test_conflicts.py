@@ -1,4 +1,4 @@
-"""Section III.3 of the paper: conflict samples, and the later decisions that give them a label."""
+"""Tests of conflict samples and how they are decided later (section III.3 of the paper)."""
 
 from fractions import Fraction
 
@@ -15,7 +15,7 @@ from poqi_core.protocols.published import decide_conflict
 def test_reading_conflict_after(value: str, views: int) -> None:
     """If several views in a row end with a rejected primary, the sample becomes a conflict sample.
 
-    A decision in between starts the count anew.
+    A decision in between resets the count.
     """
     nodes = start_nodes("AAA", samples=2, conflict_after=value)
     nodes.deliver()
@@ -46,7 +46,7 @@ def test_experts_or_the_most_honest_node_decide(
     rewards: tuple[int, ...],
     decided: tuple[int | None, DecisionRule],
 ) -> None:
-    """Only nodes whose label is known count.
+    """In the decision of a conflict sample, only nodes with a known label count.
 
     If several nodes have the highest reward, the one with the lowest number decides.
     """
@@ -97,9 +97,9 @@ def test_what_a_primary_proposed_first_counts_when_its_turn_comes_again() -> Non
 
 
 def test_a_node_remembers_as_many_conflict_samples_as_there_are_nodes() -> None:
-    """Each of four nodes remembers up to four samples for which the primary was rejected.
+    """With four nodes, each node remembers at most four conflict samples.
 
-    A fifth such sample replaces the oldest one, which stays undecided.
+    A fifth evicts the oldest one, which stays undecided.
     """
     nodes = start_nodes("???A", samples=None, conflict_after="1")
     for view in range(5):

@@ -1,4 +1,4 @@
-"""Section III.2 of the paper: from a sample to its decision, with each reading of this section."""
+"""Tests of section III.2 of the paper, from a sample to its decision, under each reading."""
 
 import pytest
 from simulated_nodes import ONE, A, B, C, objections, start_nodes
@@ -110,7 +110,7 @@ def test_prepares_with_different_final_labels_are_counted_separately() -> None:
 def test_reading_quorum(value: str, needed: int) -> None:
     """With N = 7 and f = 1, a quorum has three, four or five nodes.
 
-    The option ``quorum`` chooses between 2f+1 nodes, a ``majority`` of more than N/2 nodes, and
+    The reading ``quorum`` chooses between 2f+1 nodes, a ``majority`` of more than N/2 nodes, and
     ``intersecting`` quorums of more than (N+f)/2 nodes.
     """
     nodes = start_nodes("A??????", quorum=value, collect="1")
@@ -121,7 +121,7 @@ def test_reading_quorum(value: str, needed: int) -> None:
 
 
 def test_prepares_with_the_same_labels_are_counted_together() -> None:
-    """The rewards and the softmax vectors of the prepares can differ."""
+    """Prepares with the same labels count together, even if their rewards and vectors differ."""
     nodes = start_nodes(".????", check_final="no", collect="1")
     nodes.sample(0, [Softmax(A, (0.75, 0.25))])
     for sender, final in ((1, B), (2, C), (3, Softmax(A, (0.5, 0.5)))):
@@ -170,9 +170,10 @@ def test_reading_primary_commit_counts(value: str) -> None:
 
 @pytest.mark.parametrize(("value", "committed_to"), [("commits", (0, 2, 3)), ("obey", (0,))])
 def test_reading_decide(value: str, committed_to: tuple[int, ...]) -> None:
-    """With ``commits``, every node decides, so commits go to all nodes.
+    """With ``decide=commits``, every node decides, so commits go to all nodes.
 
-    With ``obey``, commits go only to the primary, which sends its decision to the other nodes.
+    With ``decide=obey``, commits go only to the primary, which sends its decision to the other
+    nodes.
     """
     obeys = value == "obey"
     deciding = start_nodes("AAAA", decide=value)
@@ -200,7 +201,7 @@ def test_a_node_alone_sends_nothing() -> None:
 
 
 def test_a_sender_has_a_limit_of_different_messages_that_count() -> None:
-    """Of four nodes, each can send at most four different commits or decisions that count.
+    """With four nodes, at most four different commits or decisions per sender are counted.
 
     Without this limit, a faulty node could fill the memory of an honest one.
     """
@@ -243,7 +244,7 @@ def test_the_next_sample_begins_in_the_next_view() -> None:
 
 @pytest.mark.parametrize("size", range(2, 8))
 def test_messages_of_an_accepted_view_are_as_many_as_the_formula_says(size: int) -> None:
-    """N nodes send (N-1)(2N+2) messages.
+    """In a view whose primary is accepted, N nodes send (N-1)(2N+2) messages.
 
     These are N-1 pre-prepares, N-1 predictions, N-1 + (N-1)^2 prepares and N(N-1) commits.
     """

@@ -1,4 +1,4 @@
-"""Timeouts, messages that arrive too early, and samples that nodes give up."""
+"""Tests of timeouts, early messages, and samples that nodes give up."""
 
 import pytest
 from simulated_nodes import ONE, A, B, objections, start_nodes
@@ -13,7 +13,7 @@ from poqi_core.node.step_outputs import Undecided
 
 @pytest.mark.parametrize("value", ["none", "vote"])
 def test_reading_timeout(value: str) -> None:
-    """With ``timeout=vote``, a node whose timer runs out votes against the primary.
+    """With ``timeout=vote``, a node whose timer expires votes against the primary.
 
     If the proposal arrives later, the node does not vote again.
     """

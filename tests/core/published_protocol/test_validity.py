@@ -1,4 +1,4 @@
-"""The property ``validity``: honest nodes answer an honest primary before they leave its view.
+"""Tests of ``validity``: honest nodes answer an honest primary before they leave its view.
 
 To answer, a node sends its own prediction to the primary, or votes against the primary.
 """
@@ -42,7 +42,7 @@ def test_a_node_that_leaves_a_view_must_have_acted_on_the_proposal(
 
 
 def test_votes_that_overtake_the_proposal_break_validity() -> None:
-    """Two honest nodes get the proposal and vote against it, and their votes travel fast.
+    """Two honest nodes get the proposal and vote against it, and their votes overtake it.
 
     A third node gets these votes before the proposal.  So it rejects the primary without having
     seen the proposal, although no node is faulty.

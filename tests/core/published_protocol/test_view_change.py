@@ -1,4 +1,4 @@
-"""Section III.1 of the paper: primaries, votes against them, and rewards, with each reading."""
+"""Tests of section III.1 of the paper (primaries, objections, rewards) under each reading."""
 
 from fractions import Fraction
 

@@ -1,4 +1,4 @@
-"""Ballots: how nodes enter them, keep early messages, and learn decisions that they missed."""
+"""Tests of ballots: how nodes enter them, keep early messages, and catch up on decisions."""
 
 from simulated_nodes import A, B, SimulatedNodes, evidence, start_nodes
 
@@ -50,7 +50,7 @@ def test_a_leader_waits_no_longer_once_everybody_has_come() -> None:
 
 
 def test_a_node_that_has_prepared_can_still_leave_the_ballot() -> None:
-    """The node leaves when f+1 others are in a later ballot, or when its own timer runs out."""
+    """A prepared node leaves its ballot when f+1 peers are in a later one, or its timer expires."""
     nodes = start_nodes("???A", HARDENED)
     nodes.receive(0, 3, Proposal(0, 0, 0, evidence("AAA-"), None))
     for node in (0, 1):
@@ -103,7 +103,7 @@ def test_a_node_that_missed_decisions_gets_their_proofs() -> None:
         (told,) = nodes.receive(0, 3, proof(sample)).sent
         own.append(told)
 
-    # A ballot change names the sample on which its sender still works.
+    # A ballot change doubles as a request for proofs, as it names the sender's current sample.
     def asks(node: int, sample: int) -> list[Message] | Reason:
         done = nodes.receive(node, 3, BallotChange(node, sample, 1, None))
         return done.ignored or done.sent

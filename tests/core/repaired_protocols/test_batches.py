@@ -1,4 +1,4 @@
-"""Batches, nodes without an answer, and inputs that only some nodes were shown."""
+"""Tests of batches in the repaired protocol, including nodes that abstain or miss some inputs."""
 
 from dataclasses import replace
 from fractions import Fraction
@@ -23,7 +23,7 @@ CONFIG = Config(4, 1, HARDENED, keep_early=True)
 
 
 def classified(nodes: SimulatedNodes, *answers: Batch | Label, sample: int = 0) -> None:
-    """Give each honest node one of ``answers`` as the answer of its own network."""
+    """Give each honest node its entry in ``answers`` as the prediction of its own network."""
     for node, answer in zip(nodes.honest, answers, strict=True):
         nodes.happen(node, Sample(sample, answer))
 
@@ -35,7 +35,7 @@ def test_a_batch_is_decided_input_by_input_and_the_next_leader_follows() -> None
     assert {node: nodes.decided(node) for node in nodes.honest} == {
         node: {0: A, 1: B, 2: C, 3: A} for node in range(4)
     }
-    # Sample 4 is left out, because node 0 would lead again.
+    # Sample 4 is skipped, because node 0 would lead again.
     assert {state.sample for state in nodes.states.values()} == {5}
     classified(nodes, *(Batch(8, (A,)),) * 4, sample=5)
     assert nodes.pending[0].recipient == 1

@@ -1,6 +1,6 @@
-"""The profile ``synchronous``, in which nodes broadcast their predictions in lock-step rounds.
+"""Tests of the profile ``synchronous``: nodes broadcast their predictions in lock-step rounds.
 
-The tests cover the options of this profile, attacks that must fail, and whole runs.
+The tests cover the readings of this profile, attacks that must fail, and whole runs.
 ``scenarios/broadcast_accepted.txt`` shows a broadcast step by step.
 """
 
@@ -46,10 +46,9 @@ def in_round(
 
 
 def chain(label: int, signers: str, sample: int = 0) -> Relay:
-    """Return the prediction of the first of ``signers``, signed by all of them.
+    """Return the first signer's prediction, signed by all ``signers`` and sent by the last.
 
-    The last of ``signers`` sends it.  For example, ``chain(A, "12")`` is node 1's prediction A,
-    which node 2 has signed as well and passes on.
+    For example, ``chain(A, "12")`` is node 1's prediction A, countersigned and relayed by node 2.
     """
     nodes = [int(signer) for signer in signers]
     signed = SignedPrediction(nodes[0], sample, label)
@@ -57,12 +56,12 @@ def chain(label: int, signers: str, sample: int = 0) -> Relay:
 
 
 def settled(nodes: SimulatedNodes, node: int) -> dict[int, Label]:
-    """Return the label of each node in the evidence from which ``node`` computed the outcome."""
+    """Map each node to its label in the evidence that ``node`` has settled on."""
     (basis,) = nodes.records[node].evidence
     return {signed.node: label for signed in basis.evidence for label in labels_of(signed.label)}
 
 
-# What faulty nodes try
+# Attacks by faulty nodes
 
 
 @pytest.mark.parametrize(
@@ -83,7 +82,7 @@ def settled(nodes: SimulatedNodes, node: int) -> dict[int, Label]:
 def test_an_invalid_chain_of_signatures_is_ignored_with_the_reason(
     relay: Relay, reason: Reason
 ) -> None:
-    """The faulty node 1 sends the relay to node 0 in round 1."""
+    """The faulty node 1 relays an invalid chain of signatures to node 0 in round 1."""
     assert in_round(1).receive(1, 0, relay).ignored is reason
 
 
@@ -136,7 +135,7 @@ def test_reading_agree_on_broadcast() -> None:
 
 @pytest.mark.parametrize(("faults", "last"), [(1, 2), (2, 3)])
 def test_the_evidence_is_settled_after_f_plus_one_rounds(faults: int, last: int) -> None:
-    """A prediction that arrives in the last round counts, but the node does not pass it on."""
+    """A prediction that arrives in the last round counts, but the node does not relay it."""
     nodes = in_round(0, "AA???", faults=faults)
     for number in range(last):
         assert not nodes.records[0].evidence
@@ -175,7 +174,7 @@ def test_two_predictions_of_one_author_are_passed_on_and_count_for_none() -> Non
 def test_a_label_needs_less_support_if_nodes_are_absent() -> None:
     """Node 2 sends nothing, so it must be the one faulty node.
 
-    Nodes 0 and 1 are honest then, and a label needs one supporter in place of two.
+    Nodes 0 and 1 are therefore honest, and a label needs one supporter instead of two.
     """
     nodes = start_nodes("AB?", SYNCHRONOUS)
     for number in range(3):
@@ -184,8 +183,8 @@ def test_a_label_needs_less_support_if_nodes_are_absent() -> None:
     assert [type(step.facts[-1]) for step in done] == [Decided, Decided]
 
 
-# Whole runs with a random adversary.  This adversary does more than that of the checker: its nodes
-# also pass on predictions of honest nodes, with any signatures that honest nodes have given.
+# Whole runs with a random adversary, which is stronger than the checker's: its nodes also relay
+# predictions of honest nodes, with any signatures that honest nodes have given.
 
 
 def lies(random: Random, made: Execution, node: int, number: int) -> Iterator[Delivery]:

@@ -1,4 +1,4 @@
-"""The repaired protocol: each of its readings, and attacks that fail.
+"""Tests of the repaired protocol: each of its readings, and attacks that it withstands.
 
 The scenarios ``evidence_*.txt`` show how it works.
 """
@@ -46,9 +46,9 @@ def in_ballot(ballot: int, **readings: str) -> SimulatedNodes:
 def locked(
     nodes: SimulatedNodes, lock: PreparedCertificate | None, *others: int
 ) -> list[Reason | None]:
-    """Return why node 3 ignores a ballot change with ``lock`` from each of ``others``.
+    """Send node 3 a ballot change with ``lock`` from each of ``others``.
 
-    The reason is None if node 3 counts the ballot change.
+    Returns the reason why node 3 ignores each message, or None where it counts the message.
     """
     ballot = nodes.states[3].ballots.ballot
     return [nodes.receive(node, 3, BallotChange(node, 0, ballot, lock)).ignored for node in others]
@@ -60,17 +60,17 @@ def proposed(
     lock: PreparedCertificate | None = None,
     leader: int | None = None,
 ) -> Reason | None:
-    """Return why node 3 ignores a proposal with the predictions ``labels``, such as ``AAB-``.
+    """Send node 3 a proposal with the predictions ``labels``, such as ``AAB-``.
 
-    The reason is None if node 3 accepts the proposal.  By default the leader of the ballot is the
-    sender.
+    Returns the reason why node 3 ignores the proposal, or None if it accepts it.  By default the
+    sender is the leader of the ballot.
     """
     ballot = nodes.states[3].ballots.ballot
     author = ballot if leader is None else leader
     return nodes.receive(author, 3, Proposal(author, 0, ballot, evidence(labels), lock)).ignored
 
 
-# What faulty nodes try
+# Attacks by faulty nodes
 
 
 @pytest.mark.parametrize(
@@ -111,7 +111,7 @@ def proposed(
 def test_an_invalid_message_of_the_repaired_protocol_is_ignored(
     message: Message, reason: Reason
 ) -> None:
-    """The faulty node 1 leads ballot 1, and sends the message to node 3."""
+    """The faulty node 1 leads ballot 1, and sends an invalid message to node 3."""
     assert in_ballot(1).receive(1, 3, message).ignored is reason
 
 
@@ -148,7 +148,7 @@ def test_two_locks_of_one_node() -> None:
     assert locked(nodes, None, 1) == [None]
     assert locked(nodes, LOCK, 1) == [Reason.DUPLICATE]
     assert locked(nodes, None, 2) == [None]
-    # After a proposal, node 3 counts no more messages about entering the ballot.
+    # After a proposal, node 3 ignores further ballot changes for this ballot.
     assert proposed(nodes, "AAB-") is None
     assert locked(nodes, LOCK, 0) == [Reason.PREPARED_ALREADY]
 
@@ -163,7 +163,7 @@ def test_prepares_and_commits_of_one_node_count_once() -> None:
 
 
 def test_a_leader_is_shown_locks_and_proposes_the_highest() -> None:
-    """Nodes 0 and 1 tell the leader on which evidence they are locked.
+    """Nodes 0 and 1 send their locks to the leader.
 
     One lock is from ballot 0, and the other is from ballot 1.  The leader proposes the evidence of
     ballot 1, whichever lock arrives first.
@@ -241,7 +241,7 @@ def test_one_node_moves_nobody_to_a_later_ballot_and_f_plus_one_do() -> None:
 
 
 def test_a_node_stays_in_a_ballot_until_a_quorum_has_reached_it() -> None:
-    """Until then the node only repeats its messages whenever its timer runs out."""
+    """Until a quorum has entered its ballot, a node only retransmits when its timer expires."""
     nodes = in_ballot(1)
     entered = nodes.steps[-1]
     assert nodes.happen(3, BallotTimeOut(0, 1)).ignored is Reason.FEW_IN_BALLOT
@@ -269,7 +269,7 @@ def test_the_early_message_from_the_highest_ballot_is_kept() -> None:
 
 
 def test_a_node_that_prepares_forgets_who_has_come_to_its_ballot() -> None:
-    """The node remembers only which nodes have entered later ballots."""
+    """After it has prepared, a node keeps only the ballot changes for later ballots."""
     nodes = in_ballot(1)
     locked(nodes, None, 1, 2)
     nodes.receive(0, 3, BallotChange(0, 0, 4, None))
@@ -363,7 +363,7 @@ def outcome(steps: Iterable[Step]) -> list[object]:
 def decided(predictions: str, **readings: str) -> list[object]:
     """Return how each view ended at node 0, and how node 0 decided the sample.
 
-    The evidence has all of ``predictions``, such as ``AAB?``, in which ``?`` is a silent node.
+    The evidence contains all of ``predictions``, such as ``AAB?``, in which ``?`` is a silent node.
     """
     nodes = start_nodes(predictions, with_changes(HARDENED, readings))
     nodes.deliver()
@@ -384,7 +384,7 @@ def test_reading_support(value: str, last: object) -> None:
 def test_reading_support_a_primary_without_it_is_passed_over() -> None:
     """Three of five nodes predict the primary's label A.
 
-    With ``support=3`` label A is decided.  With ``support=4`` the next primary follows.
+    With ``support=3`` label A is decided.  With ``support=4`` the next primary takes over.
     """
     assert decided("AAABB", support="3")[0] == Decided(0, A, 0, DecisionRule.CONSENSUS)
     assert decided("AAABB", support="4")[0] == Passed(0, 0)

@@ -1,7 +1,7 @@
 """The repaired protocol decides every sample once the network is synchronous.
 
-Before that, messages can take any time or get lost, and timers run out early.  Timers do not get
-longer from ballot to ballot.
+Before that, messages can take any time or get lost, and timers expire early.  Timeouts do not grow
+from ballot to ballot.
 """
 
 import heapq
@@ -22,7 +22,7 @@ from poqi_core.protocols.running_timers import collection_timer, time_out
 COLLECTION, TIME_OUT = 3.0, 10.0
 
 Delay = Callable[[float], float | None]
-"""A function from the time when a message is sent to its delay; None if the message is lost."""
+"""A function that maps a message's send time to its delay, or to None if it is lost."""
 
 
 class TimedNodes:
@@ -67,7 +67,7 @@ class TimedNodes:
         self._plan(node, before, after, event)
 
     def _plan(self, node: int, before: NodeState, after: NodeState, event: Event) -> None:
-        """Queue the next sample of a node if it needs one, or else the timers that it starts."""
+        """Schedule a node's next sample if it needs one, or else the timers that it starts."""
         if finished(self.config, after):
             return
         if after.prediction is None:
@@ -87,7 +87,7 @@ def _duration(timer: Event) -> float:
 
 
 def test_one_early_time_out_delays_a_decision_and_no_more() -> None:
-    """Node 3 is silent.  Node 0 enters the next ballot alone, since its timer ran out too early."""
+    """Node 3 is silent.  Node 0 enters the next ballot alone, since its timer expired too early."""
     timed = TimedNodes(Config(4, 1, HARDENED, samples=1, keep_early=True), [0, 1, 2], lambda now: 1)
     timed.at(0.5, 0, time_out(timed.config, timed.states[0]._replace(prediction=0)))
     timed.run(until=3 * TIME_OUT)
@@ -134,7 +134,7 @@ def test_a_node_that_was_cut_off_holds_nobody_up() -> None:
 
 @pytest.mark.parametrize("outage", [100, 10_000])
 def test_nodes_decide_soon_after_an_outage_of_any_length(outage: int) -> None:
-    """Nodes 0 and 1 are away at first; node 2 cannot decide without them, as node 3 is silent."""
+    """Nodes 0 and 1 are down at first; node 2 cannot decide without them, as node 3 is silent."""
     timed = TimedNodes(Config(4, 1, HARDENED, samples=1, keep_early=True), [0, 1, 2], lambda now: 1)
     away = {node: timed.states.pop(node) for node in (0, 1)}
     timed.run(until=outage)
@@ -177,7 +177,7 @@ def test_a_node_can_hear_decisions_in_any_order(order: tuple[int, ...]) -> None:
 
 
 def test_one_proof_of_a_decision_is_kept() -> None:
-    """The proof can come from any sender, but a quorum must have signed it."""
+    """The proof of a decision can come from any sender, but a quorum must have signed it."""
     nodes = SimulatedNodes(Config(4, 1, HARDENED, keep_early=True), [0, 1, 2])
     for sender, signers, reason in (
         (0, 0b011, Reason.INVALID_LOCK),

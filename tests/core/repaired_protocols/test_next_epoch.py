@@ -1,4 +1,4 @@
-"""Change of members: what nodes carry over into the next epoch."""
+"""Tests of what nodes carry over into the next epoch after a change of members."""
 
 from dataclasses import replace
 

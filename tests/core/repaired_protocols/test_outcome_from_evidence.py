@@ -1,4 +1,4 @@
-"""The outcome of a sample, which nodes compute from evidence: a set of signed predictions.
+"""Tests of the outcome that nodes compute from evidence, a set of signed predictions.
 
 The outcome follows the rules of the paper, and faulty nodes have little influence on it.  They
 choose their own labels, and a faulty leader can leave up to f predictions out of the evidence.
@@ -82,7 +82,7 @@ def cases(
 
 
 def published(case: Case) -> list[Fact]:
-    """Return how each view ends by sections III.1 and III.2 of the paper if every node votes.
+    """Return how each view ends if every node votes, per sections III.1 and III.2 of the paper.
 
     A node objects if its label differs from the primary's.  If half of the nodes object, the
     primary is rejected; otherwise its label is decided.
@@ -106,7 +106,7 @@ def published(case: Case) -> list[Fact]:
 def test_law_with_every_prediction_in_the_evidence_the_published_rule_applies(case: Case) -> None:
     """If all predictions are in the evidence, each view ends as the published rules say."""
     facts = list(case.outcome().facts)
-    # The paper decides a conflict sample only with the next sample.
+    # Drop the decision of a conflict sample, which the paper defers until the next sample.
     if isinstance(facts[-2 if len(facts) > 1 else 0], Conflicted):
         facts.pop()
     assert facts == published(case)
@@ -155,7 +155,7 @@ def test_law_what_is_decided_has_more_supporters_than_there_may_be_faulty_nodes(
 
 @given(cases(unanimous=True))
 def test_law_the_label_of_unanimous_honest_nodes_is_accepted(case: Case) -> None:
-    """Faulty nodes predict anything, and up to f predictions are missing in the evidence.
+    """Faulty nodes predict anything, and up to f predictions are missing from the evidence.
 
     Still no honest primary is rejected.
     """
@@ -220,7 +220,7 @@ def test_law_each_view_is_left_once_and_the_next_sample_begins_after_the_last(ca
 def test_law_with_few_labels_some_label_has_support_in_every_evidence(
     case: Case, classes: int
 ) -> None:
-    """With m labels and N > (m+1)f nodes, evidence has at least N-f > m*f predictions.
+    """With m labels and N > (m+1)f nodes, evidence contains at least N-f > m*f predictions.
 
     So more than f nodes predict the same label, which is enough to decide a label.
     """

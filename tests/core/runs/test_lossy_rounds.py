@@ -1,4 +1,4 @@
-"""Lock-step rounds with lost messages, early timeouts, crashes and partitions."""
+"""Tests of lock-step rounds with lost messages, early timeouts, crashes and partitions."""
 
 import pytest
 from core_runs import HEARD, classify, execution, faulty, lossy, perform, refused
@@ -53,7 +53,7 @@ def test_a_partition_keeps_messages_away_while_it_holds() -> None:
 
 
 def test_what_a_node_was_sending_when_it_crashed_can_reach_some() -> None:
-    """If node 0 crashes while it sends its proposal, it can happen that only node 1 gets it.
+    """If node 0 crashes while it sends its proposal, the proposal may reach only node 1.
 
     Without a crash the proposal must reach all nodes.
     """

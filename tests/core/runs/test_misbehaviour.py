@@ -1,8 +1,7 @@
 """Signed messages prove misbehaviour, but they never convict an honest node.
 
-This holds whatever the other nodes send, and for all readings, which are options for points that
-the paper leaves open.  It is enough to test one honest node among faulty ones, because faulty nodes
-can send everything that honest nodes could send.
+This holds whatever the other nodes send, and under all readings.  It is enough to test one honest
+node among faulty ones, because faulty nodes can send everything that honest nodes could send.
 """
 
 from dataclasses import replace
@@ -41,7 +40,7 @@ NOTHING = Fraction(0)
 
 
 def signed_by_one(config: Config, seed: int, length: int) -> tuple[int, dict[Message, None]]:
-    """Let ``length`` random events happen to an honest node; return the node and what it sends."""
+    """Apply ``length`` random events to an honest node; return ``(node, messages sent)``."""
     random = Random(seed)
     node = random.randrange(config.nodes)
     state = initial(config, node, random.randrange(3))
@@ -54,7 +53,7 @@ def signed_by_one(config: Config, seed: int, length: int) -> tuple[int, dict[Mes
                 state.sample + state.decided, random_events.prediction(random.randrange(2))
             )
         if isinstance(event, NextSample) and event.view <= state.view:
-            continue  # Whoever gives up a sample must begin the next one in a new view.
+            continue  # After giving up a sample, a node must begin the next one in a new view.
         state, outputs = step(config, state, event)
         sent.update((output.message, None) for output in outputs if isinstance(output, Send))
     return node, sent
@@ -68,10 +67,10 @@ def test_no_honest_node_is_ever_convicted(config: Config, seed: int, length: int
 
 
 def test_a_check_that_takes_no_account_of_the_readings_convicts_an_honest_node() -> None:
-    """An honest node may vote against a primary because its timer has run out.
+    """An honest node may vote against a primary because its timer has expired.
 
-    That looks like a lie to a check which always assumes the profile ``paper``, without timers.
-    The random events of these tests are enough to find such a mistake.
+    A check that always assumes the profile ``paper``, which has no timers, mistakes this for a lie.
+    The random events of these tests are enough to expose such a mistake.
     """
     strict = replace(PAPER, timeout="none")
     convicted = 0

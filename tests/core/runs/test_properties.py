@@ -1,4 +1,4 @@
-"""Each property, with records of nodes that violate it, and similar records that do not."""
+"""Tests of each property, on node records that violate it and similar records that do not."""
 
 from dataclasses import replace
 from fractions import Fraction

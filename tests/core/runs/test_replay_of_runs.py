@@ -113,7 +113,7 @@ def test_a_batch_says_itself_what_its_inputs_are() -> None:
 
 
 def test_in_rounds_a_message_arrives_in_the_round_after_it_was_sent() -> None:
-    """Each message arrives exactly once."""
+    """In lock-step rounds, each message arrives exactly once, in the round after it was sent."""
     made = execution("AAAA", network="rounds")
     perform(made, 0, *((node, Sample(0, A)) for node in range(3)))
     lacking = refused(made, 1, Received(0, PROPOSAL), 1)
@@ -130,7 +130,7 @@ def test_in_rounds_a_message_arrives_in_the_round_after_it_was_sent() -> None:
 
 
 def test_in_rounds_a_timer_runs_out_once_and_only_where_nothing_else_happens() -> None:
-    """Nothing else happens in round 1, so the timers of all nodes run out there."""
+    """The primary is silent, so round 1 is idle and the timers of all honest nodes expire in it."""
     made = execution("?AAA", network="rounds", timeout="vote")
     perform(made, 0, (1, Sample(0, A)))
     assert refused(made, 1, TimeOut(0)).startswith("a timer runs out once, in a round")

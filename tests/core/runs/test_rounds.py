@@ -1,4 +1,4 @@
-"""Lock-step rounds: which messages arrive when, and when a round or a run is over."""
+"""Tests of lock-step rounds: which messages arrive when, and when a round or a run is over."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -31,9 +31,9 @@ def rounds(made: Execution) -> Rounds:
 
 
 def due(made: Execution, number: int) -> list[tuple[int, Event]]:
-    """Return the events that can happen in round ``number`` without help from faulty nodes.
+    """Return ``(node, event)`` for each event that can happen in round ``number``.
 
-    Each event comes with the node to which it happens.
+    Events that need help from faulty nodes are excluded.
     """
     made.advance_to(number)
     return [(node, event) for node, event, _ in rounds(made).due()]
@@ -55,13 +55,13 @@ def test_a_run_is_over_when_everybody_has_decided() -> None:
     assert rounds(made).advance_to(6) is None, "round 6 has not ended"
 
 
-# Time-outs and partitions
+# Timeouts and partitions
 
 
 def test_the_shortest_timers_run_out_first() -> None:
     """The primary waits for predictions, and node 2 for the proposal, which was lost.
 
-    The timer of the primary is shorter, so it runs out alone.
+    The timer of the primary is shorter, so it expires alone.
     """
     made = lossy(execution("AAA?", collect="round", timeout="vote"), losses=1)
     classify(made)
@@ -84,10 +84,10 @@ def test_only_a_time_out_that_runs_can_be_early() -> None:
 def test_nodes_say_again_what_a_partition_has_kept_from_others(
     partition: str, again: set[int]
 ) -> None:
-    """Nodes repeat their messages in the last round of a partition.
+    """Nodes retransmit in the last round of a partition.
 
-    The messages arrive one round later, when the partition is over.  If the partition never ends,
-    nodes repeat nothing.
+    The messages arrive one round later, when the partition has healed.  If it never heals, nodes do
+    not retransmit.
     """
     made = lossy(execution("AAAA", profile=HARDENED), partition=parse_partition(partition))
     time_outs = [each for each in play(made) if isinstance(each.event, BallotTimeOut)]
@@ -134,7 +134,7 @@ def test_a_message_that_is_missing_at_the_end_of_a_round_is_lost() -> None:
     assert "node 1 handles Received(sender=0" in lacking, "no second message can be lost"
 
 
-# Crashes, and nodes without any views left
+# Crashes, and nodes that have no views left
 
 
 def test_a_crashed_node_hears_nothing_and_its_timers_stop() -> None:
@@ -177,7 +177,7 @@ def test_a_node_that_has_used_up_its_views_has_no_events_left() -> None:
     assert due(made, 1) == []
 
 
-# What a search asks
+# The interface that searches use
 
 
 def test_a_search_sees_moves_between_states_and_none_after_the_end_of_a_round() -> None:
