@@ -1,4 +1,4 @@
-"""``poqi.agree`` and ``poqi.check`` in Python: what they return, and what their errors say."""
+"""Tests of the results and error messages of ``poqi.agree`` and ``poqi.check``."""
 
 import doctest
 import re
@@ -366,7 +366,7 @@ def test_the_examples_of_the_docstrings_are_right(name: str) -> None:
 
 
 def blocks(page: str) -> list[tuple[str, str]]:
-    """Return each Python block of a page, with the output that the page shows below the block."""
+    """Return ``(code, output shown below it)`` for each Python block of a page."""
     text = (ROOT / page).read_text(encoding="utf-8")
     return re.findall(r"^```python\n(.*?)^```$(?:\n\n```text\n(.*?)^```$)?", text, re.M | re.S)
 

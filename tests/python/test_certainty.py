@@ -1,4 +1,4 @@
-"""Certainty of agreed labels: whether a tie or a single lie could change them."""
+"""Tests of the certainty of agreed labels: whether a tie or a single lie could change them."""
 
 import numpy as np
 import pytest

@@ -1,6 +1,6 @@
-"""Texts of language models count as the same answer if they state the same.
+"""Free-form texts of language models count as the same answer if they say the same thing.
 
-Here nobody gives a list of possible answers.
+In these tests, no list of possible answers is given.
 """
 
 from random import Random

@@ -1,4 +1,4 @@
-"""Results of ``poqi.agree`` in a notebook, as tables and in files."""
+"""Tests of the results of ``poqi.agree`` in a notebook, as tables and in files."""
 
 from pathlib import Path
 from xml.etree import ElementTree

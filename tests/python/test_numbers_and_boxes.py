@@ -1,4 +1,4 @@
-"""Agreement on numbers by their median, on sets label by label, and on boxes by their overlap."""
+"""Tests of agreement on numbers (by median), sets (label by label) and boxes (by overlap)."""
 
 from itertools import product
 from pathlib import Path
@@ -56,7 +56,7 @@ def test_numbers_can_be_saved_with_their_bounds(tmp_path: Path) -> None:
 
 
 def test_too_few_numbers_are_no_answer() -> None:
-    """If only two of four models answer, each of the two could be the liar."""
+    """If only two of four models answer, either could be the liar, so no number is agreed."""
     result = poqi.agree([[1.5, 1], [None, 1], [None, 1], [2.5, 1]], kind="numbers")
     assert np.isnan(result.answers).tolist() == [True, False]
 
@@ -114,10 +114,10 @@ def test_what_is_no_box_is_refused() -> None:
 
 
 def test_boxes_are_matched_as_by_trying_each_box_anew() -> None:
-    """``grouped_boxes`` finds the same groups of boxes as a slow search.
+    """``grouped_boxes`` finds the same groups of boxes as a slow, greedy search.
 
-    The slow search forms one group after another.  Each time it tries every box that is left, and
-    takes the box with the most matches.
+    For each new group, the slow search tries every remaining box, and takes the one with the most
+    matches.
     """
     random = np.random.default_rng(5)
     for _ in range(30):

@@ -1,4 +1,4 @@
-"""Votes in ``poqi.agree``: which answers count, which are missing, and which are ambiguous."""
+"""Tests of votes in ``poqi.agree``: which answers count, are missing, or are ambiguous."""
 
 import re
 from collections.abc import Callable, Sequence
@@ -217,7 +217,7 @@ def test_a_node_that_uses_two_spellings_is_taken_at_its_word() -> None:
 def test_open_questions_can_have_any_number_of_answers() -> None:
     """Here 20,000 questions get 40,000 different answers.
 
-    Scores of every model for every answer to every question would take 25 GB.
+    A dense array of scores by model, question and answer would take 25 GB.
     """
     texts = [[f"{word} {row}" for row in range(20_000)] for word in ("yes", "no", "maybe")]
     votes = [texts[0], texts[0], texts[0], [*texts[1][:10_000], *texts[2][10_000:]]]

@@ -1,4 +1,4 @@
-"""``poqi check``: its report, and the files that it writes.
+"""Tests of the report of ``poqi check``, and of the files that it writes.
 
 The lengths of the expected runs are counted by hand, in comments and docstrings.
 """
@@ -46,7 +46,7 @@ def ask(capsys: Capture, question: str, status: int) -> Answer:
 
 
 def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
-    """Among five nodes, two quorums of three can share only the faulty primary."""
+    """Among five nodes, two quorums of three may overlap in the faulty primary alone."""
     command = "check --nodes 5 --faulty 1 --property agreement --predictions ?AABB --views 1"
     assert main(command.split()) == 1
     out, err = capsys.readouterr()
@@ -70,12 +70,12 @@ def test_an_unchecked_final_decision_is_found_and_its_run_replays(
     assert answer["verdict"] == "violated"
     assert "profile paper, check_final=no, N=4" in answer["scope"]
     validity, termination, integrity, unanimity = answer["results"]
-    # One half is enough: a node that decides and one that agrees, with the ten steps above.
+    # Half of the 20-step run above is enough: one node decides, and another one agrees.
     assert (validity["steps"], validity["predictions"], validity["byzantine"]) == (10, "?AAB", [0])
     # The primary sends nothing: the three honest nodes classify, and then nothing can happen.
     assert termination["steps"] == 3
-    # Quorums of three among four share an honest node, which commits once a view; a node that
-    # has decided has finished its only sample.
+    # Quorums of three among four share an honest node, which commits once per view.  A node that
+    # has decided has finished its only sample, so it cannot decide again.
     assert integrity["verdict"] == "holds"
     assert (unanimity["verdict"], unanimity["vacuous"]) == ("holds", True)
 
@@ -114,7 +114,7 @@ def test_a_budget_that_runs_out_is_neither_success_nor_failure(
 def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The checker gets no time to look for a shorter run than the first one that it finds."""
+    """The checker gets no time to shorten the first counterexample that it finds."""
     monkeypatch.setattr(check, "seconds_for_shortest", lambda nodes: 0.0)
     question = "-n 6 -f 1 --views 1 --predictions ?AAABB --property agreement"
     question += " --property termination"
@@ -125,10 +125,7 @@ def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
 
 
 def test_violated_comes_before_undetermined(capsys: Capture) -> None:
-    """One property is violated, and the search ends before it knows about the others.
-
-    The verdict of the whole answer is then ``violated``.
-    """
+    """One property is violated and the others are undetermined, so the answer is ``violated``."""
     question = "-n 4 -f 1 --profile literal --predictions ?AAB --max-states 40 --workers 1"
     answer = ask(capsys, question, 1)
     assert answer["verdict"] == "violated"

@@ -1,4 +1,4 @@
-"""``poqi check FILE.py``: verdicts, exit statuses, and errors for mistakes in the file."""
+"""Tests of ``poqi check FILE.py``: verdicts, exit statuses, and errors for mistakes in the file."""
 
 import io
 import json

@@ -1,4 +1,4 @@
-"""``poqi check --ray`` finds the same as a single process, even if a worker of Ray dies."""
+"""``poqi check --ray`` gives the same results as a single process, even if a Ray worker dies."""
 
 import json
 import os
@@ -56,7 +56,7 @@ def test_a_partition_that_ray_ended_to_save_memory_is_one_that_died() -> None:
 
 
 def descendants(pid: int) -> list[int]:
-    """Return all running processes that a process has started, directly or indirectly."""
+    """Return the IDs of all running descendants of a process."""
     children: list[int] = []
     with suppress(OSError):
         for task in Path(f"/proc/{pid}/task").iterdir():
@@ -77,7 +77,7 @@ def test_the_others_take_over_from_a_worker_that_is_killed() -> None:
     process = subprocess.Popen(
         [sys.executable, "-m", "poqi", "check", *LONG, "--ray"],
         cwd=ROOT,
-        # Ray sets this variable in all processes of a session.
+        # Drop the RAY_ variables, which Ray sets in all processes of an earlier session.
         env={name: value for name, value in os.environ.items() if not name.startswith("RAY_")},
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,

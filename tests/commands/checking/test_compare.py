@@ -46,13 +46,13 @@ def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     row = next(line for line in found.stdout.splitlines() if line.startswith("agreement"))
     assert row.split("  ") == ["agreement", "violated in 3 steps", "holds"]
     assert "node 0 decided label A for sample 0 and node 1 decided label B" in found.stdout
-    # The edited core does not allow this run, so the unchanged one prints it, with its quorum.
+    # The edited rules do not allow this run, so it is printed with the unchanged quorum.
     assert "with the unchanged rules:" in found.stdout
     assert "quorum 1\n" in found.stdout
 
 
 def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> None:
-    """``poqi compare`` runs the old ``poqi_core`` with the old package ``traces``.
+    """``poqi compare`` must run the old ``poqi_core`` with the old ``traces`` package.
 
     The edited ``traces`` imports a message that the old ``poqi_core`` lacks.
     """
@@ -82,7 +82,7 @@ def test_without_a_change_there_is_nothing_to_compare(tmp_path: Path) -> None:
 
 
 def test_a_reading_is_compared_without_a_repository(tmp_path: Path) -> None:
-    """After ``pip install``, ``poqi_core`` does not belong to a git repository."""
+    """Comparing readings must not need git: after ``pip install`` there is no repository."""
     shutil.copytree(CORE, tmp_path / CORE.name)
     found = compare(tmp_path, "--reading", "quorum=majority")
     assert (found.returncode, found.stderr) == (1, "")

@@ -56,7 +56,7 @@ def scenario(
 def random_steps(
     where: Scenario, seed: int, most: int = 25
 ) -> Iterator[tuple[ExploredRun, Delivery]]:
-    """Choose up to ``most`` events at random; yield the run before each event, and the event."""
+    """Choose up to ``most`` random events; yield ``(run before the event, event)`` for each."""
     chance = random.Random(seed)
     pages = PoqiPages(where)
     path: tuple[int, ...] = (0,)
@@ -113,9 +113,9 @@ def test_a_violated_property_is_shown_at_the_step_that_breaks_it() -> None:
 
 
 def test_a_node_beyond_the_last_ballot_is_not_called_stuck() -> None:
-    """The number of ballots only limits the search.
+    """A node that exceeds the bound on ballots does not violate ``termination``.
 
-    A node that needs more ballots could still go on, so it does not violate ``termination``.
+    The bound only limits the search; the node itself could continue.
     """
     where = scenario("AAAB", profile="hardened")
     deliveries: tuple[Delivery, ...] = ()
@@ -200,7 +200,7 @@ def test_an_invalid_run_in_the_address_is_refused_in_one_line(
 def test_requests_for_another_host_name_are_refused(server: ExplorerServer, host: str) -> None:
     """A web page can try to reach the explorer by DNS rebinding.
 
-    The name ``evil.example`` then leads to this machine, and the browser sends this name as
+    The name ``evil.example`` then resolves to this machine, and the browser sends this name as
     ``Host``.
     """
     assert get(server, "/", host.format(port=server.server_port))[0] == 403

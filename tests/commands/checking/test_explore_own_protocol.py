@@ -1,4 +1,4 @@
-"""``poqi explore`` on a user's own protocol: possible events, and properties that they violate."""
+"""Tests of ``poqi explore`` on a user's own protocol: offered events and violated properties."""
 
 import re
 from html import unescape
@@ -48,7 +48,7 @@ def pages(tmp_path: Path, text: str = PROTOCOL) -> OwnPages:
 
 
 def go(explored: OwnPages, *choices: str) -> tuple[tuple[int, ...], str]:
-    """Choose events by a part of their text; return their numbers, and the last page as HTML."""
+    """Choose events by substrings of their text; return ``(event numbers, last page as HTML)``."""
     walk: tuple[int, ...] = (0,)
     for choice in choices:
         links = re.findall(r'<li><a href="/\?walk=([\d.]+)#[^>]*>(.*?)</a>', explored.html(walk))

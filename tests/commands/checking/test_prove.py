@@ -1,4 +1,4 @@
-"""``poqi prove``: its report, its list of theorems, and how it ends early."""
+"""Tests of ``poqi prove``: its report, its list of theorems, and early termination."""
 
 import json
 import os
@@ -70,7 +70,7 @@ def test_ctrl_c_is_no_answer(
     a, b, c, d = z3.Ints("a b c d")
     hard = Query("hard", (a > 10**6, b > 10**7, c < -(10**6)), a**3 + b**3 + c**3 != 42 * d**2 + 5)
     monkeypatch.setattr(prove, "THEOREMS", (Theorem("hard", "", "", (hard,)),))
-    # After Ctrl-C, z3 answers "unknown", as it does if it finds no proof.
+    # After Ctrl-C, z3 answers "unknown", which must not be mistaken for a failed proof.
     Timer(0.3, os.kill, (os.getpid(), signal.SIGINT)).start()
     assert main(["prove", "--query-seconds", "20"]) == 130
     assert capsys.readouterr() == ("", "poqi prove: interrupted; nothing was written\n")

@@ -1,4 +1,4 @@
-"""``poqi show``, ``blame``, ``trace replay`` and ``trace shrink``: what they print for a trace."""
+"""Tests of the output of ``poqi show``, ``blame``, ``trace replay`` and ``trace shrink``."""
 
 import io
 import json
@@ -83,7 +83,7 @@ class TestShow:
     def test_a_trace_is_shown_to_a_person(
         self, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
     ) -> None:
-        """The output is coloured if it goes to a terminal whose user wants colours."""
+        """The output is coloured if it goes to a terminal with colours enabled."""
         monkeypatch.delenv("COLUMNS", raising=False)
         monkeypatch.delenv("NO_COLOR", raising=False)
         plain = (GOLDEN / "forged_final.txt").read_text(encoding="utf-8")
@@ -113,9 +113,9 @@ class TestShow:
 
     @pytest.mark.parametrize("labels", [(0, 0, 0, 0), (0, 1, 2, 3)])
     def test_a_large_batch_is_told_in_few_lines(self, labels: tuple[int, ...]) -> None:
-        """A batch has 50 inputs, which all get a label in one case, and none in the other.
+        """A batch of 50 inputs is summarised, without repeating each step for every input.
 
-        The text does not repeat each step for every input.
+        The test covers a batch in which all inputs get a label, and one in which none does.
         """
         many, nodes = 50, range(4)
         predicted = (dict(enumerate(labels)),) * many

@@ -1,4 +1,4 @@
-"""``poqi simulate``: its report, its traces, and its errors."""
+"""Tests of ``poqi simulate``: its report, its traces, and its errors."""
 
 import json
 import re
@@ -101,9 +101,9 @@ def test_a_premise_that_never_occurs_is_told(capsys: Capture) -> None:
 def test_a_run_that_no_trace_file_holds_is_told_by_its_number(
     capsys: Capture, tmp_path: Path
 ) -> None:
-    """A trace has the states of all nodes after each step, so it is too large for a hundred nodes.
+    """A trace stores every node's state after each step, which is too much for a hundred nodes.
 
-    In its place the command prints the number of the run, with which the user can repeat it.
+    The command instead prints the number of the run, with which the user can reproduce it.
     """
     command = "simulate -n 100 -f 33 --property termination --seed 1 --first-run 4 --runs 1"
     assert main([*command.split(), "--trace", str(tmp_path / "out.itf.json")]) == 1

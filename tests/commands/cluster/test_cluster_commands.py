@@ -1,4 +1,4 @@
-"""``poqi cluster`` commands: create a cluster, start it, ask it, and verify its answers."""
+"""Tests of the ``poqi cluster`` commands that create, start and query a cluster, or verify."""
 
 import fcntl
 import gzip
@@ -39,7 +39,7 @@ from poqi_cluster.example_models import regression
 def reader(inputs):
     return [len(text) for text in inputs] if isinstance(inputs, list) else regression(inputs)
 """
-"""A Python module with a model for images of digits and for texts; a text's label is its length."""
+"""Source of a model that classifies images of digits, and labels a text with its length."""
 
 
 @pytest.fixture(scope="module")
@@ -198,7 +198,7 @@ def test_programs_speak_http_and_json(lab: Path) -> None:
 def test_the_folder_of_a_node_is_enough_to_ask_and_watch_the_cluster(
     lab: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """If each node has its own machine, a machine has only the folder of its node."""
+    """In a deployment with one machine per node, each machine has only its own node's folder."""
     picture = str(lab / "images" / "7.png")
     for place in lab / "node1", lab / "cluster.toml", lab / "node1" / "cluster.toml":
         assert main(["cluster", "classify", str(place), picture]) == Exit.OK
@@ -228,14 +228,14 @@ def _processes(folder: Path) -> list[int]:
     """Return the process IDs of a node and of all processes that it has started."""
     own = []
     for file in Path("/proc").glob("[0-9]*/cmdline"):
-        with suppress(FileNotFoundError, ProcessLookupError):  # Another process can end meanwhile.
+        with suppress(FileNotFoundError, ProcessLookupError):  # A process can exit meanwhile.
             if os.fsencode(folder) in file.read_bytes():
                 own.append(int(file.parent.name))
     return [pid for pid in own if pid != os.getpid()]
 
 
 def _kill(folder: Path) -> None:
-    """Kill a node if it runs, and wait until the lock of its folder is free."""
+    """Kill a node if it is running, and wait until the lock on its folder is released."""
     for pid in _processes(folder):
         os.kill(pid, signal.SIGKILL)
     with (folder / "lock").open("w") as lock:
@@ -283,7 +283,7 @@ def test_a_node_that_cannot_write_stops_and_says_why(lab: Path) -> None:
 
 
 def _held(folder: Path) -> tuple[int, int, int]:
-    """Return the memory of a node in MiB, its number of open files, and the MiB in its folder."""
+    """Return a node's resource usage: ``(memory in MiB, open files, folder size in MiB)``."""
     status = [(Path("/proc") / str(pid) / "status").read_text() for pid in _processes(folder)]
     memory = sum(int(re.findall(r"VmRSS:\s+(\d+)", text)[0]) for text in status) >> 10
     files = sum(
@@ -294,7 +294,7 @@ def _held(folder: Path) -> tuple[int, int, int]:
 
 @pytest.mark.long
 def test_under_load_with_kills_a_node_needs_no_more_and_more(tmp_path: Path) -> None:
-    """The memory, open files and disk space of node 0 stay limited.
+    """Soak test: the memory, open files and disk usage of node 0 stay bounded.
 
     For five minutes (or ``POQI_SOAK_SECONDS``), a client sends inputs to the nodes.  Every five
     seconds, one of the other nodes is killed and started again.

@@ -78,7 +78,7 @@ def test_pictures_that_a_program_has_opened_are_read_in_the_same_way() -> None:
 
 
 def test_a_picture_of_16_bits_is_the_same_with_each_release_of_pillow(tmp_path: Path) -> None:
-    """Pillow 10.2 returns such pictures as numbers of 32 bits, and later releases do not.
+    """Pillow 10.2 loads 16-bit pictures as 32-bit numbers, and later releases do not.
 
     Certificates that were made with Pillow 10.2 must stay valid.
     """

@@ -1,4 +1,4 @@
-"""Ctrl-C during a long command: known results are printed, and no process is left.
+"""After Ctrl-C, a long command prints its partial results, and leaves no process behind.
 
 Each command here would take minutes, and is interrupted once its progress line appears.
 """

@@ -75,7 +75,7 @@ def test_an_error_that_nobody_expected_is_one_line(
 
 
 def test_workers_that_cannot_all_be_started() -> None:
-    """The workers that were started are ended, and the command does not hang."""
+    """If some workers fail to start, the others are stopped, and the command does not hang."""
     sweep = "check -n 3 -f 1 --network rounds --property integrity --workers 3"
     ended = subprocess.run(
         [*PROGRAM, *sweep.split()],
@@ -90,7 +90,7 @@ def test_workers_that_cannot_all_be_started() -> None:
 
 
 def test_a_budget_of_memory_does_not_count_the_program_that_started_it() -> None:
-    """On Linux, a new process begins with the peak of memory of the process that started it."""
+    """On Linux a process inherits its parent's peak memory, which ``--max-memory`` must ignore."""
     much = bytearray(b"1") * (300 << 20)
     command = "check -n 3 -f 1 --network rounds --property integrity --max-memory 250 --workers 1"
     ended = subprocess.run([*PROGRAM, *command.split()], capture_output=True, text=True)
@@ -101,7 +101,7 @@ def test_a_budget_of_memory_does_not_count_the_program_that_started_it() -> None
 def test_a_closed_standard_input_is_no_trace() -> None:
     """``poqi show -`` reads a trace from the standard input.
 
-    A command that a daemon starts can have no standard input.  The error then says so.
+    A command started by a daemon may lack a standard input, and the error must say so.
     """
     ended = subprocess.run(
         ["sh", "-c", '"$@" <&-', "sh", *PROGRAM, "show", "-"], capture_output=True, text=True

@@ -1,4 +1,4 @@
-"""The command line before a command begins: help, unknown commands, completion and Ctrl-C."""
+"""Tests of the command line before a command runs: help, unknown commands, completion, Ctrl-C."""
 
 import os
 import subprocess

@@ -1,4 +1,4 @@
-"""Misuse of every command: exit status 2, and one line that says what was wrong."""
+"""Misusing any command gives exit status 2, and one line that says what was wrong."""
 
 import re
 import shlex

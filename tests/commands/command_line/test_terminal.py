@@ -1,4 +1,4 @@
-"""Output to a terminal: width, colours, and the progress of long commands."""
+"""Tests of terminal output: width, colours, and the progress of long commands."""
 
 import re
 from collections.abc import Callable
@@ -42,7 +42,7 @@ def test_the_line_says_how_far_it_is(progress: Progress, line: str) -> None:
 def test_sentences_are_as_wide_as_the_terminal(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Lines with a command are not wrapped, so that people can copy them."""
+    """Sentences are wrapped, but lines with a command are not, so that people can copy them."""
     command = ["check", "-n", "4", "-f", "1", "--predictions", "?AAB", "--views", "1"]
     assert main(command) == 1
     whole = capsys.readouterr().out
@@ -116,8 +116,7 @@ def test_a_single_long_step_is_told_on_a_terminal(
 def test_a_file_gets_a_line_every_half_minute(monkeypatch: pytest.MonkeyPatch) -> None:
     """If standard error is a file, a command writes its progress there every 30 seconds.
 
-    Here the command does ten things that take 12 seconds each, so there is no line for most of
-    them.
+    Here the command does ten steps of 12 seconds each, so most steps get no line.
     """
     monkeypatch.setattr(TaskProgress, "_keep_showing", lambda line: None)
     clock = Clock(monkeypatch, is_terminal=False)
@@ -141,10 +140,10 @@ def test_parts_that_are_short_are_told_once_the_command_is_long(
 
 
 def test_the_time_left_is_that_of_the_latest_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The first 50 steps were done by an earlier run, and do not count for the estimate.
+    """The estimate of the remaining time ignores the 50 steps that an earlier run has done.
 
-    Later steps take 2 seconds each.  If a step then takes far longer, the estimate grows, because
-    the next steps may take longer, too.
+    Later steps take 2 seconds each.  If one then takes far longer, the estimate grows, because the
+    next steps may be slow, too.
     """
     clock = Clock(monkeypatch, is_terminal=True)
     steps = StepProgress(100, "runs")

@@ -1,4 +1,4 @@
-"""Commands never replace a file that PoQI has not written, and ``-`` is a standard stream."""
+"""Commands never overwrite a file that PoQI did not write, and ``-`` means a standard stream."""
 
 import os
 import subprocess

@@ -1,4 +1,4 @@
-"""``poqi certify``: its table, its JSON, and cases that it cannot certify."""
+"""Tests of ``poqi certify``: its table, its JSON, and cases that it cannot certify."""
 
 import json
 from pathlib import Path
@@ -43,7 +43,7 @@ def test_every_method_has_a_row_and_the_last_line_is_the_scope(
     # is needed for a quorum of three, and can help either side.
     assert rows["PoQI, paper"][3] == "100.00", "a silent primary blocks everybody"
     assert rows["PoQI, hardened"][2:4] == ["0.00", "0.00"], "agrees, and ends"
-    # The lowest label wins a tie of two against two: the true one in three of four samples.
+    # The lowest label wins a tie of two against two, and is the true label in three of four ties.
     assert rows["majority voting"][0] == f"{100 * (4 + 3) / 12:.2f}"
     assert shown.out.splitlines()[-1] == (
         "Scope: 12 samples of 4 nodes with quorums for f=1; any 1 of them faulty (4 choices); "

@@ -1,4 +1,4 @@
-"""``poqi evaluate``: its report, its options, its warnings and its errors."""
+"""Tests of ``poqi evaluate``: its report, options, warnings and errors."""
 
 import json
 import resource

@@ -1,4 +1,4 @@
-"""``poqi evaluate`` with the files of detectors: boxes around objects in pictures."""
+"""Tests of ``poqi evaluate`` with the bounding boxes of object detectors."""
 
 import csv
 import json
@@ -14,16 +14,15 @@ OBJECTS = [
     (1, 18, [10, 200, 50, 60]),
     (2, 3, [200, 100, 80, 50]),
 ]
-"""The true objects: for each its picture, its class, and its box as x, y, width and height."""
+"""The ground truth: ``(picture, class, [x, y, width, height])`` for each object."""
 
 COMMAND = ["evaluate", "--outputs", "models"]
 
 
 def detections(shift: float, score: float, label: int | None = None) -> list[dict[str, object]]:
-    """Return what a detector finds, as in a results file of COCO.
+    """Return a detector's output in the COCO results format.
 
-    Its boxes are ``shift`` pixels too far to the right.  If ``label`` is given, all have this
-    class.
+    The boxes are shifted right by ``shift`` pixels.  If ``label`` is given, all get this class.
     """
     return [
         {

@@ -1,4 +1,4 @@
-"""``poqi evaluate`` with the files that people have: the same four networks, saved in many ways."""
+"""Tests of ``poqi evaluate`` with the outputs of the same four networks, saved in many formats."""
 
 import csv
 import io
@@ -55,7 +55,7 @@ def _labels_beside_the_arrays_of_a_folder(folder: Path) -> list[str]:
 def _a_table_for_each_node_in_orders_of_their_own(folder: Path) -> list[str]:
     """Write a table for each node, with the classes and samples in a different order.
 
-    ``poqi evaluate`` must find the same class and sample in each table by their names.
+    ``poqi evaluate`` must align the classes and samples of the tables by name.
     """
     files = []
     for node, name in enumerate(NODES):
@@ -329,7 +329,7 @@ def test_other_formats_beside_numpy_files_are_reported_as_no_nodes(
 def test_labels_of_networks_are_not_taken_for_their_outputs(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """A table with a column for each network looks like one with a column for each class."""
+    """An array with one column of labels per network could be mistaken for scores per class."""
     np.save(tmp_path / "three nodes.npy", [[7, 7, 7], [3, 3, 5], [0, 0, 1], [9, 9, 9], [2, 2, 2]])
     assert main(["evaluate", "--outputs", str(tmp_path)]) == 2
     assert "whole numbers that look like labels" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""``poqi evaluate`` with files of votes, masks and numbers."""
+"""Tests of ``poqi evaluate`` with files of votes, masks and numbers."""
 
 import csv
 from pathlib import Path
@@ -18,7 +18,7 @@ Capital of Spain?,Madrid,Madrid,Madrid,Paris,Madrid
 """
 
 JUDGED = ("AA", "BC", "CC", "DD")
-"""For each sample the true label, and the answer of a model."""
+"""Two letters for each sample: the true label, and a model's answer."""
 
 
 @pytest.fixture

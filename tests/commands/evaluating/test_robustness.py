@@ -1,4 +1,4 @@
-"""``poqi robustness``: the sentence that sums it up, its table, its warnings and its errors."""
+"""Tests of ``poqi robustness``: its summary, table, warnings and errors."""
 
 import json
 from pathlib import Path

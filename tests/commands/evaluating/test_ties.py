@@ -51,9 +51,9 @@ def test_accuracies_that_add_up_to_the_same_are_a_tie(
 
 
 def test_the_order_in_which_nodes_are_added_decides_nothing() -> None:
-    """The sum of decimals can depend on their order, because of rounding.
+    """Floating-point sums depend on the order of their terms.
 
-    This must not decide a tie, such as 0.5 + 0.3 against 0.4 + 0.4.
+    Rounding must not break a tie such as 0.5 + 0.3 against 0.4 + 0.4.
     """
     for numbers in ([0.7, 0.2, 0.1], [0.6, 0.3, 0.1], [1 / 3, 0.4, 4 / 15]):
         turned = np.array([np.roll(numbers, turn) for turn in range(3)])[:, None]

@@ -1,4 +1,4 @@
-"""Run ``poqi``, or Python code, without functions of Linux that another system lacks.
+"""Run ``poqi`` or Python code on emulated macOS or Windows, by removing Linux-only functions.
 
     python other_system.py windows check -n 4 -f 1
     python other_system.py macos -c "import poqi; ..."
@@ -48,7 +48,7 @@ def unlimited(_: int) -> tuple[int, int]:
 
 
 def set_limit(_: int, limits: tuple[int, int]) -> None:
-    """Set the limit of open files, with an error above 10,240 like on macOS."""
+    """Set the limit of open files, but fail above 10,240, as macOS does."""
     if not 0 <= limits[0] <= 10_240:
         raise ValueError("current limit exceeds maximum limit")
     sys.modules["resource"].taken = limits

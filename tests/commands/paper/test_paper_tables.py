@@ -1,4 +1,4 @@
-"""``poqi paper tables``: its figures, how it goes on after an interruption, and its errors."""
+"""Tests of ``poqi paper tables``: its figures, resuming after an interruption, and its errors."""
 
 import errno
 import os
@@ -108,7 +108,7 @@ def test_after_kill_9_the_same_command_continues(
 
 
 def test_the_published_figures_fit_each_other() -> None:
-    """Table II has a figure for each honest node.
+    """The paper's Table II has one figure per honest node, and is consistent with Table I.
 
     Its rows without faulty nodes have the same figures as Table I for CIFAR-10.
     """

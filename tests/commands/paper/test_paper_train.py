@@ -1,4 +1,4 @@
-"""``poqi paper train`` and ``poqi paper outputs``: from images to a file for ``poqi evaluate``."""
+"""Tests of ``poqi paper train`` and ``outputs``, from images to a file for ``poqi evaluate``."""
 
 import json
 from collections.abc import Callable
