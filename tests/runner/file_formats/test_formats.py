@@ -1,4 +1,4 @@
-"""Outputs and labels in the file formats that programs and people write by default."""
+"""Tests of reading outputs and labels in the formats that common programs write by default."""
 
 import json
 import pickle
@@ -46,7 +46,7 @@ def text_as_objects(folder: Path) -> None:
 
 
 def r(folder: Path) -> None:
-    """Write tables as ``write.table`` of R does: the column with the names of rows has no name."""
+    """Write tables like R's ``write.table``, whose header omits the column of row names."""
     for node, frame in enumerate(FRAMES):
         rows = frame.set_axis(range(1, 13)).to_csv(sep=" ", quoting=2).partition(" ")[2]
         (folder / f"m{node}.txt").write_text(rows)
@@ -254,7 +254,7 @@ def test_the_first_samples_need_no_more_than_the_first_rows(long: Path) -> None:
 
 
 def test_a_missing_row_is_noticed_even_if_few_samples_are_read(long: Path) -> None:
-    """One of two models lacks a row, so its later rows would count for the wrong samples."""
+    """One of two models lacks a row, which would misalign all of its later samples."""
     for path in long.glob("m1.*"):
         ending = path.suffix[1:].replace("xlsx", "excel")
         frame = getattr(pd, f"read_{ending}")(path).drop(index=3)
@@ -278,9 +278,9 @@ def test_rows_of_several_lines_and_empty_ones_are_counted_right(tmp_path: Path) 
 
 
 def test_all_labels_tell_whether_they_count_from_1(long: Path) -> None:
-    """The labels are 1 to 3, so label 1 means the first class.
+    """The labels 1 to 3 count from 1, so label 1 means the first class.
 
-    The first samples have only the label 1, so the reader must look at all labels to know this.
+    The first samples all have label 1, so the reader must inspect all labels to infer this.
     """
     labels = pd.read_csv(long / "labels.csv") + 1
     labels.to_csv(long / "labels.csv", index=False)
@@ -376,7 +376,7 @@ def test_the_names_of_many_samples_are_compared_quickly() -> None:
 
 
 def test_one_long_text_does_not_make_the_others_large(tmp_path: Path) -> None:
-    """The table has a column of texts, and one text is longer than all others together."""
+    """One very long text in a column must not inflate the memory used for the other texts."""
     texts = ["long " * 20_000, *(f"review {sample}" for sample in range(1, 3000))]
     frame = pd.DataFrame(np.tile(PROBABILITIES[0], (250, 1)), columns=NAMES).assign(text=texts)
     for path in (tmp_path / "m.csv", tmp_path / "m.parquet"):

@@ -16,7 +16,7 @@ from poqi_runner.file_formats.table_options import TableOptions
 
 
 def is_plain_text(text: str) -> bool:
-    """Return whether a table keeps ``text`` unchanged, as it is neither a number nor a comment."""
+    """Return whether ``text`` is read back unchanged, and not as a number or a comment."""
     return (
         cleaned(text) == text
         and any(map(str.isalpha, text))

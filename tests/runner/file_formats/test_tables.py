@@ -1,4 +1,4 @@
-"""Tables in files of every format: columns of equal length, with their names."""
+"""Tests of parsing tables of every file format into named columns of equal length."""
 
 import tracemalloc
 from collections.abc import Callable, Sequence
@@ -210,7 +210,7 @@ def test_later_rows_are_skipped_only_if_all_belong_to_one_model(
 
 
 def test_text_that_repeats_takes_little_memory(tmp_path: Path) -> None:
-    """A table with a row for each sample and class repeats the name of the sample."""
+    """A long-format table, with a row per sample and class, repeats each sample's name."""
     names = np.repeat([f"a long name of the picture {sample}.png" for sample in range(300)], 100)
     frame = pd.DataFrame({"image": names, "class": [*range(100)] * 300, "score": 0.5})
     for path in (tmp_path / "m.csv", tmp_path / "m.parquet"):
@@ -238,7 +238,7 @@ def test_parquet_can_have_pictures_and_a_number_for_each_class(tmp_path: Path) -
 
 
 def test_a_damaged_feather_file_is_named(tmp_path: Path) -> None:
-    """Without a check pyarrow reads outside of the file, and the process crashes."""
+    """Without validation, a corrupt offset makes pyarrow read out of bounds and crash."""
     FRAME.to_feather(tmp_path / "m.feather", compression="uncompressed")
     data = (tmp_path / "m.feather").read_bytes()
     size = next(size for size in (4, 8) if places(size, 10) in data)
@@ -248,11 +248,11 @@ def test_a_damaged_feather_file_is_named(tmp_path: Path) -> None:
 
 
 def places(size: int, end: int) -> bytes:
-    """Return the bytes by which Arrow knows where the texts ``a.png`` and ``b.png`` begin and end.
+    """Return Arrow's offsets buffer for the strings ``a.png`` and ``b.png``.
 
     Args:
-        size: the number of bytes for each position.
-        end: the position at which the second text ends.
+        size: the number of bytes per offset.
+        end: the offset at which the second string ends.
     """
     return b"".join(place.to_bytes(size, "little") for place in (0, 5, end))
 

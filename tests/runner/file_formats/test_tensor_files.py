@@ -1,7 +1,7 @@
 """Tensors saved by PyTorch are read without PyTorch, and without running code from the file.
 
-The files in ``pytorch`` were written by ``torch.save`` of PyTorch 2.13.  They have the numbers 0 to
-11, divided by 8, in four rows.
+The files in ``pytorch`` were written by ``torch.save`` of PyTorch 2.13.  They contain the numbers 0
+to 11, divided by 8, in four rows.
 """
 
 from pathlib import Path
@@ -24,12 +24,12 @@ def test_each_type_of_tensor_is_read() -> None:
     assert held.pop("part").tolist() == ROWS[:, 1:].tolist()
     assert {*held} >= {"bfloat16", "float8_e4m3fn", "float8_e5m2", "turned", "parameter"}
     for name, array in held.items():
-        digits = 0.13 if name == "float8_e5m2" else 0.07  # These types have two and three bits.
+        digits = 0.13 if name == "float8_e5m2" else 0.07  # Two or three mantissa bits.
         assert array == pytest.approx(ROWS, rel=digits if "float8" in name else 0), name
 
 
 def test_arrays_of_numpy_1_are_read(tmp_path: Path) -> None:
-    """NumPy 2 has renamed the module that a pickled array names."""
+    """Pickles from NumPy 1 refer to a module that NumPy 2 has renamed."""
     with ZipFile(FILES / "tensors.pt") as new, ZipFile(tmp_path / "old.pt", "w") as old:
         for member in new.infolist():
             data = new.read(member)

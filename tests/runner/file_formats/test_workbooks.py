@@ -1,4 +1,4 @@
-"""Workbooks as Excel, WPS Office and libraries write them."""
+"""Tests of reading workbooks as Excel, WPS Office and libraries write them."""
 
 import re
 from collections.abc import Callable
@@ -30,7 +30,7 @@ def rows_in(path: Path) -> list[list[str]]:
 
 
 def test_the_stated_size_of_a_sheet_can_be_wrong(tmp_path: Path) -> None:
-    """WPS Office and openxlsx of R write that each sheet has only one cell."""
+    """WPS Office and R's openxlsx wrongly declare that each sheet has only one cell."""
     written(tmp_path / "m.xlsx", *ROWS)
     with ZipFile(tmp_path / "m.xlsx") as source, ZipFile(tmp_path / "wps.xlsx", "w") as target:
         for member in source.namelist():

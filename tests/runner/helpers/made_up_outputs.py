@@ -106,20 +106,19 @@ def expected_without_faults(
 
     - If (N-k)/N >= 0.5, the primary is rejected and loses half of its reward.
     - If k >= 2f+1, its label is decided, and the primary earns a reward of 1.
-    - Otherwise the sample stays undecided, because nodes wait for ever.
+    - Otherwise the sample stays undecided, because nodes wait forever.
 
     A sample for which N primaries were rejected is a conflict sample.  It is decided together with
-    the next sample that gets a quorum.  Let p be the primary that proposed the label of this next
-    sample.  If p and the nodes that agree with p about the conflict sample hold 0.51 of all reward,
-    their label is decided.  Otherwise the node with the highest reward decides, on a tie the first
-    one.
+    the next sample that gets a quorum.  Let p be the primary of that sample.  If p and the nodes
+    that agree with p about the conflict sample hold 51 % of all reward, their label is decided.
+    Otherwise the node with the highest reward decides; the lowest number wins a tie.
 
     Args:
         rows: for each sample, the label that each node predicts.
         faults: f, with 2f+1 > N/2.  Otherwise a primary could be rejected and get a quorum.
 
     Returns:
-        How each sample is decided, and the rewards at the end.
+        ``(expected decision of each sample, final rewards)``.
     """
     nodes = len(rows[0])
     assert 2 * (2 * faults + 1) > nodes
@@ -143,7 +142,7 @@ def expected_without_faults(
                 result[sample] = Expected(labels[primary], "consensus")
             break
         else:
-            # If more than N samples wait, the first is given up.
+            # If more than N conflict samples are waiting, the oldest is given up.
             waiting = [*waiting, sample][-nodes:]
     return result, reward
 

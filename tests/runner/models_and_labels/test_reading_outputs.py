@@ -1,4 +1,4 @@
-"""Reading outputs and labels from files: the names of models, probabilities or logits, errors."""
+"""Tests of reading outputs and labels: model names, probabilities or logits, and errors."""
 
 import os
 import tracemalloc
@@ -113,7 +113,7 @@ def test_damaged_files_are_refused_in_one_line(tmp_path: Path, name: str) -> Non
 
 
 def test_a_table_in_a_numpy_file_is_read_by_its_names(tmp_path: Path) -> None:
-    """The method ``to_records`` of pandas creates such tables."""
+    """Tables can be structured arrays, such as those from ``to_records`` of pandas."""
     table = np.array([(0.9, 0.1), (0.3, 0.7)], dtype=[("cat", float), ("dog", float)])
     np.save(tmp_path / "m.npy", table)
     outputs = open_outputs(tmp_path).read()
@@ -143,7 +143,7 @@ def test_labels_that_fit_and_labels_that_do_not(folder: Path, tmp_path: Path) ->
 
 
 def networks(classes: int, samples: int = 500) -> list[NDArray[np.float64]]:
-    """Return random logits of three networks: an unsure, a sure and a very sure one."""
+    """Return random logits of three networks with low, high and very high confidence."""
     generator = np.random.default_rng(classes)
     true = generator.integers(classes, size=samples)
     found = []
@@ -158,7 +158,7 @@ def networks(classes: int, samples: int = 500) -> list[NDArray[np.float64]]:
 def test_logits_and_probabilities_are_told_apart(
     tmp_path: Path, classes: int, decimals: int
 ) -> None:
-    """Probabilities can also be rounded, or in per cent."""
+    """Probabilities are told apart from logits even if they are rounded or in per cent."""
     for logits in networks(classes):
         exact = softmax(logits)
         np.save(tmp_path / "a_logits.npy", logits - logits.mean(axis=1, keepdims=True))
@@ -194,7 +194,7 @@ def test_twenty_thousand_classes_take_little_memory() -> None:
     finally:
         tracemalloc.stop()
     assert "class 0 is label 19800" in fault
-    # A table with a count for each pair of true and predicted class would take 3 GB.
+    # A dense confusion matrix would take 3 GB.
     assert most < 5 * 2**20
 
 
@@ -232,7 +232,7 @@ def test_the_file_of_poqi_paper_outputs_is_read_as_it_was_written(tmp_path: Path
 def test_rounding_keeps_the_label_and_is_hardly_off(
     logits: list[float], data: st.DataObject
 ) -> None:
-    """Files store probabilities as float16, which can round the two highest ones to one number."""
+    """Files store probabilities as float16, whose rounding can make the two highest ones tie."""
     array = np.array([logits])
     close = data.draw(st.floats(0, 1e-4))
     array[0, data.draw(st.integers(0, len(logits) - 1))] = array.max() + close
@@ -240,7 +240,7 @@ def test_rounding_keeps_the_label_and_is_hardly_off(
     kept = rounded(exact)
     greatest = int(exact[0].argmax())
     assert np.flatnonzero(kept[0] == kept[0].max()).tolist() == [greatest]
-    # The error is half of float16's step between 0.5 and 1, and a full step after a tie.
+    # The error is up to half a float16 step between 0.5 and 1, plus a full step to break a tie.
     assert abs(kept - exact).max() <= 3 * 2.0**-12
 
 

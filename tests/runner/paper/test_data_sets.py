@@ -29,7 +29,7 @@ def refusal(described: DataSet, folder: Path) -> str:
 
 @pytest.mark.parametrize("described", DATA_SETS)
 def test_arrays_in_a_folder(described: DataSet, tmp_path: Path) -> None:
-    """Grey images can lack the axis of channels."""
+    """Greyscale images may lack the channel axis."""
     for split, count in (("train", 12), ("test", 5)):
         samples = made_up(described, count)
         images = samples.images[..., 0] if described.channels == 1 else samples.images
@@ -63,7 +63,7 @@ def test_missing_files_and_names() -> None:
 
 
 def save_idx(path: Path, magic: int, array: NDArray[np.uint8]) -> None:
-    """Write an array in the file format of Fashion-MNIST, once plain and once compressed."""
+    """Write an array in the IDX format of Fashion-MNIST, once plain and once compressed."""
     sizes = b"".join(size.to_bytes(4, "big") for size in array.shape)
     data = magic.to_bytes(4, "big") + sizes + array.tobytes()
     path.write_bytes(data)

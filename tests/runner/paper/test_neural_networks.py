@@ -1,4 +1,4 @@
-"""The seven networks: their shapes and sizes."""
+"""Tests of the shapes and sizes of the paper's seven networks."""
 
 import pytest
 
@@ -19,6 +19,6 @@ def test_every_network_takes_the_images_of_each_data_set(name: str) -> None:
 
 @pytest.mark.parametrize(("name", "millions"), [("resnet20", 0.27), ("resnet32", 0.46)])
 def test_the_published_number_of_parameters(name: str, millions: float) -> None:
-    """The numbers are from table 6 of the ResNet paper by He and others."""
+    """The expected numbers of parameters are from table 6 of the ResNet paper by He et al."""
     count = sum(parameter.numel() for parameter in build(name, 3, 10).parameters())
     assert round(count / 1e6, 2) == millions

@@ -1,6 +1,6 @@
-"""Training that is killed and started again gives the same weights as uninterrupted training.
+"""Training that is killed and resumed gives the same weights as uninterrupted training.
 
-Training with other settings refuses to continue from the files of an earlier run.
+Training refuses to resume from a checkpoint that was written with other settings.
 """
 
 import os
@@ -74,7 +74,7 @@ def undisturbed(tmp_path_factory: pytest.TempPathFactory) -> bytes:
 def test_interrupted_after_any_step_it_ends_with_the_same_weights(
     tmp_path: Path, undisturbed: bytes
 ) -> None:
-    """Training stops after steps 3, 6 and 11, and is started again each time.
+    """Training stops after steps 3, 6 and 11, and is resumed each time.
 
     An epoch has 6 steps, so training stops once at the end of an epoch, and twice within one.
     """
@@ -185,7 +185,7 @@ def test_too_few_images_and_a_training_that_diverges(tmp_path: Path) -> None:
 
 
 def test_images_are_moved_and_mirrored_by_lot_and_nothing_else() -> None:
-    """Each image occurs once in an epoch, moved by up to one pixel and perhaps mirrored."""
+    """Each image occurs once in an epoch, shifted by up to one pixel and possibly flipped."""
     recipe = replace(RECIPES["cifar10"], shift=1, batch=20)
     pixels, seen, forms = SAMPLES.images[:40], [], set()
     for images, chosen in batches(pixels, recipe, seed=0, epoch=0, begin=0):

@@ -1,4 +1,4 @@
-"""Ways to combine outputs without a protocol, such as an average, and what liars can do to them."""
+"""Tests of aggregation without a protocol, such as averaging, and of what liars can do to it."""
 
 from itertools import product
 
@@ -22,7 +22,7 @@ from poqi_runner.simulation.votes_of_networks import argmax_labels
 
 def test_the_heavier_node_wins_the_average() -> None:
     vectors = np.array([[[0.6, 0.4]], [[0.3, 0.7]]])
-    # With equal weights it is 0.45 against 0.55, and with 3:1 it is 2.1 / 4 against 1.9 / 4.
+    # The averages are 0.45 and 0.55 with equal weights, and 2.1 / 4 and 1.9 / 4 with weights 3:1.
     assert weighted_average(vectors, np.array([1.0, 1.0])).tolist() == [1]
     assert weighted_average(vectors, np.array([0.3, 0.1])).tolist() == [0]
 
@@ -34,10 +34,7 @@ def test_ties_go_to_the_lowest_class() -> None:
 
 
 def test_under_equivocation_each_receiver_aggregates_something_else() -> None:
-    """Two honest nodes have different labels.
-
-    So the faulty third node can choose which label has the majority at each of the two.
-    """
+    """Two honest nodes disagree, so the faulty third node can choose the majority at each."""
     vectors = vectors_of([[1], [2], [0]])
     shown = vectors_of([[2], [1], [0]])[None]
     assert majority_vote(received(vectors, shown, [2], 0)).tolist() == [2]
@@ -60,7 +57,7 @@ def test_one_node_with_huge_outputs_moves_the_average_but_none_of_these() -> Non
 def test_the_trimmed_mean_by_hand() -> None:
     # Class 0 keeps 2, 3 and 4, whose mean is 3; class 1 keeps 2.5, 3 and 3, whose mean is 2.83.
     seen = one_sample([1, 9], [2, 3], [3, 3], [4, 2.5], [5, 0])
-    # Without trimming it is the mean.  Of five outputs, at most two are left out at each end.
+    # Trimming 0 gives the mean.  Of five outputs, at most two are trimmed at each end.
     for trimmed, label in ((1, 0), (0, 1), (2, 0), (3, 0)):
         _, _, median, trimmed_mean, _ = aggregated(seen, np.ones(5), trimmed).tolist()
         assert trimmed_mean == [label]

@@ -1,4 +1,4 @@
-"""The numbers that ``poqi evaluate`` computes, and its report."""
+"""Tests of the numbers that ``poqi evaluate`` computes, and of its report."""
 
 import json
 from dataclasses import asdict, replace
@@ -98,7 +98,7 @@ def test_only_an_amplitude_brings_the_average_down() -> None:
     meek = perfect(settings)
     loud = perfect(replace(settings, amplitude=1000.0))
     assert meek.accuracy.weighted_average == 1
-    # A random one of ten classes is right in 20 of 200 samples, with a deviation of 4.2.
+    # Guessing among ten classes is right in 20 of 200 samples, with a standard deviation of 4.2.
     assert loud.accuracy.weighted_average < 0.25
     assert loud.accuracy.majority == 1
     assert loud.decided_by == meek.decided_by, "the protocol looks at labels alone"

@@ -1,4 +1,4 @@
-"""Simulated networks: in which order messages arrive, and what happens if nodes wait for ever."""
+"""Tests of simulated networks: the order of deliveries, and nodes that would wait forever."""
 
 from collections import Counter
 from dataclasses import replace
@@ -29,7 +29,7 @@ def test_messages_overtake_each_other_in_every_order_and_the_seed_repeats_it() -
     orders = Counter(order("asynchronous", seed) for seed in range(600))
     assert len(orders) == 24
     assert order("asynchronous", 5) == order("asynchronous", 5)
-    # In 600 draws each of 24 equally likely orders comes 25 times, with a deviation of 4.9.
+    # In 600 draws, each of 24 orders is expected 25 times, with a standard deviation of 4.9.
     assert max(orders.values()) < 50
 
 
@@ -37,7 +37,7 @@ def test_messages_overtake_each_other_in_every_order_and_the_seed_repeats_it() -
 def test_timers_turn_a_sample_without_a_quorum_into_a_conflict(network: str) -> None:
     """Nodes 0 to 3 agree about sample 0, but a quorum needs five of the seven nodes.
 
-    When the timers run out, the nodes reject every primary.  So sample 0 is a conflict sample, and
+    When the timers expire, the nodes reject every primary.  So sample 0 is a conflict sample, and
     every reward is halved to 1/2.
 
     Node 0 then earns 1 with sample 1.  Now nodes 0 to 3 hold 3 of 4.5, which is more than 0.51 of

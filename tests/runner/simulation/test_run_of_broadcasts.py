@@ -1,4 +1,4 @@
-"""Simulated runs with the profile ``synchronous``, in which nodes broadcast their predictions."""
+"""Tests of simulated runs with the profile ``synchronous``, which broadcasts predictions."""
 
 import pytest
 from made_up_outputs import attack_claiming, outputs_of, simulate
@@ -11,7 +11,7 @@ from poqi_runner.simulation.evaluation_settings import Settings, SettingsError
 
 @pytest.mark.parametrize("nodes", [3, 4, 7])
 def test_without_faults_everybody_passes_everything_on_once(nodes: int) -> None:
-    """A node sends its prediction to N-1 others, and each of them passes it on to N-2 nodes."""
+    """A node sends its prediction to N-1 others, and each of them relays it to N-2 nodes."""
     faults = (nodes - 1) // 2
     run = simulate([[1, 2]] * nodes, faults, readings=SYNCHRONOUS)
     assert [node.labels for node in run.honest] == [(1, 2)] * nodes

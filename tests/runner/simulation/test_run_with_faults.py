@@ -1,4 +1,4 @@
-"""Simulated runs in which faulty nodes lie, and can tell each node a different label."""
+"""Tests of simulated runs in which faulty nodes lie or equivocate."""
 
 import pytest
 from hypothesis import given, settings
@@ -45,7 +45,7 @@ def test_a_faulty_node_can_block_one_sample_and_help_to_decide_the_next() -> Non
     honest = [[1, 1], [1, 1], [0, 0], [0, 0]]
     run = simulate(honest, 1, faulty=attack_claiming({3: [[1, 1], [0, 1], [1, 1], [0, 1]]}))
     assert run.interventions == (0,)
-    # Node 3 is the primary of view 3, and a quorum with nodes 0 and 1.
+    # Node 3 is the primary of view 3, and forms a quorum with nodes 0 and 1.
     assert [node.labels for node in run.honest] == [(None, 1)] * 3
     assert [node.rewards[2] for node in run.honest] == [0.5] * 3
     assert [node.rewards[3] for node in run.honest] == [2] * 3

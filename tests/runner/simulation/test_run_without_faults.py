@@ -47,7 +47,7 @@ def test_in_rounds_every_node_holds_what_counting_heads_gives(
 def test_delays_do_not_change_what_consensus_decides(
     data: tuple[int, list[list[int]]], seed: int
 ) -> None:
-    """Only conflict samples can end differently.
+    """Message delays can change the result only for conflict samples.
 
     Their decision depends on the labels of rejected primaries, which may arrive too late.
     """
@@ -74,8 +74,8 @@ def test_unanimous_nodes_send_n_minus_1_times_2n_plus_2_messages_for_a_decision(
 ) -> None:
     """The primary sends a pre-prepare and a prepare to the N-1 other nodes.
 
-    Each of these sends back a prediction, and passes the prepare on to N-1 nodes.  All N nodes send
-    a commit to N-1 nodes.  Together: (N-1) + (N-1) + (N-1) + (N-1)(N-1) + N(N-1) = (N-1)(2N+2).
+    Each of these sends back a prediction, and relays the prepare to N-1 nodes.  All N nodes send a
+    commit to N-1 nodes.  Together: (N-1) + (N-1) + (N-1) + (N-1)(N-1) + N(N-1) = (N-1)(2N+2).
     """
     samples = 3
     run = simulate([[1, 4, 2]] * nodes, faults)
@@ -93,7 +93,7 @@ def test_the_dead_zone_is_got_past_by_an_intervention() -> None:
     """In the dead zone, too few nodes support the primary for a quorum, and too few reject it.
 
     Here four of seven nodes agree with the primary, but a quorum needs five.  Three nodes object,
-    but it takes four to reject the primary.  All nodes would wait for ever, so the simulation
+    but it takes four to reject the primary.  All nodes would wait forever, so the simulation
     intervenes: it ends the sample.
     """
     four_agree, all_agree = [1, 1, 1, 1, 0, 0, 0], [2] * 7

@@ -1,4 +1,4 @@
-"""Attacks: which outputs faulty nodes show to each of the other nodes."""
+"""Tests of attacks, which choose the outputs that faulty nodes show to each other node."""
 
 from fractions import Fraction
 
@@ -57,7 +57,7 @@ def test_a_random_output_is_drawn_for_each_receiver_and_depends_on_no_other_node
 
 
 def test_random_outputs_cover_the_simplex_uniformly() -> None:
-    """For 3 classes a coordinate of a uniform point of the simplex has mean 1/3, variance 1/18."""
+    """Each coordinate of a uniform point on the 3-class simplex has mean 1/3 and variance 1/18."""
     points = drawn(RandomOutputs((0,), 1), 2, 50_000)
     assert points.mean(axis=(0, 1, 2)) == pytest.approx([1 / 3] * 3, abs=0.005)
     assert points.var(axis=(0, 1, 2)) == pytest.approx([1 / 18] * 3, abs=0.002)

@@ -1,4 +1,4 @@
-"""Under attack, nodes decide only labels that the analysis of ``poqi certify`` calls possible."""
+"""Under attack, nodes decide only labels that ``poqi certify`` reports as possible."""
 
 from collections.abc import Iterator
 from functools import cache
@@ -34,7 +34,7 @@ def attacked(
     attack: str,
     count: int,
 ) -> int:
-    """Check that honest nodes decide only labels that ``protocol`` calls possible under an attack.
+    """Check that, under an attack, honest nodes decide only labels that ``protocol`` allows for.
 
     Returns:
         The number of decisions that were checked.

@@ -1,4 +1,4 @@
-"""A simulated run has the same result with and without the cache of steps."""
+"""A simulated run has the same result with and without the step cache."""
 
 from dataclasses import replace
 from unittest.mock import patch
@@ -83,7 +83,7 @@ def test_a_run_is_the_same_with_and_without_the_cache(
 
 
 def core_steps(samples: list[list[int]]) -> int:
-    """Return how many steps of a run are computed, and not taken from the cache.
+    """Return the number of cache misses in a run: the steps that the protocol's code computes.
 
     Args:
         samples: a row for each sample, with the label that each node predicts.
@@ -102,7 +102,7 @@ def test_the_cache_ignores_predictions_that_are_never_sent() -> None:
 
 
 def test_a_conflict_that_went_alike_before_costs_no_step() -> None:
-    """Only the first samples of a repetitive run need steps of the protocol.
+    """In a repetitive run, only the first samples cause cache misses.
 
     Nodes disagree about every second sample, always in the same way.  After a while, the cache
     itself updates the rewards and decides these samples.

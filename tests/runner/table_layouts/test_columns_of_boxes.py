@@ -1,4 +1,4 @@
-"""Tables of bounding boxes, whose columns have other names in each object detector."""
+"""Tests of tables of bounding boxes, whose column names differ between object detectors."""
 
 from pathlib import Path
 

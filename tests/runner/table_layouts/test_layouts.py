@@ -1,4 +1,4 @@
-"""Files of outputs as real programs write them: where the models, samples and classes stand."""
+"""Tests of detecting where models, samples and classes are in tables that real programs write."""
 
 import json
 from collections.abc import Callable
@@ -219,7 +219,7 @@ def test_a_column_that_repeats_the_highest_logit_is_no_class(favour: int, tmp_pa
 def test_models_in_a_column_without_a_name_are_not_taken_for_classes(
     lengthened: Callable[[pd.DataFrame], "pd.Series[float]"], tmp_path: Path
 ) -> None:
-    """Two columns without names have the samples and the models; a third has probabilities."""
+    """Two unnamed columns hold the samples and the models; a third holds probabilities."""
     noise = np.random.default_rng(4).normal(size=(30, 3))
     shares = 1 / (1 + np.exp(noise + 3 - 6 * (TRUE[:, np.newaxis] % 2)))
     table = pd.DataFrame(shares, PICTURES, ["vgg", "vit", "mlp"])

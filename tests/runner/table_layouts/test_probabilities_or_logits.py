@@ -1,4 +1,4 @@
-"""Outputs in files are recognised as probabilities or as logits by their numbers alone."""
+"""Outputs in files are recognised as probabilities or as logits from their values alone."""
 
 import numpy as np
 import pytest

@@ -43,7 +43,7 @@ class RandomOutputs:
         true = numbers.integers(len(self.classes), size=count)
         shape = (len(self.models), count, len(self.classes))
         logits = numbers.normal(size=shape) + 3 * np.eye(shape[2])[true]
-        if seed % 2:  # Real networks are surer, and their logits rise and fall together.
+        if seed % 2:  # Real networks are more confident, and their logits are correlated.
             some = numbers.choice(10_000, count), numbers.choice(10, shape[2], replace=False)
             known = REAL[: shape[0]][:, some[0]][:, :, some[1]]
             logits = np.log(known + 1e-6) + numbers.normal(size=(*shape[:2], 1))
@@ -172,7 +172,7 @@ def places(wanted: Sequence[str], known: Sequence[str]) -> list[int]:
     if not known:
         return [*range(len(wanted))]
     names = [name.rpartition("_")[2] for name in known]
-    # A class that no model has answered can be missing; the last column stands for it.
+    # A class that no model has predicted can be missing; it maps to the last column.
     return [names.index(name) if name in names else -1 for name in wanted]
 
 
@@ -192,7 +192,7 @@ def check(seed: int, folder: Path) -> str:
     try:
         found = read(folder, drawn)
     except DataError as error:
-        for options in offered(str(error)):  # With each of them, the tables can be read.
+        for options in offered(str(error)):  # Each suggestion must work.
             open_outputs(OutputsPlan((folder,), tables=options))
         return str(error)
     assert found.argmax(axis=2).tolist() == drawn.vectors.argmax(axis=2).tolist()

@@ -18,11 +18,11 @@ NETS = (
 NO_ANSWER = ("", "NA", "N/A", "#N/A", "#NV", "NULL", "\\N", "NaN", "None", "missing")
 
 Answers = dict[str, dict[str, str]]
-"""The label that each model gives to each sample."""
+"""Model name -> sample name -> label."""
 
 
 def described(random: Random) -> dict[str, str]:
-    """Return the cells of a sample in columns that have no votes, such as "age" and "comment"."""
+    """Return a sample's cells in the columns that are not votes, such as "age" and "comment"."""
     return {
         "age": str(random.randint(20, 90)),
         "sex": random.choice("FM"),

@@ -1,4 +1,4 @@
-"""What a column of a table holds: outputs for a class, names of samples, labels or other data."""
+"""Tests of inferring a column's role: outputs for a class, sample names, labels or other data."""
 
 import csv
 import io
@@ -36,8 +36,8 @@ def tables(
 ) -> StoredOutputs:
     """Write a table for each of four networks, and open the tables.
 
-    A table has a row for each sample.  The row begins with the cells that ``row`` returns for the
-    network and the sample, and ends with the outputs of the network for the sample.
+    Each table has one row per sample: the cells from ``row(network, sample)``, followed by the
+    network's outputs.
     """
     for node in range(4):
         rows = [[*row(node, sample), *outputs[node, sample]] for sample in range(SAMPLES)]
@@ -182,7 +182,7 @@ def one_hot(folder: Path, first: Row) -> list[Path]:
 
 
 def test_a_first_row_that_could_be_names_or_a_sample(tmp_path: Path) -> None:
-    """The row ``0,1`` counts as a sample, unless a user or another file shows that it has names."""
+    """The first row ``0,1`` is a sample, unless an option or another file shows it is a header."""
     files = tuple(one_hot(tmp_path, ["0", "1"]))
     outputs = open_outputs(OutputsPlan(files))
     assert outputs.samples == 21
