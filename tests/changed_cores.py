@@ -1,7 +1,7 @@
 """Run ``poqi`` or ``pytest`` with a modified copy of the protocol's core.
 
-Each command needs a Python process of its own.  Such a process takes long to start, so a server
-process starts once, imports numpy and pytest, and then forks for each command.
+Each command needs its own Python process, which is slow to start.  So a fork server imports numpy
+and pytest once, and then forks for each command.
 """
 
 import atexit
@@ -38,7 +38,7 @@ def run_with(core: Path, *words: str) -> Ended:
 
 @cache
 def _server() -> subprocess.Popen[str]:
-    """Return the process that runs ``poqi`` and ``pytest`` commands; the first call starts it."""
+    """Return the fork server for ``poqi`` and ``pytest`` commands; the first call starts it."""
     environment = {
         **os.environ,
         "PYTHONPATH": os.pathsep.join(filter(None, sys.path)),

@@ -1,4 +1,4 @@
-"""Which package may import which, and what only the package ``poqi_core`` may do.
+"""Tests of which package may import which, and of what only ``poqi_core`` may do.
 
 ``poqi_core`` imports no other package of the project, and only a few modules of the standard
 library.  So it cannot do input or output, read a clock or draw a random number.  Only ``poqi_core``
@@ -129,7 +129,7 @@ def test_only_the_core_imports_the_rules_of_single_protocols(package: str) -> No
 
 @pytest.mark.parametrize("package", [package for package in PACKAGES if package != "poqi_core"])
 def test_only_the_core_compares_votes_with_thresholds(package: str) -> None:
-    """Other packages may show the results, but must not repeat the rules of the protocol."""
+    """Packages other than ``poqi_core`` may show results, but must not reimplement its rules."""
     for path, tree in trees(package):
         for node in ast.walk(tree):
             if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute):
@@ -139,7 +139,7 @@ def test_only_the_core_compares_votes_with_thresholds(package: str) -> None:
 
 
 def test_no_two_public_classes_have_the_same_name() -> None:
-    """Private classes and classes in the examples may have the same name as another class."""
+    """Public class names are unique; private classes and those in the examples are exempt."""
     where: dict[str, list[Path]] = {}
     for path, tree in (found for package in PACKAGES for found in trees(package)):
         for node in tree.body if "examples" not in path.parts else ():
@@ -166,7 +166,7 @@ def is_there(name: str) -> bool:
 
 @pytest.mark.parametrize("package", PACKAGES)
 def test_the_modules_that_a_text_in_the_code_names_exist(package: str) -> None:
-    """Some strings are programs with imports, and a type checker does not read strings."""
+    """Some strings contain programs with imports, which the type checker cannot verify."""
     for path, tree in trees(package):
         for node in ast.walk(tree) if path.name != "old_names.py" else ():
             if isinstance(node, ast.Constant) and isinstance(node.value, str):
@@ -190,7 +190,7 @@ def test_poqi_starts_without_importing_numpy_or_other_packages() -> None:
 
 
 def test_files_named_traces_or_runner_in_the_current_folder_do_no_harm(tmp_path: Path) -> None:
-    """Python must not import ``traces.py`` in the current folder in place of a part of PoQI."""
+    """A ``traces.py`` in the current folder must not shadow a part of PoQI."""
     for name in ("checker", "cluster", "traces", "runner"):
         (tmp_path / f"{name}.py").write_text("raise ImportError\n", encoding="utf-8")
     trace = ROOT / "tests" / "traces" / "golden" / "forged_final.itf.json"

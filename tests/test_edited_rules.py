@@ -1,8 +1,8 @@
 """``poqi check`` also answers correctly if somebody has changed the rules of the protocol.
 
-To save time, the checker relies on features of the published rules: for example, nodes only test
-whether labels are equal.  If the changed rules lack a feature, the checker must do without the
-shortcut, and say so.
+The checker's reductions rely on features of the published rules: for example, nodes compare labels
+only for equality.  If the edited rules lack such a feature, the checker must disable the reduction,
+and say so.
 """
 
 import json
@@ -22,10 +22,9 @@ CORE = ROOT / "poqi_core"
 def copy_with(folder: Path, file: str, *edits: tuple[str, str, str]) -> None:
     """Copy the package ``poqi_core`` into ``folder``, and change some lines of ``file``.
 
-    An edit has three texts.  After the first text, the next occurrence of the second text is
-    replaced by the third.
+    Each edit is ``(anchor, old, new)``: the first ``old`` after ``anchor`` is replaced by ``new``.
     """
-    shutil.copytree(CORE, folder / CORE.name)  # with its byte code, as most files are the same
+    shutil.copytree(CORE, folder / CORE.name)  # Includes the byte code, for speed.
     path = folder / CORE.name / file
     text = path.read_text(encoding="utf-8")
     for within, before, after in edits:
@@ -44,7 +43,7 @@ def answered(core: Path, question: str) -> dict[str, Any]:
 
 
 def test_a_rule_that_orders_labels(tmp_path: Path) -> None:
-    """The checker tries more predictions if a rule compares which label is smaller.
+    """If a rule depends on the order of labels, the checker cannot treat labels as symmetric.
 
     The test edits the protocol so that a node also accepts labels that are smaller than its own.
     Then it matters whether both honest nodes predict A (``?AA``) or both predict B (``?BB``), and

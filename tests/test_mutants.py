@@ -1,7 +1,7 @@
 """Mutation tests: one line of the protocol is changed, and ``poqi check`` or a test must notice.
 
-The checker alone finds most mistakes.  A test must find a mistake if the checker would take too
-long, or if the mistake does not show in the message networks that the checker simulates.
+The checker finds most mutants.  A test is used where the checker would take too long, or where the
+mistake does not show in the networks that it simulates.
 """
 
 import json
@@ -25,7 +25,7 @@ class Mutant(NamedTuple):
         file: the file in the folder ``poqi_core``.
         within: a text that comes before the line, such as ``def on_prepare``.
         before: the part of the line that is replaced.
-        after: the text in its place.
+        after: the replacement.
     """
 
     meaning: str
@@ -340,8 +340,8 @@ def core_test(name: str) -> str:
 def verdicts(core: Path, question: str) -> dict[str, str]:
     """Return the results of ``poqi check`` or of a test, with the ``poqi_core`` in ``core``.
 
-    The keys are the names of the properties, or the name of the test.  ``question`` has the options
-    for ``poqi check``, or names a test, such as ``test_file.py::test``.
+    The keys are the names of the properties, or the name of the test.  ``question`` holds the
+    options for ``poqi check``, or names a test, such as ``test_file.py::test``.
     """
     if question.startswith("test_"):
         tested = run_with(core, "pytest", "-q", "-o", "pythonpath=", core_test(question))

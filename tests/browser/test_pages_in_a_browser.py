@@ -1,4 +1,4 @@
-"""The page of ``poqi show --html`` and the explorer, in Debian's chromium without a network."""
+"""Tests of the ``poqi show --html`` page and the explorer, in Debian's chromium, offline."""
 
 import shutil
 import threading
@@ -17,7 +17,7 @@ from poqi.explorer.server import ExplorerServer
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser")
 
-MILLISECONDS = 240_000  # Usually a moment is enough, but the machine can be busy.
+MILLISECONDS = 240_000  # Generous, as the machine can be busy.
 """Timeout for each action and each check in the browser."""
 
 CONTRASTS = """
@@ -42,7 +42,7 @@ CONTRASTS = """
   return found;
 }
 """
-"""The script that returns the contrast of each text as defined by WCAG 2."""
+"""JavaScript that returns the WCAG 2 contrast ratio of each text."""
 
 
 @pytest.fixture(scope="module")
@@ -196,7 +196,7 @@ def test_what_a_hostile_file_says_is_shown_and_not_run(browser: Browser, tmp_pat
     page.goto(address)
     expect(page.locator("img")).to_have_count(0)
     expect(page.locator("script")).to_have_count(1)
-    # Should a script get in all the same, the content security policy keeps it from running.
+    # Even if a script is injected, the content security policy keeps it from running.
     path = tmp_path / "run.html"
     text = path.read_text(encoding="utf-8")
     path.write_text(text.replace("<header>", "<script>document.title = 'taken'</script>"))

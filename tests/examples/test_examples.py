@@ -1,7 +1,7 @@
-"""Example protocols, such as Paxos: all engines find the same states and the same mistakes.
+"""All engines find the same states and the same mistakes in example protocols such as Paxos.
 
-``POQI_REWRITE_SCENARIOS=1 pytest tests/examples`` writes the expected counterexamples anew.  Read
-how they have changed before you commit them.
+``POQI_REWRITE_SCENARIOS=1 pytest tests/examples`` regenerates the expected counterexamples.  Review
+the diff before you commit it.
 """
 
 import os
@@ -168,7 +168,7 @@ def test_the_states_are_as_many_as_others_have_published(name: str) -> None:
 
 
 def test_the_levels_and_transitions_are_those_that_tlc_reports() -> None:
-    """The numbers of TLC are in the file ``manifest.json`` of the repository TLA+ Examples.
+    """The expected numbers are TLC's, from ``manifest.json`` in the TLA+ Examples repository.
 
     TLC counts the initial state as a level and as a transition, so the test adds 1 to both.
 
@@ -201,8 +201,8 @@ def test_more_faulty_processes_than_are_tolerated_break_what_is_promised() -> No
 def assert_keeps_the_laws(system: System[State, Event, Message, Shown]) -> None:
     """Check what the engines assume about a protocol.
 
-    The same step always has the same result.  No event needs a message that the process itself has
-    sent.  A possible event stays possible when more messages are sent.
+    Steps are deterministic.  No event needs a message that the process itself has sent.  An enabled
+    event stays enabled when more messages are sent.
     """
     owner: dict[Message, int] = {}
     sent: list[Message] = []

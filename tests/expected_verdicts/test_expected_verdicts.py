@@ -1,6 +1,6 @@
-"""The verdicts that the project expects: the tests fail if one changes.
+"""Regression tests of the verdicts of ``poqi check``.
 
-``POQI_REWRITE_MATRIX=1`` writes the current verdicts; read the difference before you commit it.
+``POQI_REWRITE_MATRIX=1`` writes the current verdicts; review the diff before you commit it.
 """
 
 import json
@@ -17,7 +17,7 @@ from poqi.main import main
 from poqi_core.readings import PROFILES
 
 Found: TypeAlias = Mapping[str, str]
-"""The verdicts of ``poqi check`` on each property."""
+"""Property name -> verdict of ``poqi check``."""
 
 EXPECTED = Path(__file__).with_name("expected.txt")
 EXPECTED_LONG = Path(__file__).with_name("expected_long.txt")
@@ -97,7 +97,7 @@ def test_some_verdicts_break_and_some_hold_in_every_profile_and_network() -> Non
             assert verdicts[profile, network, "holds"], (profile, network)
             if (profile, network) != ("hardened", "rounds"):
                 assert verdicts[profile, network, "violated"], (profile, network)
-    # Some run uses up both views, or changes the ballot, and its further course is unknown.
+    # Termination is undetermined where a run exceeds the bound on views or ballots.
     assert len(undetermined) == 3
     assert all("--views 2" in command or "hardened" in command for command, _ in undetermined)
     assert all(name == "termination" for _, name in undetermined)

@@ -1,6 +1,6 @@
-"""The code has everything that ``docs/promise.md`` promises, and all options of earlier releases.
+"""The code provides everything that ``docs/promise.md`` promises, and all earlier options.
 
-Commands, fields and routes that are new in the code can be missing on the page.
+Commands, fields and routes that are new in the code need not be on the page yet.
 """
 
 import argparse
@@ -33,7 +33,7 @@ OUTPUTS = str(HERE / "d83d1e6" / "outputs.npz")
 
 
 def rows(heading: str) -> dict[str, list[str]]:
-    """Return the names in each row of the table under ``heading``, by the first cell of the row."""
+    """Map the first cell of each table row under ``heading`` to the names in that row."""
     section = PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0]
     found = re.findall(r"^\| `?([^|`]+?)`? \| (.*) \|$", section, re.M)
     return {first: re.findall(r"`([^`]+)`", second) for first, second in found}

@@ -1,4 +1,4 @@
-"""Outputs, labels and runs that the release d83d1e6 wrote are read, and a newer file is refused."""
+"""Outputs, labels and runs written by release d83d1e6 are readable; a newer file is refused."""
 
 import csv
 import json

@@ -1,4 +1,4 @@
-"""Files with counterexamples of earlier releases can still be read, and show the same text."""
+"""Traces written by earlier releases are still readable, and show the same text."""
 
 from pathlib import Path
 
@@ -51,7 +51,7 @@ TOLD = {
         "readings    profile hardened, but support = 1",
     ),
 }
-"""For each file, the first line that ``poqi show`` prints, and a text from a later line."""
+"""File name -> (first line that ``poqi show`` prints, text from a later line)."""
 
 GONE = {
     "c1434ea/twins": "fault=twins",
@@ -60,7 +60,7 @@ GONE = {
     "c1434ea/evidence_distinct-no": "evidence_distinct=no",
     "c1434ea/prepare_once-no": "prepare_once=no",
 }
-"""For each run that cannot be replayed any more, the removed setting that the run needs."""
+"""Name of a run that can no longer be replayed -> the removed setting that it needs."""
 
 
 def stored(name: str) -> str:

@@ -1,4 +1,4 @@
-"""The files ``spec/*.cfg``: in each of them, the first line says what TLC must find."""
+"""For each file ``spec/*.cfg``, TLC finds what the first line of the file says."""
 
 import re
 from dataclasses import replace

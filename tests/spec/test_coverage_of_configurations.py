@@ -1,8 +1,8 @@
 """The configurations in ``spec/configurations.txt`` cover all networks, profiles and readings.
 
-A reading is an option for a point that the paper leaves open.  Each value of a reading occurs in a
-configuration that violates no property, and in another one that violates at least one property.
-TLC and the checker explore all configurations, and other tests compare the results.
+Each value of a reading occurs in a configuration that violates no property, and in another one that
+violates at least one property.  TLC and the checker explore all configurations, and other tests
+compare the results.
 """
 
 from itertools import product

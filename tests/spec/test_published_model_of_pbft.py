@@ -48,7 +48,7 @@ Next == \E a \in Acceptor, b \in Views :
   Others!Phase1b(a, b) \/ Upon1b!Phase2av(a, b) \/ Others!Phase2b(a, b)
 ====
 """
-"""The TLA+ module that TLC starts from, to count the states of the published model.
+"""The root module with which TLC counts the states of the published model.
 
 Honest acceptors act as in the published module BPConProof.  At the beginning, leaders and faulty
 ("fake") acceptors have already sent all their messages.

@@ -32,7 +32,7 @@ MODULES = {
     path.stem: ".".join(path.relative_to(ROOT).with_suffix("").parts)
     for path in (ROOT / "poqi_core").rglob("*.py")
 }
-"""The full name of each module in ``poqi_core``; the keys are short names, such as ``step``."""
+"""Short name, such as ``step`` -> full name, for each module in ``poqi_core``."""
 
 NOT_IN_GRAPHS = {"EARLY", "NEXT_SAMPLE"}
 """The names of protocol rules that no node applies in ``spec/configurations.txt``.
@@ -48,7 +48,7 @@ class Rule(NamedTuple):
         sentence: the sentence of the paper, or the rule of a repaired protocol.
         clauses: the names of the rule in the protocol's code and in TLA+, such as ``ELECTION``.
         specification: the cell about the TLA+ specification.  If the specification lacks the rule,
-            the cell has "none:" and the reason.
+            the cell contains "none:" and the reason.
         definitions: the definitions in TLA+, such as ``Rewards.Penalised``.
         functions: the functions and classes in ``poqi_core``, such as ``published.on_commit``.
         shown_by: the tests that apply the rule.  A name such as ``conflicts.txt`` is a file in

@@ -2,7 +2,7 @@
 
 Most of the instances are too large to explore completely: they have up to seven nodes, several
 samples and several faulty nodes.  Each test run draws new runs, and prints their seed at the end.
-To repeat them, set the environment variable ``TLC_SEED`` to this seed.
+To reproduce them, set the environment variable ``TLC_SEED`` to this seed.
 """
 
 import os
@@ -55,8 +55,7 @@ AS_REAL_NODES = [
 ]
 """Configurations in which nodes keep messages that come too early, as real nodes do.
 
-Each configuration comes with the number of inputs in a batch, or 0 if nodes answer each input
-separately.
+Each configuration comes with the number of inputs in a batch, or 0 if inputs are not batched.
 """
 
 
@@ -73,7 +72,7 @@ def behaviour(path: Path) -> Iterator[dict[str, Value]]:
 
 
 def replay(instance: Instance, inputs: int, states: Iterator[Mapping[str, Value]]) -> int:
-    """Let the protocol's code take the steps of a run of TLC; return the number of steps."""
+    """Replay a run of TLC with the protocol's code; return the number of steps."""
     core = Core(instance, inputs)
     next(states)
     taken = 0

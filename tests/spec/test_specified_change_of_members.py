@@ -21,7 +21,7 @@ VARIABLES = ("state", "gone", "new_state", "sent", "shown", "new_sent", "new_sho
 def of_the_core():
     """Yield every global state that the protocol's code can reach.
 
-    A global state has a pair for each participant: its epoch, and its state in TLA+.
+    A global state is one ``(epoch, state in TLA+)`` pair per participant.
     """
     system = ChangingMembers(CHANGE)
     tables = Tables(system)

@@ -1,7 +1,7 @@
 """The TLA+ specification and the protocol's code have the same state graphs.
 
-TLC explores the specification, and the checker explores the code without its usual shortcuts.  Both
-must find the same states, transitions, actions and violated properties.
+TLC explores the specification, and the checker explores the code without its usual reductions.
+Both must find the same states, transitions, actions and violated properties.
 """
 
 from collections.abc import Callable, Iterator
@@ -63,7 +63,7 @@ def assert_same(
 
 @cache
 def of(name: str) -> Explored | None:
-    """Explore the configuration with this name, such as ``P01``; further calls use a cache."""
+    """Explore the configuration ``name``, such as ``P01``; the result is cached."""
     row = next(row for row in ROWS if row.name == name)
     return found(row)
 
@@ -101,7 +101,7 @@ CHANGES = sorted({change for row in ROWS for change in row.changes.items()})
 @pytest.mark.long
 @pytest.mark.parametrize(("name", "value"), CHANGES)
 def test_each_change_of_a_reading_makes_a_difference(name: str, value: str) -> None:
-    """At least one configuration has another state graph because of the changed reading.
+    """Changing a reading changes the state graph of at least one configuration.
 
     Otherwise the comparison with TLC would not notice a specification that ignores the change.
     """
@@ -117,7 +117,7 @@ def test_each_change_of_a_reading_makes_a_difference(name: str, value: str) -> N
 PARTS, OF_A_PART = 30, 10
 
 MOST_DRAWN = {"asynchronous": 4_000, "rounds": 1_000, "lossy": 3_000}
-"""The greatest number of states that a random instance may have, for each network."""
+"""The maximum number of states that a random instance may have, for each network."""
 
 
 class Drawn(NamedTuple):
@@ -152,7 +152,7 @@ def drawn(part: int) -> Iterator[Drawn]:
 
 
 def random_partition(random: Random, nodes: int) -> Partition | None:
-    """Draw a partition between two groups of nodes, for some rounds or for ever; or return None."""
+    """Draw a temporary or permanent partition between two groups of nodes, or return None."""
     first = frozenset(random.sample(range(nodes), random.randint(0, nodes // 2)))
     if not first:
         return None

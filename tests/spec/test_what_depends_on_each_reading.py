@@ -1,7 +1,6 @@
 """The tables in ``spec/README.md``, section "What depends on each reading", are correct.
 
-A reading is an option for a point that the paper leaves open.  A row of a table changes one reading
-of a profile, and says which answers of the checker change.
+Each row changes one reading of a profile, and says which answers of the checker change.
 """
 
 import re
@@ -23,12 +22,12 @@ SECTION = (
 )
 
 PUBLISHED = REGISTER[: [entry.name for entry in REGISTER].index("agree_on")]
-"""The readings of the published protocol, which stand before those of the repaired protocols."""
+"""The readings of the published protocol, which come first in ``REGISTER``."""
 
 NUMBERS = {"collect": ("1",), "conflict_after": ("2",)}
 
 MOST_STATES = 500_000
-"""The number of states to explore for a question, before the verdict is ``undetermined``."""
+"""The state budget for a question, beyond which the verdict is ``undetermined``."""
 
 VIEWS = {"paper": 2, "literal": 1}
 """The number of views to explore in an asynchronous network, for each profile."""
@@ -41,7 +40,7 @@ PATTERNS = {
 """The predictions to check for each column of the tables in ``spec/README.md``.
 
 For example, ``?AAB`` has a faulty node, two nodes that predict A, and one that predicts B.  In the
-column "conflicts", no node is faulty, and each text has the predictions for two samples.
+column "conflicts", no node is faulty, and each string holds the predictions for two samples.
 """
 
 COLUMNS = {"paper": tuple(PATTERNS), "literal": ("conflicts",)}
@@ -84,7 +83,7 @@ def answers(column: str, readings: Readings, views: int) -> Answers:
 
 
 def difference(before: Answers, after: Answers) -> str:
-    """Describe which answers have changed; return an empty text if all are the same."""
+    """Describe which answers have changed; return an empty string if none has."""
     return ", ".join(
         f"{name} {after[name]} ({verdict})"
         for name, verdict in before.items()
@@ -101,11 +100,11 @@ def alternatives(entry: Reading, taken: str) -> Iterator[str]:
 
 
 class Finding(NamedTuple):
-    """A row of a table in ``spec/README.md``: one changed option, and the answers that it changes.
+    """A row of a table in ``spec/README.md``: one changed reading, and the answers that it changes.
 
     Attributes:
         profile: the name of the profile.
-        change: the changed ``--reading`` option, such as ``decide=obey``.
+        change: the changed reading, such as ``decide=obey``.
         cells: for each column, the answers of the checker that change, or "the same".  A cell can
             also begin with "not asked".
     """

@@ -38,7 +38,7 @@ def test_a_primary_whose_final_decision_is_not_its_label_is_convicted_by_that_me
 
 
 def test_two_decisions_prove_nothing_if_honest_nodes_can_decide_twice() -> None:
-    """Under ``literal`` an honest primary can decide twice, so the protocol is at fault."""
+    """Under ``literal`` an honest primary can decide twice, so two decisions convict nobody."""
     trace = trace_runs.by_name()["two words"].trace()
     assert convicted(trace) == {}
     stopping = replace(LITERAL, stop_after_decision="yes")
@@ -68,7 +68,7 @@ def test_two_predictions_in_a_broadcast_convict_their_author() -> None:
 
 
 def run_with_a_relay(*, faulty: tuple[int, ...]) -> Run:
-    """Return a run in which node 3 passes on a prepare that node 0 has not sent."""
+    """Return a run in which node 3 relays a prepare that node 0 has not sent."""
     honest = tuple(node for node in range(4) if node not in faulty)
     deliveries = (Delivery(2, Sample(0, 0)), Delivery(2, Received(3, Prepare(0, 0, 0, 0, NOTHING))))
     predicted = (dict.fromkeys(honest, 0),)
@@ -89,7 +89,7 @@ def test_faulty_nodes_are_taken_to_sign_for_each_other() -> None:
 
 
 def test_what_is_passed_on_convicts_the_primary_that_signed_it() -> None:
-    """Nodes 1 and 2 pass on different prepares of the primary; one prepare alone proves nothing."""
+    """Nodes 1 and 2 relay different prepares of the primary; one prepare alone proves nothing."""
     deliveries = [
         Delivery(node, event)
         for node, label in ((1, 0), (2, 1))

@@ -20,7 +20,7 @@ from poqi_traces.files.json_values import Json
 from poqi_traces.files.trace_file import LARGEST_FILE, from_text
 
 SLOWEST = 10.0
-"""The processor time within which each file must be handled, in seconds."""
+"""The limit on CPU time for each file, in seconds."""
 
 NASTY: list[Json] = [
     None,
@@ -60,7 +60,7 @@ def _with_another_part(value: Json, chance: random.Random) -> Json:
 
 
 def _with_another_piece(data: bytes, chance: random.Random) -> bytes:
-    """Replace a random piece of a file, such as one digit, by nothing or by other bytes."""
+    """Delete a random piece of a file, such as one digit, or replace it with other bytes."""
     start, elsewhere = chance.randrange(len(data)), chance.randrange(len(data))
     end = chance.choice((start, start + 1, start + 1, start + chance.randrange(40), len(data)))
     pieces = (b"", b"7", b"-", b"e9", b'"', b"\xff", b"[" * 3000, b'{"a":' * 3000)

@@ -1,8 +1,8 @@
 """PoQI describes runs, steps and messages in words.
 
-The texts of some runs are compared with the files in ``tests/traces/golden``.  To write new files,
-run ``POQI_REWRITE_SCENARIOS=1 pytest tests/traces/test_runs_as_text.py``.  Then read what has
-changed in them.
+The texts of some runs are compared with the golden files in ``tests/traces/golden``.  To regenerate
+them, run ``POQI_REWRITE_SCENARIOS=1 pytest tests/traces/test_runs_as_text.py``, and review the
+diff.
 """
 
 import os
@@ -128,7 +128,7 @@ def test_what_has_no_effect_is_told_with_its_reason() -> None:
 
 @pytest.mark.parametrize("name", [*by_name(), "integrity", "total-order-strict"])
 def test_the_steps_that_are_left_out_are_not_needed(name: str) -> None:
-    """The needed steps alone are a valid run, and violate the property in the same way."""
+    """The steps that a violation depends on form a valid run, with the same violation."""
     found = {**by_name(), **at_random()}[name]
     trace = found.trace()
     steps = zip(trace.run.deliveries, poqi_traces.story(trace), strict=True)

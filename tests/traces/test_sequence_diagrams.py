@@ -1,4 +1,4 @@
-"""Sequence diagrams: every step and message is drawn in its place."""
+"""Sequence diagrams draw every step and message in the right place."""
 
 import xml.etree.ElementTree as ElementTree
 from dataclasses import replace

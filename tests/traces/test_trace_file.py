@@ -65,7 +65,7 @@ def test_a_value_has_one_spelling(kind: type[object], texts: list[Json], expecte
 
 
 def _with_each_leaf_changed(value: Json) -> Iterator[Json]:
-    """Yield copies of ``value``, each with one change in a text, a number or a truth value."""
+    """Yield copies of ``value``, each with one string, number or boolean changed."""
     match value:
         case dict():
             for name, item in value.items():

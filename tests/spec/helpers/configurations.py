@@ -48,10 +48,10 @@ class Configuration:
         losses: the number of messages that the network can lose.
         partition: the groups of nodes between which nothing arrives, or None if all messages can
             arrive.
-        keeps: True if nodes keep messages that come too early.  Otherwise the network delivers such
-            a message again later.
-        inputs: the number of inputs in a batch, or 0 if nodes answer each input separately.
-        changes: the ``--reading`` options that differ from the profile, each with its value.
+        keeps: True if nodes keep messages that arrive too early.  Otherwise the network delivers
+            such a message again later.
+        inputs: the number of inputs in a batch, or 0 if inputs are not batched.
+        changes: the readings that differ from the profile, each with its value.
         breaks: the violated properties, each with the fewest steps to a violation.
     """
 
@@ -108,7 +108,7 @@ class Configuration:
         return model_of(self.instance, self.network, self.inputs)
 
     def without(self, name: str) -> "Configuration":
-        """Return a copy in which the ``--reading`` option ``name`` has the value of the profile."""
+        """Return a copy in which the reading ``name`` is reset to the profile's value."""
         kept = {other: value for other, value in self.changes.items() if other != name}
         return replace(self, changes=kept)
 
@@ -116,7 +116,7 @@ class Configuration:
 def model_of(instance: Instance, network: str, inputs: int = 0) -> Model:
     """Return a model of ``instance`` for TLC, which prints the violated properties of each state.
 
-    ``inputs`` is the number of inputs in a batch, or 0 if nodes answer each input separately.
+    ``inputs`` is the number of inputs in a batch, or 0 if inputs are not batched.
     """
     statements = ["INIT Init", "NEXT Next", "INVARIANT Reported"]
     constants = environment(instance, inputs)

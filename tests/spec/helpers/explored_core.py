@@ -1,6 +1,6 @@
 """State graphs of the protocol's code, which tests compare with those of the TLA+ specification.
 
-The checker explores the code here without its usual shortcuts, so that no state is left out.
+The checker explores the code here without its usual reductions, so that no state is left out.
 """
 
 from collections import Counter
@@ -44,15 +44,15 @@ A ``GlobalState`` has the values of these variables in the same order.
 
 
 class Explored(NamedTuple):
-    """What the checker has found when it explored an instance completely.
+    """The result of exploring an instance completely with the checker.
 
     Attributes:
         graph: the state graph, with states as in the TLA+ specification.
         states: the number of states that the checker has counted.
         transitions: the number of transitions that the checker has counted; None for a lock-step
             network.
-        depth: the number of steps to the states that are farthest from the beginning; None for a
-            lock-step network.
+        depth: the maximum distance of a state from the initial states; None for a lock-step
+            network.
         shortest: for each violated property the fewest steps to a violation.
     """
 
@@ -66,7 +66,7 @@ class Explored(NamedTuple):
 def explored(instance: Instance, network: str, most: int, inputs: int = 0) -> Explored | None:
     """Explore an instance completely; return None if it has more than ``most`` states.
 
-    ``inputs`` is the number of inputs in a batch, or 0 if nodes answer each input separately.
+    ``inputs`` is the number of inputs in a batch, or 0 if inputs are not batched.
     """
     if network == "asynchronous":
         # A node that keeps an early message changes its state.  Usually, early messages have no
@@ -176,7 +176,7 @@ def _asynchronous(system: PoqiSystem, most: int) -> Explored | None:
 
 
 class _Steps(PlainRounds):
-    """A simple search in lock-step rounds, which remembers all states, and can repeat each step."""
+    """A plain search in lock-step rounds that stores all states, and can list their steps."""
 
     def __init__(self, instance: Instance, most: int) -> None:
         self.reached: dict[Rounds, None] = {}
@@ -193,7 +193,7 @@ class _Steps(PlainRounds):
             yield after
 
     def steps(self, world: Rounds) -> Iterator[tuple[str, Rounds]]:
-        """Yield every step from ``world``: the name of its TLA+ action, and the next state."""
+        """Yield ``(name of the TLA+ action, successor)`` for every step from ``world``."""
         for after in self._successors(world):
             assert self._event is not None
             event, due = self._event
@@ -220,8 +220,8 @@ class _Steps(PlainRounds):
 def broken(instance: Instance, shown: Iterable[Record], *, stuck: bool) -> frozenset[str]:
     """Return the names of the properties that the honest nodes violate.
 
-    ``shown`` has the record of each honest node.  ``stuck`` is True if the run ends here, because
-    nothing is left that could change a node.
+    ``shown`` holds the record of each honest node.  ``stuck`` is True if the run ends here, because
+    no remaining event could change a node.
     """
     records = dict(zip(instance.honest, shown, strict=True))
     return frozenset(
@@ -233,7 +233,7 @@ def broken(instance: Instance, shown: Iterable[Record], *, stuck: bool) -> froze
 
 
 def _on_record(signed: Iterable[frozenset[Statement]]) -> Value:
-    """Convert signed statements to TLA+.  Byzantine nodes can quote them in their messages."""
+    """Convert to TLA+ the signed statements that Byzantine nodes can quote."""
     packets = set[Value]()
     for said in chain.from_iterable(signed):
         packets.add(of_packet(HonestMessage(said.node, (), said)))

@@ -1,4 +1,4 @@
-"""Nodes that run the protocol's code, to repeat a run of the TLA+ specification step by step."""
+"""Nodes that run the protocol's code, to replay a run of the TLA+ specification step by step."""
 
 from typing import NamedTuple
 
@@ -19,7 +19,7 @@ from poqi_core.step import step
 
 
 class Taken(NamedTuple):
-    """What an event has done to a node, as values of TLA+.
+    """The effect of an event on a node, as TLA+ values.
 
     Attributes:
         state: the node's state after the event.
@@ -42,7 +42,7 @@ class Core:
     def __init__(self, instance: Instance, inputs: int = 0) -> None:
         """Start the honest nodes of ``instance``.
 
-        ``inputs`` is the number of inputs in a batch, or 0 if nodes answer each input separately.
+        ``inputs`` is the number of inputs in a batch, or 0 if inputs are not batched.
         """
         self._instance = instance
         self._batches = [
@@ -64,7 +64,7 @@ class Core:
         self._learned = -1
 
     def happenings(self, node: int) -> dict[Value, PossibleEvent]:
-        """Return the events that can happen at ``node`` now; the keys are the events in TLA+."""
+        """Map the TLA+ value of each event that is enabled at ``node`` to the event."""
         if self._learned != len(self._sent):
             self._learned = len(self._sent)
             for one, known in self._events.items():
@@ -77,7 +77,7 @@ class Core:
         }
 
     def take(self, node: int, event: Event) -> Taken:
-        """Let ``event`` happen at ``node``, and return what it has done to the node."""
+        """Apply ``event`` to ``node``, and return its effect."""
         before = self.states[node]
         after, outputs = step(self._instance.config, before, event)
         outcome = self._system.step(node, before, PossibleEvent(event, None))

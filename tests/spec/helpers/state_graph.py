@@ -19,7 +19,7 @@ class Transition(NamedTuple):
 
 
 class StateGraph(NamedTuple):
-    """Everything that a system can do.
+    """The reachable states and transitions of a system.
 
     Attributes:
         initial: the initial states.
@@ -104,7 +104,7 @@ def _beside(state: GlobalState, others: Iterable[GlobalState]) -> str:
 
 
 def _departures(one: Value, other: Value, path: str) -> Iterator[str]:
-    """Describe each part in which two values differ; ``path`` says where the values stand."""
+    """Describe each part in which two values differ; ``path`` locates them in the state."""
     if one == other:
         return
     if isinstance(one, Function) and isinstance(other, Function):

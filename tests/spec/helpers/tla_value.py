@@ -1,8 +1,7 @@
-"""Values of TLA+ in Python: parsed from TLC's output, and written as TLC reads them.
+"""TLA+ values in Python: parse them from TLC's output, and format them for its input.
 
-In TLA+, a record is a function whose arguments are the names of the fields, and a sequence is a
-function whose arguments are the numbers 1 to n.  Two values are equal here exactly if they are
-equal in TLA+.
+In TLA+, a record is a function on field names, and a sequence is a function on 1..n.  Two values
+are equal here if and only if they are equal in TLA+.
 """
 
 import re
@@ -17,7 +16,7 @@ class Name(NamedTuple):
 
 
 class Function(NamedTuple):
-    """A function or record of TLA+: pairs of argument and value.  A sequence is a tuple instead."""
+    """A TLA+ function or record, as (argument, value) pairs.  Sequences are tuples instead."""
 
     pairs: frozenset[tuple["Value", "Value"]]
 
@@ -43,18 +42,18 @@ def function(values: Mapping[int, Value]) -> Value:
 
 
 def record(**fields: Value) -> Function:
-    """Build a record of TLA+ from its fields."""
+    """Build a TLA+ record from its fields."""
     return Function(frozenset(fields.items()))
 
 
 def field(value: Value, name: str) -> Value:
-    """Return the value of a field in a record of TLA+."""
+    """Return the value of a field in a TLA+ record."""
     assert isinstance(value, Function)
     return value.at(name)
 
 
 def entries(value: Value) -> dict[int, Value]:
-    """Return the arguments and values of a TLA+ function of integers, such as a sequence."""
+    """Convert a TLA+ function on integers, such as a sequence, to a dict."""
     if isinstance(value, Function):
         return {argument: result for argument, result in value.pairs if isinstance(argument, int)}
     assert isinstance(value, tuple)
@@ -62,7 +61,7 @@ def entries(value: Value) -> dict[int, Value]:
 
 
 def written(value: Value) -> str:
-    """Write a value in the notation of TLA+."""
+    """Format a value in TLA+ syntax."""
     match value:
         case bool():
             return "TRUE" if value else "FALSE"

@@ -70,7 +70,7 @@ def of_label(prediction: Prediction | Batch | None) -> Value:
 
 
 def batches(instance: Instance, node: int, size: int) -> Iterator[Sample]:
-    """Yield every event that gives ``node`` a batch of ``size`` successive inputs to classify."""
+    """Yield every event that gives ``node`` a batch of ``size`` consecutive inputs to classify."""
     for index in range(len(instance.predicted) - size + 1):
         rows = instance.predicted[index : index + size]
         yield Sample(index, Batch(0, tuple(row[node] for row in rows)))
@@ -151,7 +151,7 @@ def _of_ballots(log: BallotLog) -> Value:
 
 
 def of_state(state: NodeState) -> Value:
-    """Convert the state of a node to a record of TLA+."""
+    """Convert the state of a node to a TLA+ record."""
     return record(
         node=state.node,
         view=state.view,
@@ -176,7 +176,7 @@ def of_state(state: NodeState) -> Value:
 
 
 def of_message(message: Message | Statement) -> Value:
-    """Convert a message to a record of TLA+, in which ``type`` is the name of the class."""
+    """Convert a message to a TLA+ record, in which ``type`` is the name of the class."""
     fields: dict[str, Value] = {"type": type(message).__name__}
     for name in message.__slots__:
         fields[name] = _of_content(name, getattr(message, name))
@@ -202,7 +202,7 @@ def _of_content(name: str, content: object) -> Value:
 
 
 def of_packet(packet: HonestMessage) -> Value:
-    """Convert a message, its sender and its recipients to a record of TLA+."""
+    """Convert a message, its sender and its recipients to a TLA+ record."""
     return record(
         sender=packet.sender,
         recipients=frozenset(packet.recipients),
@@ -211,7 +211,7 @@ def of_packet(packet: HonestMessage) -> Value:
 
 
 def of_event(event: Event) -> Value:
-    """Convert an event to a record of TLA+, such as ``[type |-> "TimeOut", view |-> 0]``."""
+    """Convert an event to a TLA+ record, such as ``[type |-> "TimeOut", view |-> 0]``."""
     match event:
         case Received(sender, message):
             return record(type="Received", sender=sender, message=of_message(message))
@@ -272,15 +272,15 @@ def of_patterns(predicted: Iterable[Mapping[int, Label]]) -> Value:
     return tuple(function(dict(labels)) for labels in predicted)
 
 
-# An option such as ``collect`` can have a word or a number as its value, and TLC cannot compare
-# numbers with strings.
+# TLC cannot compare numbers with strings, but the value of a reading such as ``collect`` can be
+# either.
 _COUNTS = {
     ("collect", "quorum"): 0,
     ("collect", "round"): 99,
     ("conflict_after", "N"): 0,
     ("support", "f+1"): 0,
 }
-"""The numbers that replace some values of ``--reading`` options in TLA+.
+"""``(reading, word)`` -> the number that stands for this word in TLA+.
 
 For example, ``collect=quorum`` becomes 0, because the value of ``collect`` can also be a number.
 """
@@ -289,7 +289,7 @@ For example, ``collect=quorum`` becomes 0, because the value of ``collect`` can 
 def constants(config: Config, inputs: int = 0) -> dict[str, str]:
     """Return the value of each constant in the TLA+ module Readings, as text.
 
-    ``inputs`` is the number of inputs in a batch, or 0 if nodes answer each input separately.
+    ``inputs`` is the number of inputs in a batch, or 0 if inputs are not batched.
     """
     values = {"N": str(config.nodes), "F": str(config.faults), "NoLabel": "NoLabel"}
     values["Samples"] = str(config.samples)
@@ -320,7 +320,7 @@ def _evidence_used(instance: Instance) -> Value:
 
 
 def losing(instance: Instance) -> dict[str, str]:
-    """Return the values of constants in the TLA+ module Rounds: lost messages and the partition."""
+    """Return the constants of the TLA+ module Rounds for lost messages and the partition."""
     partition = instance.partition or Partition(())
     groups = frozenset(frozenset(group) for group in partition.groups)
     holds = record(
@@ -334,7 +334,7 @@ def losing(instance: Instance) -> dict[str, str]:
 def environment(instance: Instance, inputs: int = 0) -> dict[str, str]:
     """Return the value of each constant that the TLA+ specification needs for an instance, as text.
 
-    ``inputs`` is the number of inputs in a batch, or 0 if nodes answer each input separately.
+    ``inputs`` is the number of inputs in a batch, or 0 if inputs are not batched.
     """
     labels = instance.answers if instance.config.uses_evidence else range(instance.labels)
     return constants(instance.config, inputs) | {

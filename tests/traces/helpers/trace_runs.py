@@ -47,7 +47,7 @@ class Found(NamedTuple):
 def forged_final() -> Run:
     """Return a run in which node 2 decides C, which nobody predicted.
 
-    With the option ``check_final=no``, nodes accept any final decision of the faulty primary.  The
+    With the reading ``check_final=no``, nodes accept any final decision of the faulty primary.  The
     violation does not depend on step 10, in which node 3 classifies the sample.
     """
     config = Config(4, 1, replace(PAPER, check_final="no"), samples=1)
@@ -111,7 +111,7 @@ def dead_zone() -> Run:
 
 
 def softmax_run() -> Run:
-    """Return a run whose messages have softmax vectors in place of labels.
+    """Return a run whose messages carry softmax vectors instead of labels.
 
     The faulty node 0 tells node 1 to decide A, and node 2 to decide B.
     """
@@ -164,7 +164,7 @@ def one_supporter(shown: str = "DAB-") -> Run:
 def no_lock() -> Run:
     """Return a run in which node 0 decides A in ballot 0, and node 2 decides B in ballot 1.
 
-    With the option ``lock=none``, the leader of ballot 1 can ignore what was decided in ballot 0.
+    With the reading ``lock=none``, the leader of ballot 1 can ignore what was decided in ballot 0.
     This leader is the faulty node 1, which has also helped with the quorum in ballot 0.
     """
     readings = replace(HARDENED, lock="none")
@@ -197,7 +197,7 @@ def no_lock() -> Run:
 
 @cache
 def by_name() -> dict[str, Found]:
-    """Return the runs that are written by hand, each with a name such as ``dead zone``."""
+    """Return the handwritten runs by name, such as ``dead zone``."""
     return {
         "forged final": Found("decided-validity", "paper", forged_final()),
         "two words": Found("agreement", "literal", two_words()),
@@ -242,7 +242,7 @@ def question(readings: Readings, patterns: str, network: str, *properties: str) 
 
 
 def violating(name: str, readings: Readings, patterns: str, network: str) -> Run:
-    """Return the first random run that violates the property ``name``, up to the violation."""
+    """Return the first random run that violates the property ``name``, cut at the violation."""
     asked = question(readings, patterns, network, name)
     for first in range(0, 500, 10):
         (result,) = simulate(Campaign(asked, seed=1, first=first, runs=10)).results
