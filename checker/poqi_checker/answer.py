@@ -22,12 +22,12 @@ def answer(
     limits: Limits | None = None,
     report: Callable[[Progress], None] | None = None,
 ) -> QuestionResult:
-    """Check every property of ``question`` in all cases that the question leaves open.
+    """Check every property of ``question`` in all of its instances.
 
     Ctrl-C ends the search early, like a time limit, and the results so far are kept.
 
-    If ``limits`` is None, there are no limits.  ``report`` is called with the progress from time to
-    time.
+    With ``limits`` None, the search is unlimited.  ``report`` is called periodically with the
+    progress.
     """
     limits = limits or Limits()
     found = InstanceSweep(question, tuple(question.instances()), limits, report).answer()

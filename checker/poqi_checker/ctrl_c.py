@@ -1,4 +1,4 @@
-"""Ctrl-C: the first one ends the search, and only the second one ends the program."""
+"""Ctrl-C handling: the first press stops the search, the second ends the program."""
 
 import signal
 import threading
@@ -16,10 +16,10 @@ def interrupted() -> bool:
 
 @contextmanager
 def ctrl_c_ends_searches() -> Iterator[None]:
-    """End all searches in the ``with`` block at the first Ctrl-C, and the program at the second.
+    """Stop all searches in the ``with`` block on the first Ctrl-C, and the program on the second.
 
-    If the user has pressed Ctrl-C in the block, any Ctrl-C after the block is ignored, so that the
-    program can still report its results.  Only the main thread can call this function.
+    If Ctrl-C was pressed in the block, it is ignored after the block, so that the program can still
+    report its results.  Call this only from the main thread.
     """
     before = signal.signal(signal.SIGINT, _remember_first)
     try:
@@ -30,7 +30,7 @@ def ctrl_c_ends_searches() -> Iterator[None]:
 
 
 def remember_ctrl_c(number: int, frame: FrameType | None) -> None:
-    """Handle the signal of Ctrl-C: let :func:`interrupted` return True from now on."""
+    """Handle SIGINT by making :func:`interrupted` return True from now on."""
     _pressed.set()
 
 

@@ -21,17 +21,17 @@ class Instance:
     Attributes:
         config: the number of nodes, the quorums and the rules.
         predicted: for each sample, the label that each node predicts; None for a faulty node.
-        views: the greatest number of views for a sample.
+        views: the maximum number of views per sample.
         start_view: the view in which every node begins.
-        ballots: the greatest number of ballots for a sample.
+        ballots: the maximum number of ballots per sample.
         adversary_labels: how many labels faulty nodes can use, beginning with label 0; None for one
             more than honest nodes use, or two more if labels are numbers.
         adversary_evidence: how many pieces of evidence faulty nodes can use; None for all.
         fault: what faulty nodes can do.
         losses: how many messages the network ``lossy`` may lose.
         partition: the groups of nodes between which no message arrives; None for no partition.
-        chosen_evidence: the pieces of evidence that faulty nodes can use; None for the first ones,
-            as many as ``adversary_evidence`` says.
+        chosen_evidence: the pieces of evidence that faulty nodes can use; None for the first
+            ``adversary_evidence`` pieces.
     """
 
     config: Config

@@ -1,4 +1,4 @@
-"""Patterns such as ``?A_B``: the letters and signs for labels, liars and missing answers."""
+"""Patterns such as ``?A_B``: the notation for labels, liars and missing answers."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -8,11 +8,11 @@ from poqi_core.messages.prediction import ABSTAINS, Label
 
 
 class QuestionError(ValueError):
-    """An error in a question whose parts do not fit together; the message says what to change."""
+    """An invalid or inconsistent question; the message says what to change."""
 
 
 MOST_LABELS = 20
-"""Greatest number of different labels in a pattern, from A to T."""
+"""Maximum number of different labels in a pattern, from A to T."""
 
 Pattern: TypeAlias = tuple[Label | None, ...]
 """The label that each node predicts for a sample, in the order of the nodes; None for a faulty
@@ -20,17 +20,16 @@ node."""
 
 
 def canonical_patterns(nodes: int, placement: tuple[int, ...], *groups: int) -> Iterator[Pattern]:
-    """Yield all patterns, but only one of those that differ just in the names of labels.
+    """Yield all patterns up to renaming of labels: AAB, for example, but not BBA.
 
-    For example, the result has the pattern AAB, but not BBA.  The protocol treats both patterns
-    alike, since it only compares labels.
+    The protocol only compares labels, so it treats AAB and BBA alike.
 
     Args:
         nodes: the number of nodes.
         placement: the faulty nodes.
         groups: the sizes of groups of interchangeable labels, from label 0 on.  For example, 2 and
-            1 mean that labels 0 and 1 can swap their names, and label 2 keeps its name.  If faulty
-            nodes can use only some labels, these labels are a group of their own.
+            1 mean that labels 0 and 1 can be swapped, and label 2 is fixed.  If faulty nodes can
+            use only some labels, these labels are a group of their own.
     """
     honest = [node for node in range(nodes) if node not in placement]
     bounds = [(sum(groups[:index]), sum(groups[: index + 1])) for index in range(len(groups))]
@@ -50,16 +49,15 @@ def canonical_patterns(nodes: int, placement: tuple[int, ...], *groups: int) -> 
 
 
 def count_canonical_patterns(nodes: int, *groups: int) -> int:
-    """Count patterns, but only one of those that differ just in the names of labels.
-
-    For example, AAB and BBA count as one pattern.
+    """Count the patterns up to renaming of labels, so that AAB and BBA count as one.
 
     Args:
         nodes: the number of honest nodes.
         groups: the sizes of groups of interchangeable labels, from label 0 on.  For example, 2 and
-            1 mean that labels 0 and 1 can swap their names, and label 2 keeps its name.
+            1 mean that labels 0 and 1 can be swapped, and label 2 is fixed.
     """
-    # Patterns are counted by the numbers of unused and used labels in each group, node by node.
+    # Extend the patterns node by node.  Only the numbers of unused and used labels in each group
+    # matter for an extension, so patterns are tallied by these numbers.
     counts = Counter({tuple((labels, 0) for labels in groups): 1})
     for _ in range(nodes):
         longer: Counter[tuple[tuple[int, int], ...]] = Counter()
@@ -74,7 +72,7 @@ def count_canonical_patterns(nodes: int, *groups: int) -> int:
 
 
 _SIGNS: dict[str, Label | None] = {"?": None, "_": ABSTAINS}
-"""The characters in a pattern that are not labels: a faulty node, and a node that abstains."""
+"""Special characters of a pattern -> their value: ``?`` is a faulty node, ``_`` abstains."""
 
 
 def pattern_text(pattern: Pattern) -> str:
@@ -90,7 +88,7 @@ def pattern_text(pattern: Pattern) -> str:
 
 
 def parse_patterns(text: str) -> tuple[Pattern, ...]:
-    """Convert text such as ``?AAB,?ABB`` to patterns, one for each sample.
+    """Parse text such as ``?AAB,?ABB`` into patterns, one for each sample.
 
     Raises:
         QuestionError: a character is neither a letter from A to T nor ``?`` nor ``_``.

@@ -1,4 +1,4 @@
-"""The numbers that a long search reports while it works, such as its states and its memory."""
+"""Progress reports of a long search: states, depth, frontier and memory."""
 
 import multiprocessing
 from ctypes import Array, c_int64
@@ -11,9 +11,9 @@ class WorkerProgress(NamedTuple):
 
     Attributes:
         states: the number of states that the search has reached.
-        depth: the distance of the latest states from the initial states, in steps.
-        frontier: the number of these latest states.
-        kibibytes: the memory that is occupied, in KiB.
+        depth: the distance of the frontier from the initial states, in steps.
+        frontier: the number of states in the frontier.
+        kibibytes: the memory in use, in KiB.
     """
 
     states: int = 0
@@ -40,14 +40,14 @@ class SharedProgress:
             self._reserved.value += 1
 
     def read(self) -> WorkerProgress:
-        """Return the progress of all workers together: sums, and the greatest depth."""
+        """Return the progress summed over all workers; ``depth`` is their maximum."""
         states, depths, frontiers, kibibytes = zip(*self._parts, strict=True)
         return WorkerProgress(sum(states), max(depths), sum(frontiers), sum(kibibytes))
 
 
 _own_part: list[Array[c_int64]] = []
-"""List with one element: the part of the shared memory in which this worker process reports its
-progress.  In other processes, the list is empty."""
+"""The shared-memory array to which this worker process writes its progress, as a one-element list.
+Empty in a process that is not a worker."""
 
 
 def report_progress(progress: WorkerProgress) -> None:
@@ -58,16 +58,16 @@ def report_progress(progress: WorkerProgress) -> None:
 
 @dataclass(frozen=True)
 class Progress:
-    """How far the search for the answer to a question has come.
+    """The progress of the search that answers a question.
 
     Attributes:
-        done: the number of instances that are finished; an instance is one case of the question.
-        instances: the number of all instances.
+        done: the number of finished instances.
+        instances: the total number of instances.
         states: the number of states reached so far.
-        depth: the distance of the latest states from the initial states, in steps.
-        frontier: the number of these latest states.
-        kibibytes: the memory that is occupied, in KiB.
-        violated: the properties for which a violating run is known.
+        depth: the distance of the frontier from the initial states, in steps.
+        frontier: the number of states in the frontier.
+        kibibytes: the memory in use, in KiB.
+        violated: the properties for which a counterexample is known.
     """
 
     done: int

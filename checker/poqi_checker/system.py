@@ -1,4 +1,4 @@
-"""The interface :class:`System`: the functions that a protocol needs so that it can be checked.
+"""The :class:`System` interface, which a protocol implements so that it can be checked.
 
 A :class:`System` is a fixed set of processes.  An event changes the state of one process, and the
 process can send messages.  A message that was sent can arrive at any later time, several times, or
@@ -27,33 +27,32 @@ Event = TypeVar("Event", bound=Hashable)
 """An event that can happen at a process, such as the arrival of a message."""
 
 Shown = TypeVar("Shown", bound=Hashable)
-"""What a step shows to the observer, which checks the properties; for example a decision."""
+"""A value that a step shows to the :class:`Observer` for checking properties, such as a
+decision."""
 
 
 class ModelError(ValueError):
-    """An error in a user's protocol or property; the text of the error names the mistake."""
+    """A mistake in a user's protocol or property; the message says which."""
 
 
 class LearnedError(BaseException):
-    """A signal that the search must start again, as it has learnt something new about the protocol.
+    """A signal to restart the search, because it has learned something new about the protocol.
 
-    For example, the search may have found out that a property reads another attribute of the
-    processes.
+    For example, a property may turn out to read a further attribute of the processes.
 
-    This class does not inherit from ``Exception``, so that ``except Exception`` in a user's code
-    does not catch it.
+    Derives from ``BaseException`` so that ``except Exception`` in user code does not catch it.
     """
 
 
 class Alike(NamedTuple, Generic[Message]):
-    """The processes that may be interchangeable, such as voters that run the same code.
+    """Candidates for symmetry reduction: processes that may be interchangeable, such as voters.
 
-    The search tests whether they really are.  If so, it stores only one of several symmetric
-    states.
+    The search tests whether they really are.  If so, it stores one representative of each set of
+    symmetric states.
 
     Attributes:
         kinds: a value for each process; processes with the same value may be interchangeable.
-        address: a function that returns the sender, the recipients and the content of a message.
+        address: maps a message to ``(sender, recipients, content)``.
     """
 
     kinds: Sequence[Hashable]
@@ -66,15 +65,15 @@ class Outcome(NamedTuple, Generic[State, Message, Shown]):
     state: State
     sends: tuple[Message, ...]
     shown: Shown | None
-    """What the step shows to the observer that checks the properties, such as a decision; None if
-    it shows nothing."""
+    """The value that the step shows to the :class:`Observer`, such as a decision; None for
+    nothing."""
 
 
 class Ignored(Enum):
-    """A result of :meth:`System.step` for an event that will have no effect for some time.
+    """A result of :meth:`System.step` that tells the search not to retry an event for a while.
 
-    ``LASTING`` says that the event has no effect until the process enters another stage, such as
-    the next view (:meth:`System.stage`).  Until then, the search does not try the event again.
+    ``LASTING`` means that the event has no effect until the process enters another stage, such as
+    the next view (:meth:`System.stage`).
     """
 
     LASTING = "in this state, or in any later one of the same stage"
@@ -83,7 +82,7 @@ class Ignored(Enum):
 def kind_of(value: Hashable) -> str:
     """Return the kind of a message or an event, such as ``vote`` for the tuple ``("vote", 3)``.
 
-    A string is its own kind.  Any other value has the name of its class as its kind.
+    A string is its own kind.  For any other value, the kind is its class name.
     """
     if type(value) is tuple and value and isinstance(value[0], str):
         return value[0]
@@ -98,10 +97,7 @@ class Listener(Protocol[StateIn, EventIn]):
     """A filter that quickly finds the events that can have an effect on a process."""
 
     def add(self, number: int, event: EventIn) -> None:
-        """Make an event known to the filter.
-
-        ``number`` is the number of the event, greater than those of all earlier events.
-        """
+        """Register ``event`` under ``number``, which is greater than all earlier numbers."""
         ...
 
     def heeded(self, state: StateIn, events: range) -> Iterable[int]:
@@ -119,8 +115,8 @@ class System(ABC, Generic[State, Event, Message, Shown]):
     The network is asynchronous: a message that was sent can arrive at any later time, several
     times, or never.
 
-    You must write five methods: :attr:`processes`, :meth:`initial`, :meth:`events`, :meth:`needs`
-    and :meth:`step`.  Write :meth:`is_progress`, too, if processes can be faulty, and
+    Implement five methods: :attr:`processes`, :meth:`initial`, :meth:`events`, :meth:`needs` and
+    :meth:`step`.  Also override :meth:`is_progress` if processes can be faulty, and
     :meth:`occurrence` if processes make random choices.  The other methods set bounds, make the
     search faster, or make printed runs easier to read.
 
@@ -148,7 +144,7 @@ class System(ABC, Generic[State, Event, Message, Shown]):
 
     @abstractmethod
     def events(self, process: int, sent: Collection[Message]) -> Iterable[Event]:
-        """Return every event that can happen at ``process`` once the messages ``sent`` were sent.
+        """Return every event that can happen at ``process`` after the messages in ``sent``.
 
         Include every message that a faulty process could send to ``process``.  An event that is
         possible must stay possible when more messages are sent.
@@ -168,10 +164,10 @@ class System(ABC, Generic[State, Event, Message, Shown]):
     ) -> Outcome[State, Message, Shown] | Ignored | None:
         """Return the result of ``event`` at ``process`` in ``state``; None if it has no effect.
 
-        Return None also if the event is impossible in this state.  The result must depend on the
+        Also return None if the event is impossible in this state.  The result must depend on the
         arguments alone, not on a clock or on random numbers.
 
-        To make the search faster, return :attr:`Ignored.LASTING` in place of None if the event will
+        To make the search faster, return :attr:`Ignored.LASTING` instead of None if the event will
         have no effect until the process enters another stage, such as the next view
         (:meth:`stage`).
 
@@ -191,14 +187,14 @@ class System(ABC, Generic[State, Event, Message, Shown]):
         return str(message)
 
     def tell_shown(self, shown: Shown) -> str | None:
-        """Return as text what a step shows to the observer; None leaves it out of printed runs."""
+        """Return a step's :attr:`Outcome.shown` as text for printed runs; None to omit it."""
         return str(shown)
 
     def tell_recorded(self, shown: Shown) -> Sequence[str]:
         """Return a text for each event that a step adds to the history of the run.
 
-        A history is a list of events that a user's protocol records, so that properties can be
-        about their order.  ``shown`` is the :attr:`Outcome.shown` of the step.
+        A user's own protocol can record events in a history, so that properties can check their
+        order.  ``shown`` is the step's :attr:`Outcome.shown`.
         """
         return ()
 
@@ -217,9 +213,9 @@ class System(ABC, Generic[State, Event, Message, Shown]):
     def tell_departure(
         self, process: int, state: State, event: Event, first: object, second: object
     ) -> str:
-        """Return the error message for a step that has another result when it is repeated.
+        """Return the error message for a nondeterministic step.
 
-        ``first`` and ``second`` are the two results.
+        ``first`` and ``second`` are the different results of two calls with the same arguments.
         """
         return (
             f"step({process}, {state!r}, {event!r}) is {first!r} the first time and {second!r} the "
@@ -233,7 +229,7 @@ class System(ABC, Generic[State, Event, Message, Shown]):
     def remarks(
         self, events: Collection[Event], happened: Collection[Event], sent: Collection[Message]
     ) -> Iterable[str]:
-        """Yield a sentence for each likely mistake in the protocol, once all states were searched.
+        """Yield a sentence for each likely mistake in the protocol, after a complete search.
 
         Args:
             events: all events.
@@ -256,10 +252,10 @@ class System(ABC, Generic[State, Event, Message, Shown]):
         return kind_of(event)
 
     def handlers(self, sent: Collection[Message]) -> Iterable[str]:
-        """Return the names of events that the report on random runs lists even with a count of 0.
+        """Return the :meth:`handler` names that the report on random runs always lists.
 
-        Each name is one that :meth:`handler` can return.  Events with other names are listed only
-        if they happened.  ``sent`` has the messages that were sent in the random runs.
+        Other handlers are listed only if they ran at least once.  ``sent`` contains the messages
+        that were sent in the random runs.
         """
         return ()
 
@@ -271,19 +267,18 @@ class System(ABC, Generic[State, Event, Message, Shown]):
         return None
 
     def is_progress(self, event: Event) -> bool:
-        """Return whether every fair run must take ``event`` if the event stays possible for ever.
+        """Return whether ``event`` is weakly fair: it must happen if it stays enabled forever.
 
         Return False for messages of faulty processes, since a faulty process may stay silent.  A
-        run can end in a state in which only events with the result False are possible.
+        run can end in a state where this method is False for all enabled events.
         """
         return True
 
     def occurrence(self, event: Event) -> Hashable:
-        """Return a value that ``event`` shares with the other outcomes of the same random choice.
+        """Return a key that ``event`` shares with the other outcomes of the same random choice.
 
-        For example, heads and tails of one coin are two events with the same value.  Then a fair
-        run must take one of the two events, but need not take both.  By default, every event has a
-        value of its own.
+        For example, heads and tails of one coin are two events with the same key.  A fair run must
+        take one of them, but need not take both.  By default, every event has its own key.
         """
         return event
 
@@ -314,23 +309,21 @@ class System(ABC, Generic[State, Event, Message, Shown]):
     def heeds(self, process: int, state: State, message: Message) -> bool:
         """Return whether ``message`` can have an effect on ``process`` in ``state`` or later.
 
-        The search removes a message from its states once no process can react to it, and so has
-        fewer states to visit.  If you are not sure, return True.
+        The search forgets a message once no process heeds it, which leaves fewer states to visit.
+        If in doubt, return True.
         """
         return True
 
     def alike(self) -> Alike[Message] | None:
-        """Return which processes look interchangeable, such as voters that run the same code.
+        """Return the candidates for symmetry reduction, such as voters that run the same code.
 
-        The search then tests whether they are.  Return None if every process is different.
+        The search tests whether they really are interchangeable.  Return None if all processes
+        differ.
         """
         return None
 
     def listener(self, process: int) -> Listener[State, Event] | None:
-        """Return a filter for events without an effect, so that the search tries fewer events.
-
-        Return None for no filter.
-        """
+        """Return a filter that lets the search skip events without an effect, or None."""
         return None
 
     def in_scope(self, process: int, state: State) -> bool:
@@ -348,14 +341,14 @@ its decisions."""
 
 
 class Observer(Protocol[ShownIn, Seen]):
-    """An interface for the object that checks the properties during a search.
+    """The interface of the object that checks the properties during a search.
 
-    A step can show something to the observer, such as a decision.  For each process, the observer
-    keeps an *observation*, such as the set of all decisions so far.  It judges the properties by
-    these observations alone.
+    A step can show a value to the observer, such as a decision.  For each process, the observer
+    keeps an *observation*, such as the set of all decisions so far, and it evaluates the properties
+    on these observations alone.
 
-    States of the search differ if their observations differ.  So the less an observer remembers,
-    the fewer states there are.
+    Observations are part of the search state, so the less an observer remembers, the fewer states
+    there are.
     """
 
     @property
@@ -364,36 +357,31 @@ class Observer(Protocol[ShownIn, Seen]):
         ...
 
     def start(self) -> Seen:
-        """Return what this observer remembers of a process at first, such as an empty set."""
+        """Return the initial observation of a process, such as an empty set."""
         ...
 
     def observe(self, seen: Seen, shown: ShownIn) -> Seen:
-        """Return what this observer remembers of a process after a step, such as all its decisions.
-
-        ``seen`` is what this observer has remembered before the step, and ``shown`` is the
-        :attr:`Outcome.shown` of the step.
-        """
+        """Return the observation ``seen`` of a process, updated with a step's ``shown`` value."""
         ...
 
     def broken(self, seen: Sequence[Seen], *, stuck: bool) -> Sequence[str]:
         """Return the names of the properties that are violated.
 
         Args:
-            seen: for each process, what the observer remembers of it.
-            stuck: True to judge the properties about the end of runs, because the run can end in
-                this state; False to judge all other properties.
+            seen: the observation of each process.
+            stuck: True to check the properties about the end of runs (the run can end in this
+                state); False to check the invariants.
         """
         ...
 
 
 EverSeen: TypeAlias = frozenset[Shown]
-"""The set of every :attr:`Outcome.shown` of a process so far, such as all its decisions."""
+"""The set of all values that a process has shown so far (:attr:`Outcome.shown`), such as its
+decisions."""
 
 Predicate: TypeAlias = Callable[[Sequence[EverSeen[Shown]]], bool]
-"""A function that returns whether a property holds.
-
-Its argument has a set for each process: every :attr:`Outcome.shown` so far, such as all decisions.
-"""
+"""A function that returns whether a property holds, given the :data:`EverSeen` set of each
+process."""
 
 
 class EverShown(Generic[Shown]):
@@ -411,11 +399,11 @@ class EverShown(Generic[Shown]):
         always: Mapping[str, Predicate[Shown]],
         in_the_end: Mapping[str, Predicate[Shown]] | None = None,
     ) -> None:
-        """Create an observer for properties that are given as functions, by name.
+        """Create an observer from two mappings of property name -> predicate.
 
         Args:
-            always: functions that must return True in every state.
-            in_the_end: functions that must return True in every state in which a run can end.
+            always: invariants, which must hold in every state.
+            in_the_end: predicates that must hold in every state in which a run can end.
         """
         self._always = dict(always)
         self._in_the_end = dict(in_the_end or {})
@@ -431,32 +419,32 @@ class EverShown(Generic[Shown]):
         return tuple(self._in_the_end)
 
     def only(self, names: Collection[str]) -> "EverShown[Shown]":
-        """Return an observer that judges only the properties ``names``."""
+        """Return an observer that checks only the properties ``names``."""
         return EverShown(
             {name: holds for name, holds in self._always.items() if name in names},
             {name: holds for name, holds in self._in_the_end.items() if name in names},
         )
 
     def start(self) -> EverSeen[Shown]:
-        """Return an empty set, which is what this observer remembers of a process at first."""
+        """Return the initial observation of a process: the empty set."""
         return frozenset()
 
     def observe(self, seen: EverSeen[Shown], shown: Shown) -> EverSeen[Shown]:
-        """Return the set ``seen`` with one more element, such as a process's latest decision."""
+        """Return the set ``seen`` with ``shown`` added."""
         return seen | {shown}
 
     def broken(self, seen: Sequence[EverSeen[Shown]], *, stuck: bool) -> Sequence[str]:
-        """Return the names of the properties whose functions return False.
+        """Return the names of the violated properties.
 
-        If ``stuck`` is True, only properties about the end of runs are judged, else only the
-        others.
+        Checks the ``in_the_end`` properties if ``stuck`` is True, and the ``always`` ones
+        otherwise.
         """
         judged = self._in_the_end if stuck else self._always
         return [name for name, holds in judged.items() if not truth_value(name, holds(seen))]
 
 
 def require_known(names: Collection[str], properties: Collection[str]) -> None:
-    """Check that ``properties`` has all ``names``.
+    """Check that ``properties`` contains all ``names``.
 
     Raises:
         ModelError: a name is unknown.
@@ -468,11 +456,10 @@ def require_known(names: Collection[str], properties: Collection[str]) -> None:
 
 
 def truth_value(name: str, found: object) -> bool:
-    """Convert what the function of a property has returned to True or False.
+    """Convert ``found``, the return value of the property ``name``, to a bool.
 
     Raises:
-        ModelError: the function has returned a generator or another function, which would always
-            count as true.
+        ModelError: ``found`` is an iterator or a callable, which would always count as true.
     """
     if isinstance(found, Iterator) or callable(found):
         raise ModelError(
@@ -490,12 +477,12 @@ class ProcessDelivery(NamedTuple, Generic[Event]):
 
 
 class ViolatingRun(NamedTuple, Generic[Event]):
-    """A run that violates a property.
+    """A counterexample: a run that violates a property.
 
     Attributes:
         deliveries: the events of the run, in their order.
         initial: the state in which each process begins.
-        for_ever: the events that repeat for ever after ``deliveries``; empty if the run ends.
+        for_ever: the events that repeat forever after ``deliveries``; empty if the run ends.
     """
 
     property_name: str
@@ -511,10 +498,10 @@ class Exploration(NamedTuple, Generic[Event]):
         states: the number of global states that were reached; each combines the states of all
             processes.
         transitions: the number of steps from these states.
-        depth: the largest distance of a state from the initial states, in steps.
-        counterexamples: a shortest violating run for each violated property, by name.
-        complete: whether the search came to its end; False if it was stopped early, for example by
-            a time limit.
+        depth: the maximum distance of a state from the initial states, in steps.
+        counterexamples: name of a violated property -> a shortest run that violates it.
+        complete: whether the search finished; False if it was stopped early, for example by a time
+            limit.
         covered: all runs with fewer events than this number were checked, even if the search was
             stopped early.
         beyond: whether some run leaves the bounds of the search, so that its continuation is not

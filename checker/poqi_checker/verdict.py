@@ -5,7 +5,7 @@ from enum import Enum
 
 
 class Verdict(Enum):
-    """Whether a property holds; ``UNDETERMINED`` if the search could not find out."""
+    """Whether a property holds; ``UNDETERMINED`` if the search was inconclusive."""
 
     HOLDS = "holds"
     VIOLATED = "violated"
@@ -13,7 +13,7 @@ class Verdict(Enum):
 
     @staticmethod
     def of_all(verdicts: Iterable["Verdict"]) -> "Verdict":
-        """Return the worst of some verdicts: violated, else undetermined, else holds."""
+        """Return the worst of ``verdicts``, in the order violated, undetermined, holds."""
         found = set(verdicts)
         for verdict in (Verdict.VIOLATED, Verdict.UNDETERMINED):
             if verdict in found:

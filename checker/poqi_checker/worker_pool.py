@@ -1,4 +1,4 @@
-"""Start worker processes, and end them on Ctrl-C or when the process that started them dies."""
+"""Start worker processes, and stop them on Ctrl-C or when their parent dies."""
 
 import multiprocessing
 import os
@@ -23,17 +23,17 @@ Given = TypeVarTuple("Given")
 def worker_pool(
     workers: int, begin: Callable[[*Given], None], *given: *Given
 ) -> Iterator["ProcessPoolExecutor | None"]:
-    """Start worker processes as forks of this one, each of which first calls ``begin(*given)``.
+    """Yield a pool of forked worker processes, each initialized with ``begin(*given)``.
 
-    An exception in the ``with`` block kills the workers, so that nobody waits for them.  The pool
-    is None if one worker is enough or this process cannot fork: Windows has no forks, and some
-    containers lack the shared memory that a pool needs.
+    Yields None if ``workers`` is 1 or this process cannot fork: Windows has no ``fork``, and some
+    containers lack the shared memory that a pool needs.  An exception in the ``with`` block kills
+    the workers instead of waiting for them.
     """
     context = fork_context() if workers > 1 else None
     if context is None:
         yield None
         return
-    # This import takes time, so a single worker does without it.
+    # Lazy import: it is slow, and a single worker does not need it.
     from concurrent.futures import ProcessPoolExecutor
 
     pool = ProcessPoolExecutor(workers, context, begin, given)
@@ -49,7 +49,7 @@ def worker_pool(
 
 
 def fork_context() -> BaseContext | None:
-    """Return the context of :mod:`multiprocessing` that forks processes; None if it cannot fork."""
+    """Return the ``fork`` context of :mod:`multiprocessing`; None if it is unavailable."""
     if not hasattr(os, "fork"):
         return None
     context = multiprocessing.get_context("fork")
