@@ -1,4 +1,4 @@
-"""Searches for violations and endless runs in plain Python; ``compiled/`` has the fast ones.
+"""Safety and liveness searches in plain Python; ``compiled/`` has the fast ones.
 
-Nothing in this folder knows PoQI.  Begin with ``transition_table.py``, then read ``search.py``.
+Nothing in this folder is specific to PoQI.  Read ``transition_table.py`` first, then ``search.py``.
 """

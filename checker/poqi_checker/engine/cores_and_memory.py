@@ -1,4 +1,4 @@
-"""How many cores and how much memory a search may use if the user sets no limit.
+"""Default limits on the cores and the memory that a search may use.
 
 A container or a batch system often allows less than the machine has.
 """
@@ -11,8 +11,7 @@ from pathlib import Path
 import psutil
 
 _CONTROL_GROUPS, _GROUPS_OF_THIS_PROCESS = Path("/sys/fs/cgroup"), Path("/proc/self/cgroup")
-"""The folder where Linux keeps the limits of control groups, and the file that names the groups of
-this process."""
+"""The root of Linux's cgroup file system, and the file that lists the cgroups of this process."""
 
 
 def cores() -> int:
@@ -26,7 +25,7 @@ def cores() -> int:
 
 
 def occupied_kibibytes() -> int:
-    """Return the memory that this process occupies now, in KiB."""
+    """Return the resident memory of this process, in KiB."""
     return int(psutil.Process().memory_info().rss) // 1024
 
 
@@ -43,14 +42,14 @@ def affordable_mebibytes() -> int:
 
 
 def share_of_memory(mebibytes: int, processes: int) -> int:
-    """Return the KiB that each of several processes may occupy: an equal part of ``mebibytes``."""
+    """Divide ``mebibytes`` equally among ``processes``, and return one share in KiB."""
     return mebibytes * 1024 // processes
 
 
 def _limits(*names: str) -> Iterator[list[int]]:
-    """Yield the numbers in the files ``names``, for each control group of this process.
+    """Yield the numbers in the files ``names``, for each cgroup of this process and its ancestors.
 
-    A group is left out if one of its files is missing or has the word "max", which means no limit.
+    A cgroup is skipped if one of the files is missing or says "max" (no limit).
     """
     if not _GROUPS_OF_THIS_PROCESS.exists():
         return

@@ -1,16 +1,14 @@
-"""Random runs that are steered towards likely violations.
+"""Directed random walks: random runs that are steered towards likely violations.
 
-If all steps were equally likely, few random runs (*walks*) would find a violation.  Nodes would
-usually time out before enough messages arrive.  And after an early decision of one node, the other
-nodes would usually decide the same.  So
+Uniformly random walks rarely find a violation.  Nodes usually time out before enough messages
+arrive, and once one node has decided, the others usually decide the same.  Therefore:
 
-- a walk begins in a state in which an earlier walk has found something new, such as a first
-  decision,
-- in a walk, most messages arrive first, then nodes time out, and decisions come last,
-- in every state, the walk tests whether one more step of one node, or of each of two nodes,
-  violates a property.
+- A walk starts where an earlier walk found something new, such as a first decision.
+- Within a walk, most messages arrive first, timeouts follow, and decisions come last.
+- In every state, the walk tests whether one more step, or one each at two nodes, would violate a
+  property.
 
-Each run that is found really violates a property, but there is usually a shorter one.
+Every run found is a real counterexample, but usually not a shortest one.
 """
 
 from collections import Counter
@@ -32,23 +30,24 @@ from poqi_checker.system import (
 )
 
 _DELAY_OF_LATE_EVENTS, _DELAY_OF_DECISIONS = 15.0, 20.0
-"""The extra delay of events that are late in a walk, and the extra delay of steps that properties
-can observe, such as decisions.
+"""Extra delays for events picked to arrive late, and for steps that properties observe (decisions).
 
-A walk always takes the possible step with the shortest delay.  Delays have no unit.  Every step has
-a random delay between 0 and 1, to which extra delays are added.
+A walk always takes the enabled step with the shortest delay.  Each step's delay is a random number
+between 0 and 1, plus its extra delays.
 """
 _DELAYS_OF_TIMEOUTS = 0.3, 10.0, 10.0
-"""The possible extra delays of timeouts; each walk draws one of them.  A walk always takes the
-possible step with the shortest delay, and every step has a random delay between 0 and 1."""
+"""The possible extra delays of timeouts; each walk draws one.
+
+A walk always takes the enabled step with the shortest delay.  The base delay of a step is random
+between 0 and 1.
+"""
 _SHARES_OF_LATE_EVENTS = 0.0, 0.1, 0.3
-"""The possible shares of events that arrive late in a walk; each walk draws one of them."""
+"""The possible probabilities that an event arrives late; each walk draws one."""
 _STARTING_POINTS_DRAWN = 4
-"""The number of starting points that are drawn for each walk.  The walk begins at the starting
-point that was used least often."""
+"""The number of candidate starting points drawn per walk; the least used one is chosen."""
 _STARTING_POINTS_STORED = 50
-"""The greatest number of states that are stored for each new combination of messages and decisions,
-so that later walks can begin there."""
+"""The maximum number of starting points stored per discovery (a combination of newly sent messages
+and observations, such as decisions)."""
 
 
 _Step: TypeAlias = tuple[int, Edge]
@@ -73,8 +72,8 @@ class DirectedWalks(Generic[State, Event, Message, Shown, Seen]):
         self._system, self._random = tables.system, random
         self._processes = Processes(tables, observer)
         self._starting_points: dict[Hashable, list[_WalkState]] = {}
-        """For each new combination of messages and decisions: the first states in which walks found
-        it.  Later walks can begin there."""
+        """States from which later walks can start, by discovery.  A discovery is a pair: the newly
+        sent messages, and the observations of all processes."""
         self._discoveries: list[Hashable] = []
         self._times_used: Counter[Hashable] = Counter()
         self._kinds: dict[tuple[int, int, int], int] = {}
@@ -89,7 +88,7 @@ class DirectedWalks(Generic[State, Event, Message, Shown, Seen]):
             stored.append(state)
 
     def walk(self) -> ViolatingRun[Event] | None:
-        """Make a random walk; return a run that violates a property, or None if none is found.
+        """Take one random walk, and return the counterexample that it finds, or None.
 
         The walk ends if no step is possible, or if it returns to an earlier state.
         """
@@ -111,11 +110,7 @@ class DirectedWalks(Generic[State, Event, Message, Shown, Seen]):
         return None
 
     def _begin(self) -> _WalkState:
-        """Choose the state in which the next walk begins.
-
-        An earlier walk has found something new in this state.  States that were chosen rarely so
-        far are preferred.
-        """
+        """Choose where the next walk starts, preferring rarely used starting points."""
         drawn = [self._random.choice(self._discoveries) for _ in range(_STARTING_POINTS_DRAWN)]
         discovery = min(drawn, key=lambda one: self._times_used[one])
         self._times_used[discovery] += 1
@@ -141,14 +136,11 @@ class DirectedWalks(Generic[State, Event, Message, Shown, Seen]):
         return delay
 
     def _kind(self, process: int, here: int, target: int) -> int:
-        """Return which kind of step leads a process from the local state ``here`` to ``target``.
+        """Classify the step of ``process`` from the local state ``here`` to ``target``.
 
-        The result is
-
-        - 2 if the step shows something to the observer that checks the properties, such as a
-          decision,
-        - 1 if the process enters another stage, such as the next view (:meth:`System.stage`),
-        - 0 for any other step.
+        - 2: the step shows something new to the :class:`.Observer`, such as a decision.
+        - 1: the process enters another stage, such as the next view (:meth:`System.stage`).
+        - 0: any other step.
         """
         key = process, here, target
         if key not in self._kinds:
@@ -170,10 +162,9 @@ class DirectedWalks(Generic[State, Event, Message, Shown, Seen]):
         return tuple([one.seen_number[local] for one, local in zip(automata, vector, strict=True)])
 
     def _violated(self, state: _WalkState, steps: Sequence[_Step]) -> ViolatingRun[Event] | None:
-        """Return a run that violates a property at ``state`` or very soon after; None if none does.
+        """Return a counterexample that ends at ``state`` or just after it; None if there is none.
 
-        "Very soon" means after one more step of one process, or of each of two processes.
-        ``steps`` has the steps that are possible at ``state``.
+        The lookahead tries the enabled ``steps`` singly, and in pairs at different processes.
         """
         showing: dict[tuple[int, int], _Step] = {}
         for process, edge in steps:

@@ -1,9 +1,8 @@
-"""Find out where a run can end: each process waits for ever, or repeats a cycle of its states."""
+"""Find where a run can end: each process waits forever, or repeats a fair cycle."""
 
-# Each process can be examined alone.  There are finitely many messages, and a message that was sent
-# stays available.  So from some moment on, nobody sends a message that is new, and no process can
-# influence another one.  The same is true of what processes show to the observer, if the observer
-# only collects it.
+# Each process can be examined alone.  There are finitely many messages, and a sent message stays
+# available.  So eventually nobody sends a new message, and no process can influence another.
+# Likewise, processes eventually show nothing new to an observer that only collects values.
 
 from collections.abc import Sequence
 from typing import Generic
@@ -14,7 +13,7 @@ from poqi_checker.system import Event, Message, ProcessDelivery, Seen, Shown, St
 
 
 class EndStates(Generic[State, Event, Message, Shown, Seen]):
-    """The local states in which a process can stay for ever, and the cycles that it can repeat.
+    """The local states in which a process can stay forever, and the cycles that it can repeat.
 
     Cycles are considered only if :attr:`Tables.cycles` is True.
     """
@@ -22,11 +21,11 @@ class EndStates(Generic[State, Event, Message, Shown, Seen]):
     def __init__(self, automaton: Automaton[State, Event, Message, Shown, Seen]) -> None:
         self._automaton = automaton
         self._known: dict[int, dict[int, frozenset[int] | None]] = {}
-        """For each bit mask of the messages sent, and for each local state of the process: the
-        local states on fair cycles through this state; None if there is no fair cycle."""
+        """Cache of fair cycles: ``_known[sent mask][local state]`` is the state's strongly
+        connected component, or None if the component contains no fair cycle."""
 
     def can_stay(self, local: int, available: int) -> bool:
-        """Return whether the process can stay in ``local``, or keep coming back to it, for ever.
+        """Return whether the process can stay in ``local``, or keep coming back to it, forever.
 
         ``available`` is the bit mask of the messages that all processes have sent.
         """
@@ -62,7 +61,7 @@ class EndStates(Generic[State, Event, Message, Shown, Seen]):
     def fair_cycle(self, local: int, available: int) -> Sequence[GraphEdge[int]]:
         """Return the edges of a fair cycle from the local state ``local`` back to it.
 
-        The result is empty if the process can simply wait in this state for ever.  ``available`` is
+        The result is empty if the process can simply wait in this state forever.  ``available`` is
         the bit mask of the messages that all processes have sent.
         """
         cycle = self._states_on_cycle(local, available) or frozenset((local,))
@@ -74,10 +73,9 @@ def endless_cycles(
     end_states: Sequence[EndStates[State, Event, Message, Shown, Seen]],
     vector: Vector,
 ) -> list[ProcessDelivery[Event]]:
-    """Return the events of a cycle that leads from the global state ``vector`` back to it.
+    """Return the events of a fair cycle from the global state ``vector`` back to itself.
 
-    The processes can repeat these events for ever.  The result is empty if all processes can simply
-    wait in this state for ever.
+    The result is empty if all processes can simply wait in this state forever.
     """
     sent = processes.sent(vector)
     return [

@@ -1,8 +1,7 @@
-"""Decide whether weak fairness lets a run repeat a cycle for ever, and find the steps of the cycle.
+"""Weak fairness: decide whether a run can repeat a cycle forever, and find that cycle.
 
-Weak fairness demands that a step which stays possible for ever is eventually taken.  So a run
-cannot repeat a cycle for ever if some step is possible in every state of the cycle, but never
-taken.
+Weak fairness demands that a step which stays enabled forever is eventually taken.  So a cycle is
+unfair if some step is enabled in all of its states but never taken.
 """
 
 from collections.abc import Callable, Collection, Container, Hashable, Iterable, Iterator, Sequence
@@ -18,8 +17,8 @@ class GraphEdge(NamedTuple, Generic[Vertex]):
         event: the number of the event; edges from other vertices can have the same event.
         occurrence: a number that the event shares with the other outcomes of the same random
             choice, such as heads and tails of a coin.
-        progress: whether fairness demands the event: if events with this ``occurrence`` stay
-            possible for ever, one of them must happen.
+        progress: whether weak fairness applies: if events with this ``occurrence`` stay enabled
+            forever, one of them must happen.
         target: the vertex to which the edge leads.
     """
 
@@ -36,13 +35,12 @@ Moves: TypeAlias = Callable[[Vertex], Sequence[GraphEdge[Vertex]]]
 def strong_components(
     start: Vertex, following: Callable[[Vertex], Iterable[Vertex]], known: Collection[Vertex]
 ) -> Iterator[list[Vertex]]:
-    """Yield the strongly connected components that can be reached from ``start``.
+    """Yield the strongly connected components reachable from ``start``.
 
-    A component comes after all components that it leads to.  This is R. Tarjan's algorithm (1972)
-    without recursion.
+    Uses an iterative form of Tarjan's algorithm (1972), so components come in reverse topological
+    order.
 
-    Vertices in ``known`` are left out.  If a vertex is in ``known``, all vertices that can be
-    reached from it must be in ``known``, too.
+    Vertices in ``known`` are skipped.  Everything reachable from them must be in ``known``, too.
     """
     number = {start: 0}
     lowest = {start: 0}
@@ -72,19 +70,18 @@ def strong_components(
 
 
 def demanded_choices(moves: Iterable[GraphEdge[Vertex]]) -> frozenset[int]:
-    """Return the random choices in ``moves`` that fairness demands, such as tossing a coin.
+    """Return the occurrences (:class:`GraphEdge`) in ``moves`` to which weak fairness applies.
 
-    If a demanded choice stays possible for ever, a fair run must make it.  An ordinary event counts
-    as a choice with one outcome.  The result has the :attr:`GraphEdge.occurrence` of each choice.
+    An occurrence identifies a random choice, such as a coin toss; an ordinary event is a choice
+    with one outcome.  A fair run must make each returned choice if it stays enabled forever.
     """
     return frozenset(move.occurrence for move in moves if move.progress)
 
 
 def is_fair(component: Collection[Vertex], moves: Moves[Vertex]) -> bool:
-    """Return whether a fair run can stay in a strongly connected component for ever.
+    """Return whether a fair run can stay in a strongly connected component forever.
 
-    The run must leave if fairness demands an event that is possible at every vertex of the
-    component, and that always leads to another component.
+    False if some weakly fair event is enabled at every vertex and always leaves the component.
     """
     owed: frozenset[int] | None = None
     made: set[int] = set()
@@ -126,10 +123,7 @@ def _shortest_path(
     moves: Moves[Vertex],
     is_last: Callable[[GraphEdge[Vertex]], bool],
 ) -> list[GraphEdge[Vertex]]:
-    """Return the shortest path from ``start`` in ``component`` that ends with a wanted edge.
-
-    ``is_last`` returns whether an edge is wanted.
-    """
+    """Return a shortest path in ``component`` from ``start`` whose last edge meets ``is_last``."""
     paths: dict[Vertex, list[GraphEdge[Vertex]]] = {start: []}
     queue = [start]
     for here in queue:

@@ -1,4 +1,4 @@
-"""The simplest search, with which others are compared: every order of events, in plain Python."""
+"""The unreduced reference search: all interleavings of events, in plain Python."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Generic
@@ -10,7 +10,7 @@ from poqi_checker.system import Event, Message, Observer, ProcessDelivery, Seen,
 
 
 class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Shown, Seen]):
-    """The steps of an asynchronous network in which one event happens at a time, at any process."""
+    """The state space of an asynchronous network in which a step is one event at any process."""
 
     def __init__(
         self, tables: Tables[State, Event, Message, Shown], observer: Observer[Shown, Seen]
@@ -21,7 +21,7 @@ class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Sh
 
     @property
     def observer(self) -> Observer[Shown, Seen]:
-        """The observer that judges the properties."""
+        """The :class:`.Observer`."""
         return self.processes.observer
 
     @property
@@ -36,7 +36,8 @@ class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Sh
     def successors(self, vector: Vector, events: int) -> Successors[Vector]:
         """Return the global states after one event at any process.
 
-        :meth:`.StateSpace.successors` explains ``events``.
+        Every step is a single event, so the result is empty if ``events`` is 0 (see
+        :meth:`.StateSpace.successors`).
         """
         if not events:
             return Successors((), more=True)
@@ -55,10 +56,10 @@ class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Sh
     def violations(
         self, vector: Vector, cost: int, bounds: Mapping[str, int]
     ) -> Iterator[tuple[str, int]]:
-        """Yield the properties that are violated in the state ``vector``, each with ``cost``.
+        """Yield ``(property name, cost)`` for each property that the state ``vector`` violates.
 
-        ``cost`` is the number of events before ``vector``.  A property about the end of runs is
-        violated only if a run can end in ``vector``.
+        ``cost`` is the number of events that lead to ``vector``.  A property about the end of runs
+        is violated only if a run can end in ``vector``.
         """
         broken = self.processes.broken(vector)
         for name in broken.always:
@@ -77,7 +78,7 @@ class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Sh
         )
 
     def run(self, vectors: Sequence[Vector], violated: str) -> Sequence[ProcessDelivery[Event]]:
-        """Return an event for each step from a state in ``vectors`` to the next one."""
+        """Return the events that lead along the path of global states ``vectors``."""
         return self.processes.run(vectors)
 
     def initial_states(self, vector: Vector) -> Sequence[State]:
@@ -87,10 +88,7 @@ class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Sh
     def endless_events(
         self, vectors: Sequence[Vector], violated: str
     ) -> Sequence[ProcessDelivery[Event]]:
-        """Return the events that repeat for ever after the events that :meth:`run` returns.
-
-        The result is empty if nothing repeats.
-        """
+        """Return the cycle of events that repeats forever after :meth:`run`; empty if none does."""
         if violated in self.processes.broken(vectors[-1]).always:
             return ()
         return endless_cycles(self.processes, self._end_states, vectors[-1])

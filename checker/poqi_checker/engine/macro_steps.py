@@ -1,16 +1,16 @@
-"""Macro-steps: combine events of a process into one step if no other process observes them.
+"""Partial-order reduction with macro-steps: merge events that no other process can observe.
 
-An event is *visible* if its process sends a new message, or shows something new to the observer
-that checks the properties.  All other events are *invisible*: no other process can observe whether
-and when they happen.  So an invisible event can wait until just before the next visible event of
-its process.  If no visible event follows, the invisible one need not happen at all.
+An event is *visible* if its process sends a new message, or shows something new to the
+:class:`.Observer`.  All other events are *invisible*: no other process can tell whether or when
+they happen.  So an invisible event can be postponed until just before the next visible event of its
+process, or dropped if there is none.
 
-A *macro-step* is a series of events at one process: some invisible ones, and then a visible one.
-For every run there is a run of macro-steps that has the same visible events and is not longer.  So
-it is enough to search the runs of macro-steps.
+A *macro-step* is a sequence of events at one process: any number of invisible ones, then a visible
+one.  For every run there is a run of macro-steps that has the same visible events and is not
+longer.  So it is enough to search the runs of macro-steps.
 
-Some macro-steps and messages are left out because others make them superfluous.
-``docs/reductions.md`` explains which, and why no violation is lost.
+The search also skips dominated macro-steps, and forgets messages that no process needs any more.
+``docs/reductions.md`` explains why no violation is lost.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -25,9 +25,10 @@ from poqi_checker.system import Event, Message, Observer, ProcessDelivery, Seen,
 
 
 class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
-    """All macro-steps of one process from one of its local states, the shortest ones first.
+    """The macro-steps of one process from one local state, computed lazily in order of length.
 
-    A macro-step is a series of events at one process, of which only the last is visible to others.
+    A macro-step is a sequence of events at one process, of which only the last is visible to
+    others.
     """
 
     def __init__(
@@ -41,9 +42,7 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
         self._distances = {local: 0}
         self._layers = [[local]]
         self._targets: list[list[int]] = []
-        """At index n: the local states that the search must explore after macro-steps of n + 1
-        events.  A macro-step is a series of events at one process, of which only the last is
-        visible to others."""
+        """At index n: the local states to explore after macro-steps of n + 1 events."""
         self._all_targets: set[int] = set()
         self._events_to_end: int | None = None
         self.beyond = not automaton.in_scope[local]
@@ -58,11 +57,7 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
         ]
 
     def _extend(self, macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]") -> None:
-        """Find the macro-steps that have one event more than the longest ones found so far.
-
-        A macro-step is a series of events at one process, of which only the last is visible to
-        others.
-        """
+        """Compute the macro-steps that are one event longer than those found so far."""
         check_budget(len(self._distances))
         depth = len(self._targets)
         automaton, missing = self._automaton, ~self._available
@@ -91,12 +86,11 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
         found: list[int],
         depth: int,
     ) -> list[int]:
-        """Return the local states in ``found`` that the search must explore.
+        """Return the local states in ``found`` that are not dominated.
 
-        ``found`` has the states after macro-steps of ``depth`` + 1 events.  Some of these states
-        can also be reached in another way: by a shorter macro-step, followed by events that no
-        other process observes.  If this takes up to ``depth`` + 1 events in total, the state is
-        left out.
+        ``found`` contains the targets of macro-steps of ``depth`` + 1 events.  A target is
+        *dominated* if it can also be reached, within that many events, by a shorter macro-step
+        followed by invisible events.
         """
         left = found
         for earlier, layer in enumerate(self._targets):
@@ -114,11 +108,9 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
     def targets(
         self, macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]", depth: int
     ) -> list[int] | None:
-        """Return the local states to explore after a macro-step of ``depth`` + 1 events.
+        """Return the local states to explore after the macro-steps of ``depth`` + 1 events.
 
-        A macro-step is a series of events at one process, of which only the last is visible to
-        others.  The macro-step begins in the local state for which this object was created.  The
-        result is None if all macro-steps are shorter.
+        Returns None if all macro-steps are shorter.
         """
         while len(self._targets) <= depth:
             if not self._layers[len(self._targets)]:
@@ -132,11 +124,10 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
         local: int,
         deliveries: int,
     ) -> bool:
-        """Return whether the process can get to the local state ``local`` unnoticed.
+        """Return whether at most ``deliveries`` invisible events lead to the local state ``local``.
 
-        The process begins in the local state for which this object was created.  It may take up to
-        ``deliveries`` events.  These events must not send a new message, or show something new to
-        the observer that checks the properties.
+        An event is invisible if it sends no new message and shows nothing new to the
+        :class:`.Observer`.
         """
         while len(self._layers) <= deliveries and self._layers[-1]:
             self._extend(macros)
@@ -146,14 +137,10 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
     def events_to_end(
         self, macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]", within: int | None
     ) -> int | None:
-        """Return the least number of events after which the process can stay in its state for ever.
+        """Return the minimum number of invisible events to an end state; None if none is reachable.
 
-        Coming back to this state again and again counts, too.  All events must be invisible to
-        other processes and to properties.  The result is None if no number of such events is
-        enough.
-
-        ``within`` is a limit that saves time: the result may also be None if ``within`` events or
-        more are needed.
+        In an end state, the process can wait or cycle forever.  To save time, the result may also
+        be None if ``within`` events or more are needed.
         """
         while self._events_to_end is None and self._layers[-1]:
             if within is not None and len(self._targets) >= within:
@@ -164,10 +151,10 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
     def path(
         self, macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]", target: int | None
     ) -> list[Edge]:
-        """Return the shortest path of events to the local state ``target``.
+        """Return the edges of a shortest macro-step to the local state ``target``.
 
-        If ``target`` is None, the path leads to the nearest state in which the process can stay for
-        ever.
+        If ``target`` is None, return the invisible edges to the nearest state in which the process
+        can stay forever.
         """
         start = self._layers[0][0]
         trails: dict[int, list[Edge]] = {start: []}
@@ -187,9 +174,10 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
 
 
 class ProcessMacroSteps(Generic[State, Event, Message, Shown, Seen]):
-    """The macro-steps of one process, each computed once, when it is first needed.
+    """A cache of the macro-steps of one process, filled on demand.
 
-    A macro-step is a series of events at one process, of which only the last is visible to others.
+    A macro-step is a sequence of events at one process, of which only the last is visible to
+    others.
     """
 
     def __init__(self, automaton: Automaton[State, Event, Message, Shown, Seen]) -> None:
@@ -207,10 +195,9 @@ class ProcessMacroSteps(Generic[State, Event, Message, Shown, Seen]):
     def starting_at(
         self, local: int, available: int
     ) -> MacroStepsFrom[State, Event, Message, Shown, Seen]:
-        """Return the macro-steps that can begin in the local state ``local``.
+        """Return the macro-steps from the local state ``local``.
 
-        A macro-step is a series of events at one process, of which only the last is visible to
-        others.  ``available`` is the bit mask of the messages that all processes have sent.
+        ``available`` is the bit mask of the messages that all processes have sent.
         """
         relevant = available & self.automaton.relevant_messages(local)
         key = local, relevant
@@ -221,10 +208,10 @@ class ProcessMacroSteps(Generic[State, Event, Message, Shown, Seen]):
 
 
 class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown, Seen]):
-    """The steps of an asynchronous network in which one process at a time makes a macro-step.
+    """The state space of an asynchronous network under partial-order reduction.
 
-    A macro-step is a series of events at one process, of which only the last is visible to others.
-    A search of macro-steps finds the same violations as a search of all orders of events, with
+    Each step is a macro-step: a sequence of events at one process, of which only the last is
+    visible to others.  The search finds the same violations as with all interleavings, but visits
     fewer states.
     """
 
@@ -233,14 +220,14 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
     ) -> None:
         self.processes = Processes(tables, observer)
         self._forgets = not tables.cycles
-        """True to remove a message from a global state once no process can react to it any more.
-        If processes can repeat cycles, messages stay: a message that was removed would seem to be
-        new whenever a process sends it again."""
+        """Whether to remove a message from a global state once no process can react to it.  False
+        if processes can cycle, because a removed message would look new each time it is sent
+        again."""
         self._macros = [ProcessMacroSteps(automaton) for automaton in self.processes.automata]
 
     @property
     def observer(self) -> Observer[Shown, Seen]:
-        """The observer that judges the properties."""
+        """The :class:`.Observer` that checks the properties."""
         return self.processes.observer
 
     @property
@@ -253,11 +240,7 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
         return self.processes.initial()
 
     def successors(self, vector: Vector, events: int) -> Successors[Vector]:
-        """Return the global states after one macro-step of exactly ``events`` events.
-
-        A macro-step is a series of events at one process, of which only the last is visible to
-        others.
-        """
+        """Return the global states after one macro-step of exactly ``events`` events."""
         if not events:
             return Successors((), more=True)
         sent, more = self.processes.sent(vector), False
@@ -271,10 +254,9 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
         return Successors(following, more)
 
     def _after(self, vector: Vector, index: int, target: int) -> Vector:
-        """Return the global state after one process has moved to the local state ``target``.
+        """Return ``vector`` after the process at ``index`` has moved to the local state ``target``.
 
-        ``index`` is the index of this process.  Messages that no process can react to any more are
-        removed from the state.
+        With :attr:`_forgets`, messages that no process can react to any more are removed.
         """
         following = (*vector[:index], target, *vector[index + 1 :])
         if not self._forgets:
@@ -292,10 +274,10 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
     def violations(
         self, vector: Vector, cost: int, bounds: Mapping[str, int]
     ) -> Iterator[tuple[str, int]]:
-        """Yield the violated properties, each with the number of events in the violating run.
+        """Yield ``(property name, length of the counterexample)`` for each violated property.
 
-        ``cost`` is the number of events before the global state ``vector``.  For a property about
-        the end of runs, the events from ``vector`` to the end are counted, too.
+        ``cost`` is the number of events that lead to ``vector``.  For a property about the end of
+        runs, the length also includes the events from ``vector`` to the end.
         """
         broken = self.processes.broken(vector)
         for name in broken.always:
@@ -306,12 +288,11 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
                 yield name, total
 
     def _cost_to_end(self, vector: Vector, cost: int, bound: int | None) -> int | None:
-        """Return the number of events in a shortest run that goes through ``vector`` and can end.
+        """Return the length of a shortest run through ``vector`` that ends with invisible events.
 
-        A run can end when no process is obliged to take another step.  After the global state
-        ``vector``, the run may only have events that are invisible to other processes and to
-        properties.  The result is None if there is no such run, or if it has ``bound`` events or
-        more.  ``cost`` is the number of events before ``vector``.
+        The length is ``cost`` (the events that lead to ``vector``) plus the invisible events that
+        bring every process to a state where it can stay forever.  Returns None if there is no such
+        run, or if its length is ``bound`` or more.
         """
         available = self.processes.sent(vector)
         for macros, local in zip(self._macros, vector, strict=True):
@@ -352,10 +333,7 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
     def endless_events(
         self, vectors: Sequence[Vector], violated: str
     ) -> Sequence[ProcessDelivery[Event]]:
-        """Return the events that repeat for ever after the events that :meth:`run` returns.
-
-        The result is empty if nothing repeats.
-        """
+        """Return the cycle of events that repeats forever after :meth:`run`; empty if none does."""
         if violated in self.processes.broken(vectors[-1]).always:
             return ()
         ends = list(vectors[-1])
@@ -366,7 +344,7 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
         return endless_cycles(self.processes, end_states, tuple(ends))
 
     def _step_between(self, before: Vector, after: Vector) -> tuple[int, int]:
-        """Return which process moved between two global states, and its new local state."""
+        """Return ``(process index, new local state)`` for the step from ``before`` to ``after``."""
         available = self.processes.sent(before)
         return next(
             (index, target)

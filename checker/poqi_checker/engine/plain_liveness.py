@@ -1,12 +1,12 @@
-"""Find runs without a required effect, such as an answer, by a search in plain Python.
+"""Liveness checking in plain Python: find fair runs in which a required effect never happens.
 
-A liveness property says that an effect follows a cause, such as an answer that follows each
-request.  The search begins in the states where the cause is true, and follows the steps to states
-without the effect.  The property is violated if a run can stay among these states: either nothing
-more happens, or the run repeats a fair cycle (:mod:`poqi_checker.engine.fair_cycles`).
+A liveness property says that an effect follows a cause, as an answer follows each request.  The
+search starts from the states where the cause holds, and visits only states without the effect.  The
+property is violated if a run can stay among these states: it gets stuck, or repeats a fair cycle
+(:mod:`poqi_checker.engine.fair_cycles`).
 
-:class:`PlainLivenessSearch` searches in plain Python, and ``StateGraph`` in
-:mod:`poqi_checker.engine.compiled.compiled_liveness` in compiled functions.
+The compiled counterpart of :class:`PlainLivenessSearch` is ``StateGraph`` in
+:mod:`poqi_checker.engine.compiled.compiled_liveness`.
 """
 
 from abc import abstractmethod
@@ -24,13 +24,12 @@ Condition: TypeAlias = Callable[[Vector], bool]
 
 
 class Lasso(NamedTuple):
-    """A run that violates a liveness property: it stops, or repeats a cycle for ever.
+    """A counterexample to liveness: a path that ends in a stuck state or in an endless cycle.
 
     Attributes:
         path: the global states from an initial state to the last state, or to the beginning of the
             cycle.
-        cycle: the steps of the cycle, each with the index of its process and the number of its
-            event; empty if the run stops.
+        cycle: the steps of the cycle, as ``(process index, event number)``; empty if the run stops.
     """
 
     path: Sequence[Vector]
@@ -38,7 +37,7 @@ class Lasso(NamedTuple):
 
 
 class LivenessResult(NamedTuple):
-    """The result of looking for a run that violates a liveness property.
+    """The result of a liveness check.
 
     A liveness property says that an effect follows a cause, such as an answer that follows each
     request.
@@ -46,8 +45,8 @@ class LivenessResult(NamedTuple):
     Attributes:
         cause_occurs: whether the cause is true in some global state; True if the property has no
             cause.
-        beyond: whether some run leaves the bounds of the search before the effect, so that it is
-            unknown whether the effect follows.
+        beyond: whether some run leaves the bounds of the search before the effect, so that its
+            outcome is unknown.
         violation: a run that violates the property; None if no run does.
     """
 
@@ -57,10 +56,10 @@ class LivenessResult(NamedTuple):
 
 
 class LivenessSearch(Protocol):
-    """An interface to find violations of liveness properties, once all states are known."""
+    """The interface for checking liveness properties on a fully explored state space."""
 
     def find_missing_effect(self, cause: Condition | None, effect: Condition) -> LivenessResult:
-        """Find a run in which a cause lacks its effect, such as a request without an answer.
+        """Find a fair run in which ``effect`` never follows ``cause``, as in an unanswered request.
 
         Args:
             cause: returns whether the cause is true in a global state; None if the effect must
@@ -68,23 +67,23 @@ class LivenessSearch(Protocol):
             effect: returns whether the effect is true in a global state.
 
         Raises:
-            ExhaustedError: the budget has run out.
+            ExhaustedError: the budget is exhausted.
         """
         ...
 
     def find_unsettled(self, settled: Condition) -> LivenessResult:
-        """Find a run in which the condition ``settled`` never becomes permanently true.
+        """Find a fair run in which the condition ``settled`` never becomes permanently true.
 
-        In such a run, ``settled`` is false at the end, or is false again and again for ever.
+        In such a run, ``settled`` is false in the last state, or false infinitely often.
 
         Raises:
-            ExhaustedError: the budget has run out.
+            ExhaustedError: the budget is exhausted.
         """
         ...
 
 
 class PossibleSteps(Protocol[Event]):
-    """An interface for the steps that are possible in each global state."""
+    """The interface for listing the enabled steps of a global state."""
 
     def moves(self, vector: Vector) -> Iterable[Move]:
         """Return every step that is possible in the global state ``vector``."""
@@ -95,19 +94,19 @@ class PossibleSteps(Protocol[Event]):
         ...
 
     def delivery(self, index: int, event: int) -> ProcessDelivery[Event]:
-        """Return an event, given its number and the index of the process at which it occurs."""
+        """Decode the event number ``event`` of the process at ``index``."""
         ...
 
 
 class JudgedStates(PossibleSteps[Event], Protocol[Event]):
-    """An interface for global states: the possible steps, and the properties that are violated."""
+    """The interface for querying a global state's enabled steps and violated properties."""
 
     def broken(self, vector: Vector) -> BrokenProperties:
         """Return the properties that are violated in the global state ``vector``."""
         ...
 
     def run(self, vectors: Sequence[Vector]) -> Sequence[ProcessDelivery[Event]]:
-        """Return an event for each step from a global state in ``vectors`` to the next one."""
+        """Return the events that lead along the path of global states ``vectors``."""
         ...
 
     def states(self, vector: Vector) -> Sequence[Hashable]:
@@ -122,19 +121,18 @@ class JudgedStateSpace(StateSpace[Vector, Event], JudgedStates[Event]):
     def run(
         self, vectors: Sequence[Vector], violated: str = ""
     ) -> Sequence[ProcessDelivery[Event]]:
-        """Return an event for each step from a global state in ``vectors`` to the next one."""
+        """Return the events that lead along the path of global states ``vectors``."""
 
     @abstractmethod
     def seen(self, vector: Vector) -> Sequence[int]:
-        """Return a number for each process that stands for what the observer remembers of it.
+        """Return, for each process, an ID of what the :class:`.Observer` remembers of it.
 
-        The observer checks the properties.  Two processes that have shown the same to the observer
-        have the same number.
+        Processes that have shown the same to the observer have the same ID.
         """
 
 
 class PlainLivenessSearch(Generic[Event]):
-    """The states of a search in plain Python, to find violations of liveness properties."""
+    """A liveness checker over the states of a finished search, in plain Python."""
 
     def __init__(
         self,
@@ -146,7 +144,7 @@ class PlainLivenessSearch(Generic[Event]):
         self._occurs_finitely = occurs_finitely
 
     def find_missing_effect(self, cause: Condition | None, effect: Condition) -> LivenessResult:
-        """Find a run in which a cause lacks its effect; see :class:`LivenessSearch`."""
+        """Find a fair run in which ``effect`` never follows ``cause`` (:class:`LivenessSearch`)."""
         costs = self._search.costs
         if cause is None:
             sources = [vector for vector, cost in costs.items() if not cost]
@@ -158,9 +156,9 @@ class PlainLivenessSearch(Generic[Event]):
         return LivenessResult(bool(sources), beyond, self._lasso(order, before))
 
     def find_unsettled(self, settled: Condition) -> LivenessResult:
-        """Find a run in which the condition ``settled`` never becomes permanently true.
+        """Find a fair run in which the condition ``settled`` never becomes permanently true.
 
-        In such a run, ``settled`` is false at the end, or is false again and again for ever.
+        In such a run, ``settled`` is false in the last state, or false infinitely often.
         """
         before: dict[Vector, Vector | None] = {
             vector: None for vector, cost in self._search.costs.items() if not cost
@@ -171,10 +169,10 @@ class PlainLivenessSearch(Generic[Event]):
         return LivenessResult(True, beyond, self._lasso(unsettled, before))
 
     def _spread(self, before: dict[Vector, Vector | None], effect: Condition) -> list[Vector]:
-        """Return all global states that can be reached from ``before`` while ``effect`` is false.
+        """Return the states reachable from the keys of ``before`` while ``effect`` stays false.
 
-        States after fewer steps come first.  Each new state is added to ``before`` as a key; its
-        value is the state from which it was reached.
+        The result is in breadth-first order.  Each new state is added to ``before``, which maps it
+        to its predecessor.
         """
         levels: dict[int, list[Vector]] = {}
         for source in before:
@@ -192,10 +190,7 @@ class PlainLivenessSearch(Generic[Event]):
         return order
 
     def _moves(self, vector: Vector) -> list[GraphEdge[Vector]]:
-        """Return the steps from the global state ``vector`` that a run can repeat for ever.
-
-        Steps that change nothing are left out.
-        """
+        """Return the steps from ``vector`` that can be repeated forever, except self-loops."""
         check_budget()  # Each slow loop after a search calls this method.
         processes, moves = len(vector), []
         for index, event, occurrence, progress, target in self._processes.moves(vector):
@@ -209,11 +204,10 @@ class PlainLivenessSearch(Generic[Event]):
     def _lasso(
         self, order: Sequence[Vector], before: Mapping[Vector, Vector | None]
     ) -> Lasso | None:
-        """Return the shortest run that stays among the states in ``before``; None if there is none.
+        """Return the shortest lasso that stays within ``before``; None if there is none.
 
-        ``order`` has the states in which the run may stop, or begin an endless cycle; those
-        nearest to the initial ones come first.  For each state, ``before`` has the state from
-        which it was reached.
+        ``order`` lists the states in which the lasso may stop or begin its cycle, nearest to the
+        initial states first.  ``before`` maps each state to its predecessor.
         """
         homes: dict[Vector, Collection[Vector]] = {}
 

@@ -1,8 +1,8 @@
-"""Decide when the search of a user's own protocol changes from plain Python to compiled code.
+"""When the search of a user's own protocol switches from plain Python to compiled code.
 
-Plain Python explores most protocols completely before the compiled functions are even loaded.
-Plain Python is also faster where only a few states are reached at a time, as in a long chain of
-messages: compiled functions take as long for one such state as for a hundred.
+Plain Python finishes most searches before the compiled functions could even be loaded.  It is also
+faster on a small frontier, as in a long chain of messages: compiled code takes as long for a
+frontier of one state as for a hundred.
 """
 
 import time
@@ -35,26 +35,26 @@ if TYPE_CHECKING:
     )
 
 _FEWEST_STATES = 100
-"""The least number of unexplored states for which compiled code is faster than plain Python."""
+"""The minimum number of frontier states for which compiled code is faster than plain Python."""
 _SECONDS_IN_PYTHON = 0.07
 """Seconds of search in plain Python before compiled functions may take over."""
 _SECONDS_BEFORE_LIVENESS = 0.4
-"""Seconds in plain Python before compiled functions may take over a search for endless runs."""
+"""Seconds of search in plain Python before compiled code may take over, if a liveness check
+follows."""
 
 
 def _are_ready() -> bool:
-    # This import takes time, and most searches end without compiled functions.
+    # Lazy import: it is slow, and most searches finish without compiled code.
     from poqi_checker.engine.compiled.machine_code import are_ready
 
     return are_ready()
 
 
 class FastSearch(Generic[State, Event, Message, Shown, Seen]):
-    """A search of every order of events: in plain Python first, then in compiled functions.
+    """A search of all interleavings that starts in plain Python and may switch to compiled code.
 
     Attributes:
-        processes: an object for all processes.  It can convert the numbers in a global state back
-            to the state of each process.
+        processes: decodes the numbers in a global state into the state of each process.
     """
 
     def __init__(
@@ -69,12 +69,11 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         """Prepare a search.
 
         Args:
-            tables: the steps of the processes.
-            observer: the observer that judges the properties.
+            tables: the transition tables of the processes.
+            observer: the observer that checks the properties.
             for_liveness: whether :meth:`liveness_search` will be called after the search.
-            saved: a folder from which to continue the search, and in which to save its states; None
-                for no folder.
-            alike: the processes to test for symmetry; None for no test.
+            saved: the checkpoint to resume from and to save to; None for no checkpoints.
+            alike: the candidates for symmetry reduction; None for no reduction.
         """
         self._saved, self._alike = saved, alike
         self._seconds_in_python = _SECONDS_BEFORE_LIVENESS if for_liveness else _SECONDS_IN_PYTHON
@@ -95,7 +94,7 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         limits: Mapping[str, int],
         on_violation: Callable[[ViolatingRun[Event]], object] = lambda found: None,
     ) -> Exploration[Event]:
-        """Explore every order of events; the arguments are those of :meth:`.Search.explore`."""
+        """Explore all interleavings; the arguments are those of :meth:`.Search.explore`."""
         unfinished = None if self._saved is None else self._saved.load(self._tables, self.processes)
         if unfinished is not None:
             return self._go_on(unfinished, budget, limits, on_violation)
@@ -145,13 +144,12 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
     def liveness_search(
         self, occurs_finitely: Callable[[Event], bool], budget: Budget
     ) -> LivenessSearch:
-        """Return all states of a complete search, to look for endless runs among them.
+        """Return a liveness checker over the states of this search, which must be complete.
 
-        ``occurs_finitely`` returns whether an event can happen only finitely often, as a crash
-        does.
+        ``occurs_finitely`` tells whether an event can happen only finitely often, like a crash.
 
         Raises:
-            ExhaustedError: the budget has run out.
+            ExhaustedError: the budget is exhausted.
         """
         if self._compiled is not None:
             return self._compiled.graph(occurs_finitely, budget)
