@@ -1,8 +1,8 @@
-"""The engine ``fast``: the search in functions that numba compiles, for millions of states.
+"""The ``fast`` engine: a search compiled by numba, for millions of states.
 
-It explores millions of states a second.  It needs numba (``pip install 'poqi[fast]'``), which no
-other part of the checker imports.
+The engine explores millions of states per second.  It needs numba (``pip install 'poqi[fast]'``),
+which no other part of the checker imports.
 
-Numba compiles the functions in the files whose names end in ``_functions``.  The other files
-prepare their arguments, and use their results.
+Numba compiles the functions in the ``*_functions.py`` files.  The other files prepare their
+arguments and use their results.
 """

@@ -1,7 +1,7 @@
-"""Access to array elements in compiled functions: no bounds checks, and no locks for threads.
+"""Array access for compiled code: no bounds checks, and lock-free atomics for threads.
 
-The functions do not check indices, which must not be negative.  Without these checks, the search is
-a fifth faster.
+Indices are not checked, and must not be negative.  Omitting the checks makes the search a fifth
+faster.
 """
 
 from collections.abc import Callable
@@ -23,9 +23,9 @@ _WORD_BYTES = 8
 
 
 def _at_element(emit: "Emit") -> "Code":
-    """Return a function with which numba generates code that reads or writes an array element.
+    """Return a numba code generator for an access to one array element.
 
-    ``emit`` gets the address of the element, and adds the instructions that read or write there.
+    ``emit`` receives the element's address, and emits the instructions that read or write it.
     """
 
     def code(
@@ -42,7 +42,7 @@ def _at_element(emit: "Emit") -> "Code":
 
 @intrinsic
 def prefetch(context: "BaseContext", array: types.Array, index: types.Type) -> "Typed":
-    """Ask the processor to load an array element into its cache, before the element is needed."""
+    """Prefetch ``array[index]`` into the processor's cache."""
 
     def emit(builder: ir.IRBuilder, address: ir.Value, values: list[ir.Value]) -> ir.Value:
         byte, number = ir.IntType(8).as_pointer(), ir.IntType(32)
@@ -74,9 +74,9 @@ def put(
 
 @intrinsic
 def load(context: "BaseContext", array: types.Array, index: types.Type) -> "Typed":
-    """Return an array element that another thread may have written with :func:`publish`.
+    """Read ``array[index]`` atomically, with acquire ordering.
 
-    This thread then also sees everything that the other thread had written before.
+    If another thread wrote the element with :func:`publish`, its earlier writes become visible too.
     """
     code = _at_element(
         lambda builder, address, values: builder.load_atomic(address, "acquire", _WORD_BYTES)
@@ -88,7 +88,7 @@ def load(context: "BaseContext", array: types.Array, index: types.Type) -> "Type
 def publish(
     context: "BaseContext", array: types.Array, index: types.Type, value: types.Type
 ) -> "Typed":
-    """Set an array element that other threads read with :func:`load`."""
+    """Write ``array[index]`` atomically, with release ordering; pairs with :func:`load`."""
     code = _at_element(
         lambda builder, address, values: builder.store_atomic(
             values[2], address, "release", _WORD_BYTES
@@ -101,10 +101,7 @@ def publish(
 def claim(
     context: "BaseContext", array: types.Array, index: types.Type, value: types.Type
 ) -> "Typed":
-    """Set an array element to ``value`` if it is 0, and return its previous value.
-
-    No other thread can change the element in between.
-    """
+    """Compare and swap: set ``array[index]`` to ``value`` if it is 0, and return its old value."""
 
     def emit(builder: ir.IRBuilder, address: ir.Value, values: list[ir.Value]) -> ir.Value:
         nothing = ir.Constant(ir.IntType(64), 0)

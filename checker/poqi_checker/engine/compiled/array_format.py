@@ -1,49 +1,47 @@
-"""The format of arrays shared with compiled code, and how many hash table slots are prefetched.
+"""Format of the arrays shared with compiled code, and the hash table's prefetch distance.
 
-A *global state* has the local state of every process.  It is packed into ``words`` unsigned 64-bit
-integers, the *words*.  Each process has a *field*: some bits of one word, which hold the number of
-its local state.  Some bits of the first word have other purposes:
+A *global state* contains the local state of every process.  It is packed into ``words`` unsigned
+64-bit integers, the *words*.  Each process has a *field*: a range of bits in one word that holds
+the number of its local state.  Some bits of the first word have other purposes:
 
 - :data:`OCCUPIED` is set in every global state, because a word of 0 marks an empty slot of a hash
   table.
 - :data:`STUCK` marks global states in which a run can end.  It is only used in the arrays
-  ``to_judge`` and ``judged``, which are described below.
-- Some bits can say which process moved last, and whether it sent a message.  Global states that
-  differ only in these bits are equal.
+  ``to_judge`` and ``judged``, described below.
+- The optional *mover bits* record which process moved last, and whether it sent a message.  They
+  are ignored when states are compared.
 
-A *mask* is a set of messages: ``masks`` words with one bit for each message.
+A *mask* is a set of messages: ``masks`` words with one bit per message.
 
-An *observation* is what the observer, which judges the properties, remembers of one process.
-Observations have numbers, too.
+An *observation* is what the :class:`.Observer` remembers of one process.  Observations are
+numbered, too.
 
-``fields`` has four numbers for each process:
+``fields`` contains four numbers per process:
 
 - the index of the word with its field
 - the position of the field's lowest bit in this word
-- the greatest number that fits into the field
-- the number of the row in ``rows`` for its local state 0
+- the maximum value of the field
+- the row in ``rows`` of its local state 0
 
-``rows`` has a row for each local state of each process:
+``rows`` contains a row for each local state of each process:
 
-- the index of its first edge in ``edges``; the bit :data:`IN_SCOPE` is also set if the local state
-  is within the bounds of the search
-- the number of its edges that fairness demands, in the lower 32 bits, and the number of its other
-  edges, in the upper 32 bits
-- the number of the observation, shifted to the bits of the process's field; adding up these numbers
-  for all processes packs all observations into ``words`` words
+- the index of its first edge in ``edges``, plus the bit :data:`IN_SCOPE` if the local state is
+  within the bounds of the search
+- the number of its weakly fair edges (lower 32 bits) and of its other edges (upper 32 bits)
+- the number of its observation, shifted to the process's field, so that the sum over all processes
+  packs all observations into ``words`` words
 - the mask of the messages that the process has sent
 
-``edges`` has the possible steps from each local state.  Those that fairness demands come first:
+``edges`` contains the steps from each local state, the weakly fair ones first.  Each consists of:
 
 - the mask of the messages that must have been sent before the step
-- the number that the step adds to the word with the field of its process
+- the number that the step adds to the word with its process's field
 
-``to_judge`` has the global states in which Python must check the properties.
+``to_judge`` contains the global states in which Python must check the properties.
 
-``table`` is a hash table of all global states that were reached.  ``judged`` is a hash table of the
-combinations of observations for which the properties were already checked.  A slot has ``words``
-words.  If a slot is taken, the next free slot is used (linear probing).  The processor loads
-:data:`PENDING` slots ahead, before the search reads them.
+``table`` is the hash table of visited states.  ``judged`` is a hash table of the combinations of
+observations whose properties were already checked.  Both use linear probing, with ``words`` words
+per slot.  The search prefetches :data:`PENDING` slots ahead.
 """
 
 from typing import TypeAlias
@@ -60,42 +58,40 @@ STUCK = np.uint64(1 << 62)
 IN_SCOPE = np.uint64(1 << 63)
 
 FIELD = 4
-"""The number of integers in the array ``fields`` for each process.  They say which bits of a packed
-global state hold the local state of the process."""
+"""The number of integers per process in the array ``fields``, which locates each process's local
+state within a packed global state."""
 
 COUNTS, SEEN, SENT = 1, 2, 3
-"""Positions in a row of the array ``rows``, which describes a local state of a process.
+"""Offsets within a row of the array ``rows``, which describes one local state of a process.
 
-- ``COUNTS``: how many steps leave the local state; the upper 32 bits count those that fairness does
-  not demand
-- ``SEEN``: a number for all that the properties depend on, such as past decisions of the process
-- ``SENT``: the first word of a bit mask of the messages that the process has sent
+- ``COUNTS``: the number of outgoing edges: weakly fair ones in the lower 32 bits, others in the
+  upper 32
+- ``SEEN``: an ID of what the properties can see of the process, such as its past decisions
+- ``SENT``: the first word of the bit mask of the messages that the process has sent
 
-Position 0 has the index of the first step in the array ``edges``.
+Offset 0 holds the index of the state's first edge in the array ``edges``.
 """
 
 TAKEN, LAST, WRITTEN, TO_JUDGE, JUDGED, ENTERED, LIMIT, TRANSITIONS, SHARED, MOVER_BITS = range(10)
-"""Positions in the array ``control``, which Python shares with the compiled function ``expand``.
+"""Indices into the array ``control``, which Python shares with the compiled function ``expand``.
 
-A call of ``expand`` finds the successors of some global states.
+A call of ``expand`` computes the successors of a range of frontier states.
 
-- ``TAKEN``: the index of the next global state to expand
-- ``LAST``: the index before which ``expand`` stops
-- ``WRITTEN``: the number of global states in the array with the results
-- ``TO_JUDGE``: the number of global states in which Python must check the properties
-- ``JUDGED``: the number of entries in a hash table that prevents checking the properties twice
-- ``ENTERED``: the number of global states that ``expand`` has added to the hash table of all global
-  states
-- ``LIMIT``: the greatest number that ``ENTERED`` may reach
+- ``TAKEN``: the index of the next state to expand
+- ``LAST``: the end of the range (exclusive)
+- ``WRITTEN``: the number of states in the output array
+- ``TO_JUDGE``: the number of states in which Python must check the properties
+- ``JUDGED``: the number of entries in the hash table that prevents checking the properties twice
+- ``ENTERED``: the number of states that ``expand`` has added to the table of visited states
+- ``LIMIT``: the maximum for ``ENTERED``
 - ``TRANSITIONS``: the number of transitions that ``expand`` has found
-- ``SHARED``: 1 if other threads use the hash table of all global states at the same time, else 0
-- ``MOVER_BITS``: the number of bits in a global state that say which process moved last
+- ``SHARED``: 1 if other threads use the table of visited states concurrently, else 0
+- ``MOVER_BITS``: the number of bits in a state that record which process moved last
 
 Only Python changes ``LAST``, ``LIMIT``, ``SHARED`` and ``MOVER_BITS``.
 """
 CONTROLS = 10
-"""The length of the array ``control``, in which Python and the compiled search share numbers."""
+"""The length of the array ``control``, which Python shares with the compiled search."""
 
 PENDING = 32
-"""The number of hash table slots that are prefetched: the processor loads them from memory while
-other global states are looked up."""
+"""The prefetch distance: how many hash table slots are requested ahead of their lookups."""

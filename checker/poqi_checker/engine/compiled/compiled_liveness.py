@@ -1,4 +1,4 @@
-"""Find runs without a required effect, such as an answer, after a search with the engine ``fast``.
+"""Liveness checking for the ``fast`` engine: find fair runs that lack a required effect.
 
 The compiled functions are in :mod:`poqi_checker.engine.compiled.liveness_functions`.
 """
@@ -38,16 +38,15 @@ _STATES_AT_ONCE = 1 << 18
 _STEPS_AT_ONCE = 1 << 22
 _DEMANDED = REPEATABLE | PROGRESS
 _FIRST_GROUPS = 1 << 12
-"""The number of groups for which there is room at first.  A group has all states that no property
-can tell apart."""
+"""The initial capacity for equivalence classes of states that no property can tell apart."""
 
 _BYTES_A_STATE, _BYTES_AN_EDGE = 80, 8
-"""The greatest memory of a :class:`StateGraph` in bytes, for each state and for each edge."""
+"""Upper bounds on the memory of a :class:`StateGraph`, in bytes per state and per edge."""
 _KIBIBYTE = 1024
 
 
 class StateGraph(Generic[State, Event, Message, Shown, Seen]):
-    """The graph of all states of a finished search, for finding endless runs."""
+    """The state graph of a finished search, for liveness checking."""
 
     def __init__(
         self,
@@ -61,12 +60,11 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
     ) -> None:
         """Build the graph.
 
-        ``sizes`` has the number of states at each distance from the initial states.
-        ``occurs_finitely`` returns whether an event can happen only finitely often, as a crash
-        does.
+        ``sizes`` contains the number of states at each distance from the initial states.
+        ``occurs_finitely`` tells whether an event can happen only finitely often, like a crash.
 
         Raises:
-            ExhaustedError: the budget has run out, or there is too little memory for the graph.
+            ExhaustedError: the budget is exhausted, or there is too little memory for the graph.
         """
         needed = visited.count * _BYTES_A_STATE + transitions * _BYTES_AN_EDGE
         if not budget.affords(needed // _KIBIBYTE):
@@ -138,7 +136,7 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
         return list(zip(*(one.tolist() for one in self._packing.unpack(packed)), strict=True))
 
     def find_missing_effect(self, cause: Condition | None, effect: Condition) -> LivenessResult:
-        """Find a run in which an effect never follows its cause.
+        """Find a fair run in which ``effect`` never follows ``cause``.
 
         Args:
             cause: returns whether the cause is true in a state; None if the effect must happen in
@@ -146,7 +144,7 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
             effect: returns whether the effect is true in a state.
 
         Raises:
-            ExhaustedError: the budget has run out.
+            ExhaustedError: the budget is exhausted.
         """
         initial = np.zeros(len(self._classes), np.uint8)
         initial[: self._sizes[0]] = 1
@@ -165,12 +163,12 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
         )
 
     def find_unsettled(self, settled: Condition) -> LivenessResult:
-        """Find a run in which the condition ``settled`` never becomes permanently true.
+        """Find a fair run in which the condition ``settled`` never becomes permanently true.
 
-        In such a run, ``settled`` is false at the end, or is false again and again for ever.
+        In such a run, ``settled`` is false in the last state, or false infinitely often.
 
         Raises:
-            ExhaustedError: the budget has run out.
+            ExhaustedError: the budget is exhausted.
         """
         initial = np.zeros(len(self._classes), np.uint8)
         initial[: self._sizes[0]] = 1
@@ -193,14 +191,14 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
         return answers[self._classes]
 
     def _reach(self, sources: Flags, closed: Flags) -> "Reached":
-        """Return the states that runs from ``sources`` reach without entering ``closed`` states."""
+        """Return the states reachable from ``sources`` without entering a ``closed`` state."""
         count = len(sources)
         before, order = np.full(count, UNREACHED, np.int32), np.empty(count, np.int32)
         open_ = np.flatnonzero(sources & ~closed & 1)
         before[open_] = NO_STATE
         begin = end = level_end = 0
-        # To find a run that is short from its beginning, each source joins this search at its own
-        # distance from the initial states.
+        # Each source joins the search at its own distance from the initial states, so that the
+        # whole run is short, not just its part after the source.
         for size in (*self._sizes, 0):
             check_budget()
             first, level_end = level_end, level_end + size
@@ -226,8 +224,8 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
         The run must stay among the ``reached`` states.
 
         Returns:
-            An array with the number of each state's strongly connected component, and the state
-            that was found.  None if there is no such state.
+            ``(component, state)``, where ``component`` maps each state to the number of its
+            strongly connected component.  None if there is no such state.
         """
         count, most = len(self._first) - 1, len(reached.order) + 1
         work, component = np.zeros((5, count), np.int32), np.zeros(count, np.int32)
@@ -255,11 +253,10 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
         return component, int(order[control[ROOT]])
 
     def _fair_cycle(self, component: Shorts, start: int) -> list[tuple[int, int]]:
-        """Return the steps of a fair cycle from the state ``start`` back to it.
+        """Return a fair cycle through ``start``, as ``(process index, event number)`` steps.
 
-        Each step has the index of its process and the number of its event.  There are no steps if
-        the run can end at ``start``.  ``component`` has for each state the number of its strongly
-        connected component.
+        The cycle is empty if the run can end at ``start``.  ``component`` maps each state to the
+        number of its strongly connected component.
         """
         taken, here, owed = list[int](), start, self._progress(start)
         while owed:
@@ -273,7 +270,7 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
         return [self._delivery(edge) for edge in taken]
 
     def _delivery(self, edge: int) -> tuple[int, int]:
-        """Return the event of an edge: the index of its process, and the number of the event."""
+        """Return ``(process index, event number)`` for the edge number ``edge``."""
         begin = int(np.searchsorted(self._first, edge, "right")) - 1
         before, after = self._vectors([begin, int(self._targets[edge])])
         occurrence, index = divmod(int(self._labels[edge]) >> LABEL_BITS, len(before))
@@ -288,7 +285,7 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
         )
 
     def _progress(self, state: int) -> frozenset[int]:
-        """Return the numbers of the events that fairness demands in ``state``."""
+        """Return the IDs of the weakly fair, repeatable events that are enabled in ``state``."""
         labels = self._labels[self._first[state] : self._first[state + 1]]
         return frozenset((labels[labels & _DEMANDED == _DEMANDED] >> LABEL_BITS).tolist())
 
@@ -320,7 +317,7 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
 
 
 class Reached(NamedTuple):
-    """The states that runs can reach from some given states, the *sources*.
+    """The result of a breadth-first search from a set of states, the *sources*.
 
     Attributes:
         before: for each state, its predecessor on a shortest path; :data:`NO_STATE` for a source,

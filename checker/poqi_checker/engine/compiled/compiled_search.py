@@ -1,14 +1,14 @@
-"""The engine ``fast`` from start to end: search level by level, then go back from a violation.
+"""Main loop of the ``fast`` engine: search level by level, then trace back from a violation.
 
-It finds the same global states, transitions and levels as a search of
-:class:`.interleavings.Interleavings`.  A *level* has all global states at the same distance from
-the initial ones.
+The engine finds the same global states, transitions and levels as a search of
+:class:`.interleavings.Interleavings`.  A *level* contains all global states at the same distance
+from the initial ones.
 
 The protocol's function ``step`` is called once for each state and event of a process.  After each
 level, Python writes the results into arrays, which the compiled functions read.
 
-To save memory, a global state is stored without its predecessor.  So a violating run is found
-backwards, level by level.
+To save memory, states are stored without their predecessors.  A counterexample is therefore
+reconstructed backwards, level by level.
 """
 
 from abc import ABC, abstractmethod
@@ -50,10 +50,10 @@ if TYPE_CHECKING:
 
 
 class UnfinishedSearch(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
-    """An unfinished search, which :class:`FastEngine` can continue.
+    """An unfinished search, which :class:`FastEngine` can resume.
 
-    For each distance from the initial states, ``levels`` has all states at this distance.  Each
-    state is a vector with the number of every process's local state.
+    ``levels[d]`` contains all states at distance d from the initial states, and ``found`` is the
+    result so far.
     """
 
     processes: Processes[State, Event, Message, Shown, Seen]
@@ -62,7 +62,7 @@ class UnfinishedSearch(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
 
 
 class SavedStates(ABC, Generic[State, Event, Message, Shown, Seen]):
-    """An interface for saving the states of a search, so that it can continue after a crash."""
+    """The interface for checkpointing a search, so that it can resume after a crash."""
 
     @abstractmethod
     def is_due(self) -> bool:
@@ -77,10 +77,9 @@ class SavedStates(ABC, Generic[State, Event, Message, Shown, Seen]):
         level: Callable[[int], Numbers],
         found: Exploration[Event],
     ) -> None:
-        """Save the first levels of a search.
+        """Save the first ``levels`` levels of a search.
 
-        A level has all states at the same distance from the initial ones.  ``levels`` is the number
-        of levels to save.  ``level`` returns the states of a level, given its number.
+        ``level(d)`` returns the states at distance d from the initial states.
         """
 
     @abstractmethod
@@ -93,7 +92,7 @@ class SavedStates(ABC, Generic[State, Event, Message, Shown, Seen]):
 
 
 class FastEngine(Generic[State, Event, Message, Shown, Seen]):
-    """A breadth-first search of every order of events, in compiled functions."""
+    """A breadth-first search of all interleavings, in compiled code."""
 
     def __init__(
         self,
@@ -106,13 +105,13 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         """Prepare a search from the initial states, or from those of an unfinished search.
 
         Args:
-            tables: the steps of the processes.
-            observer: the observer that judges the properties.
-            unfinished: an earlier search to continue; None to begin anew.  Only threads of this
-                process can continue it, not worker processes.
-            saver: saves the states from time to time; None for no saving.
-            alike: which processes may be interchangeable; the search finds out whether they are.
-                None if no two are.
+            tables: the transition tables of the processes.
+            observer: the observer that checks the properties.
+            unfinished: an earlier search to resume; None to start afresh.  A search that is
+                distributed over worker processes cannot resume.
+            saver: saves periodic checkpoints; None for no checkpoints.
+            alike: the candidates for symmetry reduction, which the search verifies; None for no
+                reduction.
         """
         if unfinished is None:
             processes = Processes(tables, observer)
@@ -153,7 +152,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
 
     @property
     def words(self) -> int:
-        """The size of a packed state of all processes, in 64-bit words."""
+        """The size of a packed global state, in 64-bit words."""
         return self._steps.packing.words
 
     @property
@@ -172,10 +171,10 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         limits: Mapping[str, int],
         on_violation: Callable[[ViolatingRun[Event]], object] = lambda found: None,
     ) -> Exploration[Event]:
-        """Explore all states, or until a shortest violating run of every property is known.
+        """Search until all states are explored, or every property has a shortest counterexample.
 
-        For some properties, ``limits`` has a number of events; only shorter violating runs are of
-        interest.  ``on_violation`` is called with each violating run as soon as it is known.
+        ``limits`` maps property names to a number of events; only shorter counterexamples are
+        sought.  ``on_violation`` is called with each counterexample as soon as it is found.
         """
         complete, self._on_violation = True, on_violation
         try:
@@ -207,9 +206,9 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         )
 
     def _save(self, levels: int, transitions: int) -> None:
-        """Save the states at a distance below ``levels`` from the initial ones.
+        """Checkpoint the first ``levels`` levels, if there is a saver.
 
-        ``transitions`` is the number of transitions from these states.
+        ``transitions`` counts the transitions from all of these levels but the last.
         """
         if self._saver is None:
             return
@@ -225,15 +224,14 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
     def graph(
         self, occurs_finitely: Callable[[Event], bool], budget: Budget
     ) -> "StateGraph[State, Event, Message, Shown, Seen]":
-        """Return the graph of all states of a finished search, in which to look for endless runs.
+        """Return the state graph of the finished search, for liveness checking.
 
-        ``occurs_finitely`` returns whether an event can happen only finitely often, as a crash
-        does.
+        ``occurs_finitely`` tells whether an event can happen only finitely often, like a crash.
 
         Raises:
-            ExhaustedError: the budget has run out.
+            ExhaustedError: the budget is exhausted.
         """
-        # This import takes time, and only the search for endless runs needs it.
+        # Lazy import: it is slow, and only liveness checking needs it.
         from poqi_checker.engine.compiled.compiled_liveness import StateGraph
 
         (visited,) = self._store.each(lambda one: one)
@@ -257,7 +255,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         self._beyond = found.beyond
         self._transitions = found.transitions
         self._sizes = [len(level) for level in levels]
-        # The budget is also used without numba, so its type does not name the class of a partition.
+        # ``Budget`` must work without numba, so its annotation cannot name ``StatePartition``.
         partitions = cast("Partitions[StatePartition] | None", budget.partitions)
         self._store = ThreadedStore() if partitions is None else PartitionedStore(partitions)
         self._store.begin(steps.arrays, [steps.packing.pack(level) for level in levels])
@@ -271,9 +269,9 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
                 self._occurs[field.first_row + np.unique(locals_)] = 1
 
     def _advance(self, budget: Budget, depth: int) -> bool:
-        """Find the states ``depth`` + 1 steps from the initial ones, and check the properties.
+        """Expand level ``depth`` into the next level, and check the properties.
 
-        Returns False if the budget has run out.
+        Returns False if the budget is exhausted.
         """
         steps, size = self._steps, self._sizes[-1]
         self._beyond = self._beyond or steps.beyond(self._occurs)
@@ -294,17 +292,17 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         self._sizes[-1] = found.states
         self._transitions += found.transitions
         self._occurs = found.occurs
-        # States in which a run can end are in the level before, and the others are new.
+        # Stuck states were detected while expanding level ``depth``; the other states to check are
+        # new, at ``depth + 1``.
         for stuck in True, False:
             for states in found.to_judge:
                 self._judge_states(states, depth + (not stuck), stuck=stuck)
         return found.complete
 
     def _reduce(self, alike: Alike[int], budget: Budget) -> bool:
-        """Find out which processes are interchangeable, to store fewer states from now on.
+        """Switch on symmetry reduction if some of the processes in ``alike`` prove interchangeable.
 
-        For example, if processes 1 and 2 are interchangeable, the search stores only one of two
-        states that differ by a swap of these processes.  Returns False if the budget has run out.
+        Returns False if the budget is exhausted.
         """
         self._alike = None
         (visited,) = self._store.each(lambda one: one)
@@ -330,13 +328,12 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
     def _compare(
         self, symmetry: Symmetry, reached: Sequence[tuple[int, int]], budget: Budget
     ) -> bool:
-        """Check that the processes are still interchangeable; if not, continue without symmetry.
+        """Check that the symmetry still holds; if not, switch off symmetry reduction.
 
-        With symmetry, the search stores only one of several states that differ by a swap of
-        interchangeable processes.  Without symmetry, it must store all of them.  Returns False if
-        there is not enough memory for all states.
+        Switching off restores all the states that the reduction left out.  Returns False if there
+        is not enough memory for them.
 
-        ``reached`` has the latest local states: pairs of a process's index and a local state.
+        ``reached`` contains the frontier's local states, as ``(process index, local state)``.
         """
         try:
             symmetry.compare(reached)

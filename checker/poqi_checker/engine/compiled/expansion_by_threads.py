@@ -1,8 +1,8 @@
-"""Decide whether several threads explore the latest states, and share the states among them.
+"""Expand the frontier in parallel: when to use several threads, and how they share the states.
 
-A *level* has all global states at the same distance from the initial ones.  To *expand* a state
-means to find its successors.  A :class:`Store` holds all states that a search has reached; a
-:class:`Worker` expands some of them.
+A *level* contains all global states at the same distance from the initial ones.  To *expand* a
+state means to compute its successors.  A :class:`Store` holds the visited states; a :class:`Worker`
+expands some of them.
 """
 
 from collections import deque
@@ -39,17 +39,17 @@ from poqi_checker.engine.compiled.packed_steps import StepArrays
 Result = TypeVar("Result")
 
 _WORTH_SHARING = 8_192
-"""The least number of states in a level for which it saves time to start several threads."""
+"""The minimum number of frontier states for which several threads are faster than one."""
 
 _MOST_IN_BLOCK = 16_384
 _LEAST_IN_BLOCK = 512
 _BLOCKS_A_THREAD = 8
 _CHUNK = 1 << 16
-"""A worker allocates memory for at least this many new states at once."""
+"""The minimum size of a worker's output array, in states."""
 
 
 class Block(NamedTuple):
-    """Some neighbouring states in an array: those from index ``first`` up to ``last - 1``."""
+    """A contiguous range of packed states, from index ``first`` to ``last`` (exclusive)."""
 
     states: Words
     first: int
@@ -57,7 +57,7 @@ class Block(NamedTuple):
 
 
 class Blocks:
-    """The states whose successors are still to be found, in blocks that threads take in turn."""
+    """A work queue of the states still to be expanded, split into blocks for threads to take."""
 
     def __init__(self, arrays: Iterable[Words], words: int, size: int, threads: int) -> None:
         length = max(_LEAST_IN_BLOCK, min(_MOST_IN_BLOCK, size // (threads * _BLOCKS_A_THREAD)))
@@ -67,7 +67,7 @@ class Blocks:
             for first in range(0, len(states) // words, length)
         )
         self.stopped = False
-        """Whether all threads must stop, because the budget has run out or a thread has raised an
+        """Whether all threads must stop, because the budget is exhausted or a thread has raised an
         exception."""
 
     def __bool__(self) -> bool:
@@ -81,17 +81,17 @@ class Blocks:
             return None
 
     def give_back(self, block: Block) -> None:
-        """Put back those states of a block whose successors a thread has not found."""
+        """Put the unexpanded rest of a block back at the front of the queue."""
         self._left.appendleft(block)
 
 
 class Worker:
-    """An object that finds the successors of states, for one thread or one process.
+    """The buffers and counters with which one thread or process expands states.
 
     Attributes:
-        expanded: the number of states whose successors it has found in this level of the search.
-        entered: the number of new states among these successors.
-        transitions: the number of transitions to these successors.
+        expanded: the number of states that it has expanded in the current level.
+        entered: the number of new states among their successors.
+        transitions: the number of transitions from the expanded states.
         occurs: for each row of :attr:`StepArrays.rows`, whether its local state occurs in a new
             state.
         to_judge: the states in which the caller must check the properties.
@@ -118,11 +118,11 @@ class Worker:
 
     @property
     def reserve(self) -> int:
-        """The number of new states for which arrays must have room before the search goes on."""
+        """The free space, in states, that every output array needs before a state is expanded."""
         return self._ring_size + 1
 
     def begin_level(self, arrays: StepArrays) -> None:
-        """Set all counts to 0, and prepare the arrays for the results of the next level."""
+        """Reset the counters, and prepare the output arrays for the next level."""
         repacked = arrays.packing != self._packing
         self._packing = arrays.packing
         self._words = words = arrays.packing.words
@@ -145,7 +145,7 @@ class Worker:
     def _replace_judged(self, slots: int, functions: SearchFunctions, *, keep: bool) -> None:
         """Replace the hash table that keeps duplicates out of :attr:`to_judge`.
 
-        The new table has ``slots`` slots.  With ``keep``, it gets the entries of the old one.
+        The new table has ``slots`` slots.  With ``keep``, the old entries are copied over.
         """
         before = self._judged
         self._judged = np.zeros(slots * self._words, np.uint64)
@@ -193,16 +193,16 @@ class Worker:
         *,
         shared: bool = False,
     ) -> int:
-        """Find the successors of states, until no states are left or the hash table is full.
+        """Expand states from ``blocks`` until none are left or the hash table is full.
 
         Returns the number of new states.
 
         Args:
             arrays: the steps of the processes.
-            blocks: the blocks of states.
-            table: the hash table of all states, which gets the new ones.
+            blocks: the work queue.
+            table: the hash table that detects duplicates; new states are added to it.
             allowed: the number of new states for which the table has room.
-            proceed: called after each block, or more often; returns whether to go on.
+            proceed: called after each block, or more often; returns whether to continue.
             shared: whether other threads use the table at the same time.
         """
         control = self._control
@@ -243,7 +243,7 @@ class Worker:
 
 
 class LevelResult(NamedTuple):
-    """The result of finding the successors of all states in a level of the search.
+    """The result of expanding one level of the search.
 
     Attributes:
         states: the number of new states among the successors.
@@ -251,7 +251,7 @@ class LevelResult(NamedTuple):
         occurs: for each row of :attr:`StepArrays.rows`, whether its local state occurs in a new
             state.
         to_judge: the states in which the caller must check the properties.
-        complete: whether the successors of every state in the level were found.
+        complete: whether every state of the level was expanded.
     """
 
     states: int
@@ -273,36 +273,32 @@ def combined(workers: Sequence[Worker], states: int, *, complete: bool) -> Level
 
 
 class Store(Protocol):
-    """An interface for the storage of all global states that a search has reached.
+    """The interface for storing and expanding the visited states of a search.
 
-    The states are stored by *level*: all states at the same distance from the initial ones.
+    The states are stored by *level*, their distance from the initial states.
     """
 
     def begin(self, arrays: StepArrays, levels: Sequence[Words]) -> None:
-        """Replace all stored states by those from ``levels``.
-
-        A level is an array of the states at the same distance from the initial ones.
-        """
+        """Replace all stored states by ``levels``: one array of states per search depth."""
         ...
 
     def expand(self, arrays: StepArrays, budget: Budget, depth: int, size: int) -> LevelResult:
-        """Find the successors of the latest states, and store those that are new.
+        """Expand the frontier, and store the new successors as the next level.
 
-        ``size`` is the number of the latest states, and ``depth`` their distance from the initial
-        ones.
+        The frontier contains ``size`` states, at distance ``depth`` from the initial states.
         """
         ...
 
     def each(self, work: Callable[[Visited], Result]) -> list[Result]:
-        """Call ``work`` with each part of the stored states, and return the results.
+        """Call ``work`` on each partition of the visited states, and return the results.
 
-        If several processes store the states, each has a part.  Otherwise there is a single part.
+        A distributed search has one partition per worker process; any other search has just one.
         """
         ...
 
 
 class ThreadedStore:
-    """All states of a search, which threads of this process find and store."""
+    """The visited states of a search, kept in this process and expanded by its threads."""
 
     def __init__(self) -> None:
         self._visited = Visited(Packing(()))
@@ -310,24 +306,20 @@ class ThreadedStore:
         self._spent = 0
 
     def begin(self, arrays: StepArrays, levels: Sequence[Words]) -> None:
-        """Replace all stored states by those from ``levels``.
-
-        A level is an array of the states at the same distance from the initial ones.
-        """
+        """Replace all stored states by ``levels``: one array of states per search depth."""
         visited = self._visited = Visited(arrays.packing)
         for states in levels:
             visited.begin_level().append(states)
             visited.count += len(states) // arrays.packing.words
 
     def each(self, work: Callable[[Visited], Result]) -> list[Result]:
-        """Call ``work`` once, with all stored states; return a list with its result."""
+        """Call ``work`` on the visited states, and return its result in a one-element list."""
         return [work(self._visited)]
 
     def expand(self, arrays: StepArrays, budget: Budget, depth: int, size: int) -> LevelResult:
-        """Find the successors of the latest states, and store those that are new.
+        """Expand the frontier, and store the new successors as the next level.
 
-        ``size`` is the number of the latest states, and ``depth`` their distance from the initial
-        ones.
+        The frontier contains ``size`` states, at distance ``depth`` from the initial states.
         """
         visited = self._visited
         visited.repack(arrays)
@@ -362,12 +354,13 @@ class ThreadedStore:
         blocks: Blocks,
         proceed: Callable[[], bool],
     ) -> int:
-        """Let the ``active`` workers find successors until none are left or the hash table is full.
+        """Expand the frontier with the ``active`` workers until it is empty or the table is full.
 
         Returns the number of new states.
         """
         table, allowed = self._visited.table, self._visited.room // len(active)
-        # It would take longer to start threads than to find the successors of a small level.
+        # A single worker runs in this thread: on a small level, starting a thread would take longer
+        # than the work itself.
         if len(active) == 1:
             return active[0].work(arrays, blocks, table, allowed, proceed)
         with ThreadPoolExecutor(len(active)) as pool:
@@ -383,7 +376,7 @@ class ThreadedStore:
         return entered + sum(other.result() for other in others)
 
     def _spend(self, active: Sequence[Worker], budget: Budget, depth: int, size: int) -> bool:
-        """Tell the budget how many states are new; return whether the search can go on."""
+        """Charge the new states to the budget, and return whether the search may continue."""
         entered = sum(worker.entered for worker in active)
         states, self._spent = entered - self._spent, entered
         return budget.spend(states, depth + 1, size)

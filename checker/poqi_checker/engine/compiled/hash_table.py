@@ -1,6 +1,7 @@
-"""The table of all states that the engine ``fast`` has reached: how full it gets, how it grows.
+"""Hash table of the ``fast`` engine's visited states: load factor, growth, states on disk.
 
-A *level* has all global states at the same distance from the initial ones.
+The states are also listed by *level*, their distance from the initial states.  The hash table is
+always in memory.  The levels are on disk only in a distributed search (``partitions.py``).
 """
 
 import mmap
@@ -20,12 +21,12 @@ from poqi_checker.engine.compiled.packed_steps import StepArrays
 
 _FIRST_SLOTS = 1 << 14
 _FILLED = 0.75
-"""The greatest share of the hash table's slots that may be filled; then the table grows."""
+"""The maximum load factor of the hash table, beyond which it grows."""
 _FAST_GROWTH = 4.0
 _SLOW_GROWTH = 1.6
 _FAST_UP_TO = 1 << 24
-"""The number of slots up to which a full hash table grows by the factor ``_FAST_GROWTH``.  A larger
-table grows by the factor ``_SLOW_GROWTH``, to save memory."""
+"""The table size, in slots, at which the growth factor drops from ``_FAST_GROWTH`` to
+``_SLOW_GROWTH`` to save memory."""
 _MOST_SLOTS = 1 << 32
 _BYTES = 8
 _READ_AT_ONCE = 1 << 16
@@ -37,7 +38,7 @@ class StatesOnDisk:
     """A list of global states in a temporary file, which is deleted with this object."""
 
     def __init__(self, words: int) -> None:
-        """Create a temporary file on disk for global states, which have ``words`` 64-bit words."""
+        """Create the temporary file, for states of ``words`` 64-bit words each."""
         self._words = words
         self._file = TemporaryFile()  # noqa: SIM115
 
@@ -47,10 +48,7 @@ class StatesOnDisk:
         self._file.write(states.data)
 
     def part(self, number: int) -> Words:
-        """Return one part of the states, given its ``number`` from 0.
-
-        The result is an empty array if there are fewer parts.
-        """
+        """Read the chunk of states with the index ``number``; past the end, the array is empty."""
         states = np.empty(_READ_AT_ONCE * self._words, np.uint64)
         self._file.seek(number * states.nbytes)
         return states[: self._file.readinto(states.data) // _BYTES]
@@ -64,10 +62,10 @@ Level: TypeAlias = list[Words] | StatesOnDisk
 
 
 class Visited:
-    """All global states that a search has reached, with a hash table to look them up.
+    """The visited states of a search, both in a hash table and listed by level.
 
-    For each distance from the initial states, ``levels`` has the states at this distance, in
-    several arrays.
+    ``levels[d]`` contains the states at distance d from the initial states, in several arrays.
+    With ``on_disk``, the levels are kept in temporary files.
     """
 
     def __init__(self, packing: Packing, *, on_disk: bool = False) -> None:
@@ -87,7 +85,7 @@ class Visited:
         return self.table.nbytes + self.count * self.packing.words * _BYTES
 
     def begin_level(self) -> Level:
-        """Add an empty level, for states one step further from the initial ones, and return it."""
+        """Append an empty level to :attr:`levels`, and return it."""
         self.levels.append(self._empty_level())
         return self.levels[-1]
 
@@ -97,10 +95,10 @@ class Visited:
     def have_room(
         self, room: int, functions: SearchFunctions, budget: Budget, pending: Sequence[Words] = ()
     ) -> bool:
-        """Enlarge the hash table if it has no room for ``room`` more states.
+        """Grow the hash table, if necessary, so that ``room`` more states fit.
 
-        Returns False if there is not enough memory.  ``pending`` has the states that are not in
-        :attr:`levels` yet.
+        Returns False if there is not enough memory.  ``pending`` contains visited states that are
+        not in :attr:`levels` yet, and must be rehashed too.
 
         Raises:
             CapacityError: the table would need 2**32 slots or more.
@@ -121,7 +119,7 @@ class Visited:
     def _make_table(self, slots: int, functions: SearchFunctions, pending: Sequence[Words]) -> None:
         """Replace the hash table by one with ``slots`` slots, and add all states to it.
 
-        ``pending`` has states that are not in :attr:`levels` yet.
+        ``pending`` contains visited states that are not in :attr:`levels` yet.
         """
         if slots >= _MOST_SLOTS:
             raise CapacityError(
@@ -136,7 +134,7 @@ class Visited:
                 functions.insert(self.table, array, self.packing.mover_bits)
 
     def repack(self, arrays: StepArrays) -> None:
-        """Convert all stored states if ``arrays`` have another :class:`.Packing` than before."""
+        """Convert all stored states to the :class:`.Packing` of ``arrays``, if it has changed."""
         if arrays.packing == self.packing:
             return
         before, self.packing = self.packing, arrays.packing
@@ -148,10 +146,7 @@ class Visited:
         self._make_table(slots, arrays.functions, ())
 
     def near(self, state: Words, level: int) -> Words:
-        """Return the states that differ from ``state`` in at most one process.
-
-        Only the states at the distance ``level`` from the initial ones are examined.
-        """
+        """Return the states in ``level`` that differ from ``state`` in at most one process."""
         found, wanted = [np.empty(0, np.uint64)], self.packing.unpack(state)
         for states in self.levels[level]:
             differ = sum(
@@ -174,7 +169,7 @@ class Visited:
 
 
 def _zeros(words: int) -> Words:
-    """Return an array of zeros, whose memory returns to the system once the array is deleted."""
+    """Return a zeroed array whose memory is released to the operating system when it is deleted."""
     memory = mmap.mmap(-1, words * _BYTES, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
     if hasattr(mmap, "MADV_HUGEPAGE"):
         memory.madvise(mmap.MADV_HUGEPAGE)

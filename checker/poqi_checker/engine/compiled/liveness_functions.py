@@ -1,14 +1,13 @@
-"""Compiled loops that find runs without a required effect, such as an answer.
+"""Compiled loops for liveness checking: state graph, strongly connected components, fair cycles.
 
-States have numbers, in the order in which the search has reached them.  The edges that leave a
-state are at the indices from ``first[state]`` up to ``first[state + 1] - 1`` of the arrays
-``targets`` and ``labels``.  The lowest two bits of a label are flags: :data:`PROGRESS` if fairness
-demands the event, and :data:`REPEATABLE` if it can happen again and again.  The other bits are the
-number of the event.
+States are numbered in the order in which the search reached them.  The edges that leave a state are
+at the indices ``first[state]`` to ``first[state + 1] - 1`` of the arrays ``targets`` and
+``labels``.  The lowest two bits of a label are flags: :data:`PROGRESS` if the event is weakly fair,
+and :data:`REPEATABLE` if it can happen infinitely often.  The other bits are an event ID, which all
+outcomes of one random choice share.
 
-The function :func:`find_end` can take long.  So each call makes only a limited number of steps, and
-the caller can check the time before the next call.  The array ``control`` has the position at which
-the next call continues.
+:func:`find_end` can take a long time, so each call does a bounded amount of work, and the caller
+can check the budget between calls.  The array ``control`` holds the position at which to resume.
 """
 
 from collections.abc import Callable
@@ -36,9 +35,9 @@ PROGRESS, REPEATABLE = 1, 2
 LABEL_BITS = 2
 
 NO_STATE = -1
-"""The number that stands for "no state" in arrays of states."""
+"""Sentinel for "no state" in arrays of state numbers."""
 UNREACHED = -2
-"""The number that stands for "not reached yet" in arrays with the predecessor of each state."""
+"""Sentinel for "not reached yet" in arrays of predecessors."""
 
 _HALF = np.uint64(32)
 _LOWER_HALF = np.uint64(2**32 - 1)
@@ -49,7 +48,7 @@ Function = TypeVar("Function")
 def compiled(signature: str) -> Callable[[Function], Function]:
     """Return a decorator that compiles a function with numba.
 
-    ``signature`` has the types of the function's arguments and of its result.
+    ``signature`` is the function's numba type signature.
     """
 
     def compiled(function: Function) -> Function:
@@ -65,16 +64,16 @@ def compiled(signature: str) -> Callable[[Function], Function]:
 
 @compiled("void(uint64[::1], int64, int64, int32[::1])")
 def fill_table(states: Words, words: int, mover_bits: int, slots: Shorts) -> None:
-    """Fill an empty hash table, with which :func:`find` then looks up the number of a state.
+    """Fill the hash table ``slots``, in which :func:`find_slot` looks up the number of a state.
 
-    This function also sets those bits of ``states`` to 0 that say which process moved last, because
-    equal states can differ in them.
+    Also clears the bits in ``states`` that record which process moved last, because equal states
+    can differ in them.
 
     Args:
-        states: packed states of all processes.
+        states: packed global states.
         words: the number of 64-bit words in a state.
-        mover_bits: the number of bits that say which process moved last.
-        slots: the hash table, in which each slot must be :data:`NO_STATE`.
+        mover_bits: the number of bits that record which process moved last.
+        slots: the empty hash table, filled with :data:`NO_STATE`.
     """
     movers = mover_field(mover_bits)[1]
     for state in range(len(states) // words):
@@ -87,7 +86,7 @@ def fill_table(states: Words, words: int, mover_bits: int, slots: Shorts) -> Non
 
 @compiled("int64(uint64[::1], int64, int32[::1], uint64[::1])")
 def find_slot(states: Words, words: int, slots: Shorts, wanted: Words) -> int:
-    """Return the slot with the number of the state ``wanted``, or the empty slot to store it."""
+    """Return the slot that holds the number of the state ``wanted``, or else a free slot for it."""
     slot = slot_of(wanted, 0, words, len(slots))
     while slots[slot] != NO_STATE:
         same = True
@@ -119,23 +118,21 @@ def write_edges(
     begin: int,
     end: int,
 ) -> None:
-    """Find the edges that leave the states from ``begin`` up to ``end - 1``.
-
-    Edges from a state to itself are left out.
+    """Write the outgoing edges of the states ``begin`` to ``end - 1``, except self-loops.
 
     Args:
-        states: packed states of all processes.
+        states: packed global states.
         words: the number of 64-bit words in a state.
         masks: the size of a bit mask of messages, in 64-bit words.
         fields: the position of each process's local state in a state.
         rows: a description of each local state of each process.
         edges: the steps from each local state.
-        edge_labels: for each of these steps, the number of its event and two flags.
+        edge_labels: for each of these steps, its event ID and two flags.
         slots: the hash table that :func:`fill_table` fills.
-        first: gets for each state the index of its first edge in ``targets`` and ``labels``.
-        targets: gets the state to which each edge leads.
-        labels: gets for each edge the number of its event and two flags.
-        in_scope: gets for each state whether it is within the bounds of the search.
+        first: output; for each state, the index of its first edge in ``targets`` and ``labels``.
+        targets: output; the state to which each edge leads.
+        labels: output; for each edge, its event ID and two flags.
+        in_scope: output; for each state, whether it is within the bounds of the search.
         begin: the first state.
         end: the number after the last state.
     """
@@ -191,16 +188,16 @@ def classify(
     Returns the number of groups; :data:`NO_STATE` if ``examples`` is too short for them.
 
     Args:
-        states: packed states of all processes.
+        states: packed global states.
         words: the number of 64-bit words in a state.
         masks: the size of a bit mask of messages, in 64-bit words.
         fields: the position of each process's local state in a state.
         rows: a description of each local state of each process.
-        keys: a work array with ``words`` entries for each entry of ``examples``.
+        keys: scratch space with ``words`` entries for each entry of ``examples``.
         slots: an empty hash table, in which each slot is :data:`NO_STATE`; it must be longer than
             ``examples``.
-        classes: gets the number of the group of each state.
-        examples: gets the number of one state of each group.
+        classes: output; the group number of each state.
+        examples: output; one state of each group.
     """
     found = 0
     key = np.empty(words, np.uint64)
@@ -230,10 +227,10 @@ def reach_successors(
     begin: int,
     end: int,
 ) -> int:
-    """Find the successors of the states ``order[begin:end]``, in a breadth-first search.
+    """Expand the states ``order[begin:end]``, as one step of a breadth-first search.
 
-    New states are appended to ``order``, except those with a flag in ``closed``.  The array
-    ``before`` gets the predecessor of each new state.  Returns the index after the last new state.
+    New successors that are not marked in ``closed`` are appended to ``order``, and their
+    predecessors are recorded in ``before``.  Returns the new end of ``order``.
     """
     written = end
     for position in range(begin, end):
@@ -259,23 +256,23 @@ def _is_fair(
     events: Shorts,
     name: int,
 ) -> bool:
-    """Return whether a fair run can stay in a strongly connected component for ever.
+    """Return whether a fair run can stay in a strongly connected component forever.
 
-    The run must leave if fairness demands an event that is possible in every state of the
-    component, and that always leads to another component.
+    False if some weakly fair event is enabled in every state and always leaves the component.
 
     Args:
         first: for each state, the index of its first edge.
         targets: the state to which each edge leads.
-        labels: for each edge, the number of its event and two flags.
+        labels: for each edge, its event ID and two flags.
         members: the states of the component.
         component: for each state, the number of its component.
-        events: a work array with four rows, and a column for each event.  The caller fills it with
-            zeros before the first call, and does not change it between calls.
+        events: scratch space of shape (4, events), zeroed before the first call and left unchanged
+            between calls.
         name: the number of the component.
     """
-    # For each event: the last component in which it was counted, the number of its states in which
-    # the event was possible, the last of these states, and the last component in which it happened.
+    # Per event: ``counted`` is the last component in which it was counted, ``times`` the number of
+    # that component's states that enable it, ``after`` the last such state, and ``made`` the last
+    # component that has the event on an internal edge.
     counted, times, after, made = events[0], events[1], events[2], events[3]
     for state in members:
         for edge in range(first[state], first[state + 1]):
@@ -318,18 +315,17 @@ def shortest_path(
     """Find a shortest path within a strongly connected component, and return its last edge.
 
     The path ends at the state ``goal``.  If ``goal`` is :data:`NO_STATE`, the path ends as soon as
-    ``event`` has happened, or is no longer demanded by fairness.
+    ``event`` has happened or is disabled.
 
     Args:
         first: for each state, the index of its first edge.
         targets: the state to which each edge leads.
-        labels: for each edge, the number of its event and two flags.
+        labels: for each edge, its event ID and two flags.
         component: for each state, the number of its component.
-        by: gets for each visited state the edge that leads to it; with these edges, the caller can
-            follow the path backwards.
-        order: a work array with an entry for each state.
+        by: output; the edge into each visited state, for tracing the path backwards.
+        order: scratch space with one entry per state.
         begin: the state at which the path begins.
-        event: the number of an event; not used if there is a goal.
+        event: an event ID; ignored if there is a goal.
         goal: the state at which the path ends, or :data:`NO_STATE`.
     """
     order[0], read, written = begin, 0, 1
@@ -355,13 +351,13 @@ def shortest_path(
 
 
 ROOT, FOUND, DEPTH, WAITING, COMPONENTS = range(5)
-"""Positions in the array ``control``, in which :func:`find_end` keeps how far it has come.
+"""Indices into the array ``control``, in which :func:`find_end` saves its progress between calls.
 
-- ``ROOT``: the index in ``order`` of the state from which it searches now
-- ``FOUND``: the number of states that it has visited
+- ``ROOT``: the index in ``order`` of the state at which the current depth-first search started
+- ``FOUND``: the number of states visited
 - ``DEPTH``: the number of states on the current path
 - ``WAITING``: the number of states on the stack of Tarjan's algorithm
-- ``COMPONENTS``: the number of strongly connected components that it has found
+- ``COMPONENTS``: the number of strongly connected components found
 """
 
 
@@ -385,32 +381,30 @@ def find_end(
 ) -> bool:
     """Find the first state in ``order`` at which a run can end, or begin an endless cycle.
 
-    Each call makes up to ``steps`` steps, and returns whether the search has finished.  After the
+    Each call takes up to ``steps`` steps, and returns whether the search has finished.  After the
     last call, ``control[ROOT]`` is the index of the state in ``order``, or the length of ``order``
     if there is no such state.  Events that can happen only finitely often, such as crashes, are not
     followed.
 
-    Before the first call, the caller fills ``work``, ``component``, ``lasts``, ``events`` and
-    ``control`` with zeros.  It does not change them between calls.
+    ``work``, ``component``, ``lasts``, ``events`` and ``control`` must be zeroed before the first
+    call, and left unchanged between calls.
 
     This is R. Tarjan's algorithm (1972) for strongly connected components.
 
     Args:
         first: for each state, the index of its first edge.
         targets: the state to which each edge leads.
-        labels: for each edge, the number of its event and two flags.
-        before: for each state to which the run may go, its predecessor; :data:`UNREACHED` for all
-            other states.
+        labels: for each edge, its event ID and two flags.
+        before: each state's predecessor; states marked :data:`UNREACHED` are excluded.
         order: the states to try.
         in_scope: for each state, whether it is within the bounds of the search.
-        work: five work arrays with an entry for each state.  They get the current path, the number
-            of edges followed from each state, the stack, and the number and the lowest number
-            (lowlink) of each state.
-        component: gets for each state the number of its component.
-        lasts: gets for each component whether a run can stay in it for ever.
-        events: a work array with four rows, and a column for each event.
-        control: the numbers that :data:`ROOT` and the names beside it describe.
-        steps: the greatest number of steps in this call.
+        work: scratch space of shape (5, states): the current path, the number of edges followed
+            from each state, the stack, and each state's index and lowlink.
+        component: output; for each state, the number of its component.
+        lasts: output; for each component, whether a run can stay in it forever.
+        events: scratch space of shape (4, events).
+        control: the saved progress; see :data:`ROOT`.
+        steps: the maximum number of steps in this call.
     """
     path, taken, stack, numbers, lowest = work[0], work[1], work[2], work[3], work[4]
     found, depth, waiting = control[FOUND], control[DEPTH], control[WAITING]

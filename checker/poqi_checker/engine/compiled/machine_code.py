@@ -1,8 +1,8 @@
-"""Generate machine code for the engine ``fast``, with faster code for small states, and keep it.
+"""Generate and cache the ``fast`` engine's machine code, specialized for small states.
 
-Numba compiles the functions in ``search_functions.py``.  That takes some seconds, so a background
-process does it while the search goes on in plain Python.  Loading the code from the disk takes a
-tenth of a second.
+Numba compiles the functions in ``search_functions.py``.  That takes several seconds, so a
+background process does it while the search continues in plain Python.  Loading the cached code from
+disk takes a tenth of a second.
 """
 
 import re
@@ -24,9 +24,8 @@ import numpy as np
 from poqi_checker.engine.compiled.array_format import PENDING, Flags, Numbers, Words
 
 _MOST_WORDS_OF_SPECIALIZED = 4
-"""The greatest number of 64-bit words, in a global state or in a bit mask of messages, for which
-functions are specialized.  For example, functions for global states of exactly 2 words are faster
-than functions for any number of words."""
+"""The maximum size of a global state or a message mask, in 64-bit words, for which specialized code
+is compiled.  Larger sizes use slower, generic code."""
 _SOURCES = (
     "array_access.py",
     "array_format.py",
@@ -50,16 +49,13 @@ class Call(Protocol):
 
 
 class SearchFunctions:
-    """The compiled functions that find and store the global states of a search.
-
-    They fit one size of global states, and one size of bit masks of messages.
-    """
+    """The compiled search functions for one size of global states and one size of message masks."""
 
     def __init__(self, words: int, masks: int) -> None:
         """Load the compiled functions.
 
-        There are fast functions for exactly these sizes, and slower ones for all sizes.  If only
-        the slower ones are on disk, they are used, and a background process compiles the fast ones.
+        Code specialized for these sizes is faster than the generic code.  If only the generic code
+        is cached, it is used, and a background process compiles the specialized code.
 
         Args:
             words: the number of 64-bit words in a global state.
@@ -80,9 +76,9 @@ class SearchFunctions:
         return _loaded(name, *self._fixed)(*arguments)
 
     def expand(self, *arrays: Array) -> None:
-        """Find the successors of some global states, until an array for the results is full.
+        """Expand a range of frontier states, stopping early if an output array is full.
 
-        The function ``expand`` in ``search_functions.py`` explains the ``arrays``.
+        See ``expand`` in ``search_functions.py`` for the ``arrays``.
         """
         self._call("expand", *arrays, self._words, self._masks)
 
@@ -90,25 +86,25 @@ class SearchFunctions:
         """Add global states to a hash table, and return how many of them are new.
 
         The table must have room for all ``states``.  The new states are moved to the front of
-        ``states``.  ``mover_bits`` is the number of bits in a state that say which process moved
-        last; the table gets the states without these bits.
+        ``states``.  ``mover_bits`` is the number of bits in a state that record which process moved
+        last; they are cleared in the table.
         """
         ring, ahead = np.empty(PENDING * self._words, np.uint64), np.empty(PENDING, np.int64)
         return self._call("insert", table, states, ring, ahead, mover_bits, self._words)
 
     def divide(self, states: Words, fields: Numbers, divided: Words, ends: Numbers) -> None:
-        """Copy global states to ``divided``, sorted by the worker process that must store them.
+        """Copy ``states`` to ``divided``, grouped by the worker process that owns them.
 
-        ``ends`` gets the index after the last state of each worker process.  ``fields`` says which
-        bits of a state belong to which process of the protocol.
+        ``ends`` receives the end index of each worker's group.  ``fields`` is the bit layout of a
+        state (:meth:`.Packing.numbers`).
         """
         owners = np.empty(len(states) // self._words, np.int64)
         self._call("divide", states, fields, divided, ends, owners, self._words)
 
 
 search_functions = cache(SearchFunctions)
-"""A cache of :class:`SearchFunctions`.  Call it with the number of 64-bit words in a global state,
-and the number of 64-bit words in a bit mask of messages."""
+"""Cached constructor of :class:`SearchFunctions`, called with ``(words, masks)``: the sizes of a
+global state and of a message mask, in 64-bit words."""
 
 
 @cache
@@ -173,7 +169,8 @@ def _file(name: str, words: int, masks: int) -> str:
     digest = sha256()
     for source in _SOURCES:
         digest.update((Path(__file__).parent / source).read_bytes())
-    # Numba compiles the functions for liveness again if the time of their file has changed.
+    # Numba recompiles the liveness functions whenever their file's mtime changes.  Hashing the
+    # mtime makes the background process do that, too.
     digest.update(str((Path(__file__).parent / "liveness_functions.py").stat().st_mtime).encode())
     digest.update(f"{_target().triple} {llvm.get_host_cpu_name()}".encode())
     digest.update(llvm.get_host_cpu_features().flatten().encode())
@@ -186,10 +183,10 @@ def _are_on_disk(words: int, masks: int) -> bool:
 
 
 def are_ready() -> bool:
-    """Return whether the machine code of the search is on disk.
+    """Return whether the machine code is cached on disk; if not, compile it in the background.
 
-    If it is not, a background process generates it.  The result is also True if that process has
-    failed.  The caller then generates the code itself, and gets the error.
+    Also returns True if the background process has failed, so that the caller compiles the code
+    itself and sees the error.
     """
     return _are_on_disk(0, 0) or not _compile_in_background(1, 1)
 
@@ -203,8 +200,8 @@ def _compile_in_background(words: int, masks: int) -> bool:
         words: the number of 64-bit words in a global state; 0 for any number.
         masks: the size of a bit mask of messages, in 64-bit words; 0 for any size.
     """
-    # The background process first compiles functions for all sizes, and then faster ones for these
-    # sizes.  Files beside the user's protocol must not hide a module that numba imports.
+    # Compile the generic functions first, then the specialized ones.  ``-P`` and appending to
+    # ``sys.path`` keep files beside the user's protocol from shadowing numba's imports.
     program = (
         "import sys; sys.path += sys.argv[3:];"
         "from poqi_checker.engine.compiled import liveness_functions;"
@@ -214,7 +211,7 @@ def _compile_in_background(words: int, masks: int) -> bool:
     command = [sys.executable or "", "-P", "-c", program, str(words), str(masks), *sys.path]
     if not _background_processes:
         with suppress(OSError):
-            # Ctrl-C stops the search, but not a process with a session of its own.
+            # In its own session, the process survives a Ctrl-C that stops the search.
             beside = Popen(
                 command, stdin=DEVNULL, stdout=DEVNULL, stderr=DEVNULL, start_new_session=True
             )
@@ -234,7 +231,7 @@ def compile_search_functions(words: int, masks: int) -> None:
 
 
 def _machine_code(name: str, words: int, masks: int) -> bytes:
-    """Return the machine code of a function of the search, from the disk if possible."""
+    """Return the machine code of the search function ``name``, from the disk cache if possible."""
     file = _file(name, words, masks)
     for folder in _folders():
         with suppress(OSError):
@@ -260,7 +257,7 @@ def _assembly(name: str, words: int, masks: int) -> str:
         words: the number of 64-bit words in a global state; 0 for any number.
         masks: the size of a bit mask of messages, in 64-bit words; 0 for any size.
     """
-    # This import takes time, and is only needed if the machine code is not on disk.
+    # Lazy import: it is slow, and only needed if the machine code is not cached.
     from numba import carray, cfunc, types
 
     from poqi_checker.engine.compiled.search_functions import inlined, specialized
@@ -279,8 +276,7 @@ def _assembly(name: str, words: int, masks: int) -> str:
             passed.append(f"carray({one}, ({one}_length,))")
             expected.append(types.CPointer(kinds[parameter.annotation]))
         expected.append(types.int64)
-    # Numba only compiles functions whose source names all parameters, so this source is written
-    # here.
+    # Numba needs a function with explicitly named parameters, so generate its source.
     names = {"carray": carray, "function": inlined(function)}
     exec(f"def entry({', '.join(given)}):\n    return function({', '.join(passed)})", names)
     returned = types.int64 if signature(function).return_annotation is int else types.void

@@ -1,6 +1,6 @@
-"""Choose how many bits each process and each message gets in packed states, with some to spare.
+"""State packing: how many bits each process and each message gets, with some to spare.
 
-A packed global state has the local states of all processes in a few 64-bit words.
+A packed global state holds the local states of all processes in a few 64-bit words.
 """
 
 from collections.abc import Iterable, Sequence
@@ -15,14 +15,14 @@ from poqi_checker.engine.compiled.array_format import OCCUPIED, Numbers, Words
 _FIRST_WORD_BITS = 62
 WORD_BITS = 64
 _MOST_SPARE_BITS = 4
-"""The greatest number of bits that a process gets beyond those that it needs now."""
+"""The maximum number of bits that a process gets beyond those that it needs now."""
 
 
 class Field(NamedTuple):
     """The bits of a packed global state that hold the local state of one process.
 
     Attributes:
-        word: the index of the 64-bit word that has the bits.
+        word: the index of the 64-bit word that contains the bits.
         shift: the position of the lowest bit in this word.
         bits: the number of bits.
         first_row: the number of the row in :attr:`StepArrays.rows` for local state 0 of the
@@ -37,11 +37,11 @@ class Field(NamedTuple):
 
 @dataclass(frozen=True)
 class Packing:
-    """The bits of a packed global state that belong to each process.
+    """The bit layout of a packed global state.
 
     Attributes:
         fields: for each process, the bits that hold its local state.
-        mover_bits: the number of bits in the first word that say which process moved last; 0 if
+        mover_bits: the number of bits in the first word that record which process moved last; 0 if
             there is no room for them.
     """
 
@@ -55,17 +55,13 @@ class Packing:
 
     @cached_property
     def rows(self) -> int:
-        """The number of rows in the table :attr:`StepArrays.rows`.
-
-        A process whose local state has n bits gets 2**n rows: one for each number that fits into n
-        bits.
-        """
+        """The number of rows in :attr:`StepArrays.rows`: 2**n for each field of n bits."""
         return sum(1 << field.bits for field in self.fields)
 
     def fits(self, locals_: Sequence[int]) -> bool:
         """Return whether each process has enough bits to number its local states.
 
-        ``locals_`` has the number of local states of each process.
+        ``locals_`` contains the number of local states of each process.
         """
         return all(
             count <= 1 << field.bits for field, count in zip(self.fields, locals_, strict=True)
@@ -74,8 +70,8 @@ class Packing:
     def numbers(self) -> Numbers:
         """Return :attr:`fields` as an array for compiled functions.
 
-        The array has four numbers for each process: :attr:`Field.word`, :attr:`Field.shift`, the
-        greatest number that fits into the bits, and :attr:`Field.first_row`.
+        The array contains four numbers per process: :attr:`Field.word`, :attr:`Field.shift`, the
+        field's maximum value, and :attr:`Field.first_row`.
         """
         return np.array(
             [
@@ -114,14 +110,13 @@ class Packing:
 
 
 def choose_packing(locals_: Sequence[int]) -> Packing:
-    """Choose which bits hold the local state of each process, so that few 64-bit words are enough.
+    """Choose a bit layout that fits the local states of all processes into few 64-bit words.
 
-    ``locals_`` has the number of local states of each process that are known now.  When the search
-    finds more local states than the bits can number, the caller must call this function again, and
-    convert all packed states.
+    ``locals_`` contains the number of local states known so far for each process.  When a process
+    outgrows its field, the caller must choose a new packing and convert all packed states.
     """
-    # If the words have bits to spare, some say which process moved last (``search_functions.py``
-    # explains why), and each process gets more bits than it needs now.
+    # Spare bits first record which process moved last (for the sleep sets in
+    # ``search_functions.py``), and then widen the fields, so that repacking is rare.
     least = [max(1, (count - 1).bit_length()) for count in locals_]
     packings = (
         _packed([bits + spare for bits in least], mover_bits)
@@ -133,9 +128,9 @@ def choose_packing(locals_: Sequence[int]) -> Packing:
 
 
 def _packed(widths: Iterable[int], mover_bits: int) -> Packing:
-    """Return a packing with these ``widths``: the bits for the local state of each process.
+    """Return the packing whose fields have the given ``widths`` in bits, one per process.
 
-    ``mover_bits`` is the number of bits that say which process moved last.
+    ``mover_bits`` is the number of bits that record which process moved last.
     """
     fields: list[Field] = []
     word, shift, row = 0, 0, 0
@@ -149,9 +144,9 @@ def _packed(widths: Iterable[int], mover_bits: int) -> Packing:
 
 
 def words_for_messages(messages: int) -> int:
-    """Return how many 64-bit words are reserved for a bit mask of this many ``messages``.
+    """Return the size in 64-bit words of a bit mask for this many ``messages``.
 
-    The result is a power of two, and at least 1.
+    The size is rounded up to a power of two, and is at least 1.
     """
     words = max(1, -(-messages // WORD_BITS))
     return 1 << (words - 1).bit_length()

@@ -1,4 +1,4 @@
-"""Write the steps of each process into arrays, from which compiled functions read them."""
+"""Encode the transition tables of the processes as arrays for compiled code."""
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -42,7 +42,7 @@ class StepArrays(NamedTuple):
         masks: the size of a bit mask of messages, in 64-bit words.
         rows: a description of each local state of each process.
         edges: the steps from one local state of a process to another.
-        most_edges: an upper bound for the number of steps from a global state.
+        most_edges: an upper bound on the number of steps from a global state.
     """
 
     packing: Packing
@@ -59,9 +59,9 @@ class StepArrays(NamedTuple):
 
 
 class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
-    """The steps of all processes, which are written into arrays as the search reaches local states.
+    """The transition tables of all processes, encoded as arrays for compiled code.
 
-    The arrays only have steps from local states that the search has reached.
+    The arrays grow with the search: they contain only steps from local states that it has reached.
 
     Attributes:
         packing: the bits of a packed global state that belong to each process.
@@ -77,13 +77,12 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         self._messages = tables.messages
         self._automata = automata
         self._filled: list[dict[int, list[Edge]]] = [{} for _ in automata]
-        """For each process, by local state: the known edges, in a list that only
-        :class:`.Automaton` may change."""
+        """For each process: local state -> its known edges.  The lists belong to
+        :class:`.Automaton` and must not be modified."""
         self._longest = [0] * len(automata)
         self._up_to: list[Numbers] = []
-        """For each process, by local state: how many messages were known when the steps from this
-        local state were last computed; -1 if they never were.  Further messages can make further
-        steps possible."""
+        """For each process: local state -> number of messages known when its edges were last
+        computed, or -1 if never.  Newer messages can enable further edges."""
         self.sent = 0
         self._make_arrays()
         self._describe()
@@ -117,13 +116,13 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         )
 
     def fill(self, occurs: Flags, budget: Budget) -> bool:
-        """Add the steps from some local states, unless they are already known.
+        """Add the missing steps from the local states that ``occurs`` marks.
 
-        Returns False if the budget has run out.  If some process needs more bits for its local
-        states, :attr:`packing` changes, and the caller must convert all packed global states.
+        ``occurs`` contains a flag for each row of :attr:`StepArrays.rows`.  Returns False if the
+        budget is exhausted.
 
-        ``occurs`` has a flag for each row of :attr:`StepArrays.rows`: whether the steps from its
-        local state are needed.
+        If a process outgrows its field, :attr:`packing` changes, and the caller must convert all
+        packed global states.
         """
         changed, finished = self._catch_up(occurs, budget)
         counts = [len(automaton.locals) for automaton in self._automata]
@@ -137,10 +136,10 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         return finished
 
     def _catch_up(self, occurs: Flags, budget: Budget) -> tuple[list[tuple[int, int]], bool]:
-        """Compute the steps from the local states that ``occurs`` marks, unless they are known.
+        """Compute the missing steps from the local states that ``occurs`` marks.
 
-        Returns the local states that have new steps, and whether the budget was large enough.  Each
-        local state is a pair: the index of the process, and the number of the state.
+        Returns ``(changed, finished)``: the ``(process index, local state)`` pairs that have new
+        steps, and whether the budget sufficed.
         """
         for field, automaton, up_to in zip(
             self.packing.fields, self._automata, self._up_to, strict=True
@@ -150,8 +149,8 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
                 self.sent |= automaton.sent_mask[local]
         known, sent = len(self._messages), None
         if self._automata[0].table.needs_one_message:
-            # Messages that nobody has sent yet come later.  If they were tried here, too, a long
-            # chain of messages would be followed to its end.
+            # Postpone messages that nobody has sent yet.  Trying them now would follow a long chain
+            # of messages to its end.
             known, sent = self.sent.bit_length(), self.sent
         changed: list[tuple[int, int]] = []
         with suppress(ExhaustedError), bounded_by(budget):
@@ -193,10 +192,7 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         return [messages >> WORD_BITS * word & _WORD for word in range(self.masks)]
 
     def _write(self, changed: Sequence[tuple[int, int]]) -> None:
-        """Write the steps from the local states ``changed`` into the arrays.
-
-        Each local state is a pair: the index of the process, and the number of the state.
-        """
+        """Encode the steps from each ``(process index, local state)`` in ``changed``."""
         rows = self._rows.reshape(-1, SENT + self.masks)
         written: list[int] = []
         width = self.masks + 1
@@ -223,10 +219,7 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
             self._edges_written += len(written) // width
 
     def labels(self, label: Callable[[int, Edge], int]) -> npt.NDArray[np.int32]:
-        """Return the result of ``label`` for each edge, in the order of :attr:`StepArrays.edges`.
-
-        ``label`` gets the index of a process, and an edge of this process.
-        """
+        """Return ``label(process index, edge)`` for each edge in :attr:`StepArrays.edges`."""
         labels = np.zeros(self._edges_written, np.int32)
         rows = self._rows.reshape(-1, SENT + self.masks)
         for index, (field, filled) in enumerate(
@@ -241,22 +234,21 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         return labels
 
     def beyond(self, occurs: Flags) -> bool:
-        """Return whether one of the local states in ``occurs`` is outside the bounds of the search.
+        """Return whether a local state that ``occurs`` marks is outside the bounds of the search.
 
-        ``occurs`` has a flag for each row of :attr:`StepArrays.rows`: whether its local state was
-        reached.
+        ``occurs`` contains a flag for each row of :attr:`StepArrays.rows`.
         """
         first_words = self._rows[:: SENT + self.masks]
         return bool(np.any((occurs != 0) & (first_words < IN_SCOPE)))
 
     def edges_of(self, index: int, local: int) -> Sequence[Edge]:
-        """Return the known edges from a local state; none if the search has not reached it.
+        """Return the known edges from the local state ``local`` of the process at ``index``.
 
-        ``index`` is the index of the process.
+        The result is empty if the search has not reached that state.
         """
         return self._filled[index].get(local, ())
 
 
 def _in_order(edges: Sequence[Edge]) -> list[Edge]:
-    """Return ``edges`` with the ones that weak fairness demands at the front."""
+    """Return ``edges`` with the weakly fair ones first."""
     return sorted(edges, key=lambda edge: not edge.progress)

@@ -1,4 +1,4 @@
-"""Compute which worker process must store a state, if several processes share a search."""
+"""Hash partitioning: compute which worker process stores a state in a distributed search."""
 
 import numpy as np
 
@@ -11,10 +11,10 @@ _ODD = np.uint64(0xD6E8FEB86659FD93)
 
 
 def specialized_divide(fixed_words: int) -> object:
-    """Return a function that sorts global states by worker process, for numba to compile.
+    """Return the function ``divide``, which groups states by their owner, for numba to compile.
 
-    ``fixed_words`` is the number of 64-bit words in a global state; 0 for any number, which is
-    slower.
+    ``fixed_words`` is the number of 64-bit words in a global state; 0 for a slower version that
+    handles any size.
     """
 
     def divide(
@@ -25,21 +25,21 @@ def specialized_divide(fixed_words: int) -> object:
         owners: Numbers,
         any_words: int,
     ) -> None:
-        """Copy global states to ``divided``, sorted by the worker process that must store them.
+        """Copy ``states`` to ``divided``, grouped by the worker process that owns them.
 
         Args:
             states: the global states.
             fields: the position of each local state in a global state.
-            divided: gets the sorted global states.
-            ends: gets the index after the last state of each worker process.
-            owners: gets the index of the worker process of each state.
+            divided: output, the grouped global states.
+            ends: output, the index after the last state of each worker process.
+            owners: output, the index of the worker process of each state.
             any_words: the number of 64-bit words in a global state.
         """
         words = fixed_words or any_words
         count, partitions = len(states) // words, np.uint64(len(ends))
         ends[:] = 0
-        # The hash is made of the local states, not of the packed words.  So a state keeps its
-        # worker process if other bits are used for the local states later.
+        # Hash the local states, not the packed words, so that a state keeps its owner when the
+        # packing changes.
         for state in range(count):
             mixed = _EMPTY
             for field in range(0, len(fields), FIELD):

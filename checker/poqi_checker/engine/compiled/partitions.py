@@ -1,14 +1,13 @@
-"""Share a search among worker processes or machines, and continue it if one of them is lost.
+"""Distributed search across machines: partitions, states on disk, recovery from a lost worker.
 
-A *partition* is the part of the states that one worker process stores.  A hash of a state decides
-to which partition the state belongs.  Each worker process finds the successors of its own states,
-and removes recent duplicates.  It sends each remaining successor to the worker process that must
-store it (U. Stern and D. Dill, "Parallelizing the Murphi verifier", 1997).
+A *partition* is the share of the states that one worker process owns; a state's hash determines its
+partition.  Each worker expands its own states, drops recent duplicates, and sends each remaining
+successor to its owner (U. Stern and D. Dill, "Parallelizing the Murphi verifier", 1997).
 
-A *level* has all states at the same distance from the initial ones.  Worker processes keep the
-levels in files, so that their memory mainly holds the hash table.  The process that leads the
-search has a copy of these files.  If a worker process dies, new worker processes get the finished
-levels from this copy.  Only the unfinished level is searched again.
+A *level* contains all states at the same distance from the initial ones.  Workers keep their levels
+in files, so that their memory mainly holds the hash table.  The coordinating process keeps a copy
+of these files.  If a worker dies, new workers get the finished levels from this copy, and only the
+unfinished level is searched again.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -34,17 +33,17 @@ from poqi_checker.engine.compiled.packed_steps import StepArrays
 Partition_co = TypeVar("Partition_co", covariant=True)
 
 _RECENT_SLOTS = 1 << 20
-"""The number of slots in a hash table of the latest successors.  With this table, a worker process
-finds duplicates before it sends successors to other worker processes."""
+"""The number of slots in a worker's hash table of recent successors, which filters out duplicates
+before they are sent to other workers."""
 
 
 class LevelProgress(NamedTuple):
-    """How far a worker process has come with the latest states that it stores.
+    """A worker process's progress in expanding its part of the frontier.
 
     Attributes:
-        expanded: the number of states whose successors it has found.
-        left: whether the successors of some states are still to be found.
-        full: whether its memory has run out.
+        expanded: the number of states that it has expanded in this level.
+        left: whether states remain to be expanded.
+        full: whether it has run out of memory.
     """
 
     expanded: int
@@ -53,31 +52,25 @@ class LevelProgress(NamedTuple):
 
 
 class Partitions(Protocol[Partition_co]):
-    """An interface for worker processes that share the states of a search.
+    """The interface of the worker processes of a distributed search.
 
     Each worker process stores one part of the states, its *partition*.  All methods raise
     :class:`poqi_checker.budget.WorkerDiedError` if a worker process has died.
     """
 
     def renew(self) -> None:
-        """Replace all worker processes by new ones, which have no states yet.
+        """Replace all worker processes by new ones without states.
 
-        There are as many as can be started now, which may be fewer than before.
+        There may be fewer than before, if not all of them can be started.
         """
         ...
 
     def each(self, work: Callable[[Partition_co], Result]) -> list[Result]:
-        """Call ``work`` with the partition of each worker process, and return the results.
-
-        The worker processes do this at the same time.
-        """
+        """Call ``work`` on every worker's partition in parallel, and return the results."""
         ...
 
     def exchange(self) -> list[LevelProgress]:
-        """Let each worker process find the successors of some of its states.
-
-        Each successor is sent to the worker process to which it belongs.
-        """
+        """Have each worker expand a batch of states, and send the successors to their owners."""
         ...
 
 
@@ -99,7 +92,7 @@ class StatePartition:
         self.receive(self._by_owner(initial)[self._number])
 
     def begin_level(self, arrays: StepArrays) -> None:
-        """Prepare to find the successors of the latest states, and to receive new states."""
+        """Prepare to expand the frontier, and to receive the states of the next level."""
         self._arrays = arrays
         self._worker.begin_level(arrays)
         self.visited.repack(arrays)
@@ -109,10 +102,9 @@ class StatePartition:
         self.visited.begin_level()
 
     def expand(self) -> tuple[LevelProgress, *tuple[Words, ...]]:
-        """Find the successors of some states; the next call goes on with further states.
+        """Expand the next batch of the frontier.
 
-        Returns the progress, and then for each partition an array with the successors that belong
-        to it.
+        Returns ``(progress, *successors)``, with one array of successors for each partition.
         """
         words = self._arrays.packing.words
         slots = max(_RECENT_SLOTS, 2 * self._worker.reserve)
@@ -127,10 +119,7 @@ class StatePartition:
         return LevelProgress(self._worker.expanded, bool(self._blocks), full), *found
 
     def _read(self) -> bool:
-        """Load the next states from disk, so that :meth:`expand` can find their successors.
-
-        Returns False if no states are left.
-        """
+        """Load the next chunk of the frontier from disk; return False if none is left."""
         states = next(self._frontier, None)
         if states is None:
             return False
@@ -153,7 +142,7 @@ class StatePartition:
             visited.levels[-1].append(states[: new * words])
 
     def next_level(self) -> None:
-        """Add an empty level, for states one step further from the initial ones."""
+        """Append an empty level to the visited states."""
         self.visited.begin_level()
 
     def take_own(self, states: Words) -> None:
@@ -161,10 +150,7 @@ class StatePartition:
         self.receive(self._by_owner(states)[self._number])
 
     def latest(self, part: int) -> Words:
-        """Return one part of the last level, given the number of the part from 0.
-
-        The result is an empty array if there are fewer parts.
-        """
+        """Read the chunk ``part`` (from 0) of the last level; past the end, the array is empty."""
         level = self.visited.levels[-1]
         assert isinstance(level, StatesOnDisk)
         return level.part(part)
@@ -180,19 +166,18 @@ def _look(partition: StatePartition, work: Callable[[Visited], Result]) -> Resul
 
 
 class PartitionedStore:
-    """All states of a search, divided among worker processes."""
+    """The visited states of a search, partitioned among worker processes."""
 
     def __init__(self, partitions: Partitions[StatePartition]) -> None:
         self._partitions = partitions
         self._kept: list[tuple[Packing, StatesOnDisk]] = []
-        """For each distance from the initial states: a copy of the states at this distance, which
-        new worker processes get if one dies.  Each copy has the packing that says which bits of its
-        states belong to which process."""
+        """A backup of each finished level, as ``(packing of its states, states)``, to restore the
+        workers if one dies."""
 
     def begin(self, arrays: StepArrays, levels: Sequence[Words]) -> None:
         """Forget all states, and store the initial states.
 
-        ``levels`` must have a single array, with the initial states.
+        ``levels`` must contain a single array: the initial states.
         """
         (initial,) = levels
         self._arrays = arrays
@@ -208,10 +193,7 @@ class PartitionedStore:
         return packing, copy
 
     def _retried(self, attempt: Callable[[], Result]) -> Result:
-        """Return the result of ``attempt``.
-
-        If a worker process dies, all of them are replaced, and ``attempt`` is called once more.
-        """
+        """Return ``attempt()``; if a worker dies, restart all workers and retry once."""
         try:
             return attempt()
         except WorkerDiedError:
@@ -236,10 +218,9 @@ class PartitionedStore:
         return self._retried(lambda: self._partitions.each(partial(_look, work=work)))
 
     def expand(self, arrays: StepArrays, budget: Budget, depth: int, size: int) -> LevelResult:
-        """Find the successors of the latest states, and store those that are new.
+        """Expand the frontier, and store the new successors as the next level.
 
-        ``size`` is the number of the latest states, and ``depth`` their distance from the initial
-        ones.
+        The frontier contains ``size`` states, at distance ``depth`` from the initial states.
         """
         self._arrays = arrays
 

@@ -1,17 +1,16 @@
-"""Compiled loops that find new global states, and save work where the order of steps is irrelevant.
+"""Compiled loops that compute successors, with sleep sets to skip redundant orders of events.
 
-A *global state* has the local state of every process.
+A *global state* contains the local state of every process.
 :mod:`poqi_checker.engine.compiled.array_format` describes the arrays.
 
-The function ``expand`` saves look-ups in the hash table.  Suppose that processes 1 and 3 can each
-take a step, in any order.  Both orders lead to the same global state.  So ``expand`` looks up this
-global state only after the order in which process 3 moves last, because 3 is the greater number.
-In the other order, ``expand`` merely counts the last step.
+The function ``expand`` avoids redundant hash table lookups.  Suppose that steps of processes 1 and
+3 commute, so that both orders lead to the same global state.  ``expand`` looks up this state only
+for the order in which the higher-numbered process, 3, moves last.  For the other order, it merely
+counts the transition.
 
-In general, several orders of steps can lead to a global state.  No global state is lost, because
-``expand`` always looks it up after an order whose last process has the greatest possible number.
-This is the idea of sleep sets (P. Godefroid, "Partial-order methods for the verification of
-concurrent systems", 1996), for a breadth-first search.
+No state is lost: of all orders that lead to a state, the one whose last process has the highest
+number is always looked up.  This adapts sleep sets (P. Godefroid, "Partial-order methods for the
+verification of concurrent systems", 1996) to breadth-first search.
 """
 
 from typing import TypeAlias
@@ -49,7 +48,7 @@ Index: TypeAlias = int | np.int64
 
 _EMPTY = np.uint64(0)
 _BUSY = np.uint64(1)
-"""The first word of a hash table slot while a thread writes a global state into the slot."""
+"""The marker in the first word of a hash table slot while a thread is writing a state into it."""
 _ALL = np.uint64(2**64 - 1)
 _HALF = np.uint64(32)
 _LOWER_HALF = np.uint64(2**32 - 1)
@@ -57,18 +56,18 @@ _ODD = np.uint64(0xD6E8FEB86659FD93)
 _YES = np.uint8(1)
 _MOVER_BELOW = 62
 
-# With ``forceinline``, LLVM copies the functions, which takes a third of the time that numba would
-# take to copy them.  Without ``_nrt``, functions do not count references to their arrays.  This is
-# safe because their callers keep the arrays alive.
+# ``forceinline`` leaves inlining to LLVM, which takes a third of the time that numba would.
+# ``_nrt=False`` turns off reference counting of arrays, which is safe because the callers keep the
+# arrays alive.
 inlined = njit(forceinline=True, error_model="numpy", _nrt=False)
-"""A decorator for small functions, which are copied into the compiled functions that call them."""
+"""A decorator for small functions that are inlined into their compiled callers."""
 
 
 @inlined
 def mover_field(bits: int) -> tuple[np.uint64, np.uint64]:
-    """Return the position and the mask of the bits that say which process moved last.
+    """Return ``(shift, mask)`` of the bit field that records which process moved last.
 
-    ``bits`` is the number of these bits, which are in the first word of a packed global state.
+    The field is ``bits`` wide, and lies in the first word of a packed global state.
     """
     shift = np.uint64(_MOVER_BELOW - bits)
     return shift, ((np.uint64(1) << np.uint64(bits)) - np.uint64(1)) << shift
@@ -76,7 +75,7 @@ def mover_field(bits: int) -> tuple[np.uint64, np.uint64]:
 
 @inlined
 def row_of(states: Words, at: Index, fields: Numbers, process: Index) -> np.int64:
-    """Return the number of the row in :attr:`.StepArrays.rows` that describes a local state.
+    """Return the row in :attr:`.StepArrays.rows` for the local state of ``process`` in a state.
 
     Args:
         states: packed global states.
@@ -92,10 +91,9 @@ def row_of(states: Words, at: Index, fields: Numbers, process: Index) -> np.int6
 
 @inlined
 def slot_of(state: Words, at: Index, words: int, slots: int) -> np.int64:
-    """Return the slot of a hash table at which to begin to look for a global state.
+    """Hash a global state to its first probe position in a table of ``slots`` slots.
 
-    The global state has ``words`` words and begins at the index ``at`` of ``state``.  The table has
-    ``slots`` slots.
+    The global state is ``state[at : at + words]``.
     """
     mixed = _EMPTY
     for word in range(words):
@@ -121,7 +119,7 @@ def _enter(
         words: the number of 64-bit words in a global state.
         source: an array with the global state.
         at: the index in ``source`` at which the global state begins.
-        slot: the slot at which to begin to look, as :func:`slot_of` returns it.
+        slot: the first slot to probe, from :func:`slot_of`.
         shared: whether other threads use the table at the same time.
     """
     first = source[at]
@@ -155,10 +153,10 @@ def _enter(
 
 
 def specialized(fixed_words: int, fixed_masks: int) -> dict[str, object]:
-    """Return the functions ``expand``, ``insert`` and ``divide``, for numba to compile.
+    """Return the functions ``expand``, ``insert`` and ``divide`` by name, for numba to compile.
 
-    A function is faster if it is made for one size of global states and of bit masks.  It still
-    gets both sizes as its last arguments.
+    Specializing them for fixed sizes of states and masks makes them faster.  They take the sizes as
+    their last arguments either way.
 
     Args:
         fixed_words: the number of 64-bit words in a global state; 0 for any number.
@@ -182,31 +180,30 @@ def specialized(fixed_words: int, fixed_masks: int) -> dict[str, object]:
         any_words: int,
         any_masks: int,
     ) -> None:
-        """Find the successors of some global states, and store the new ones.
+        """Expand a range of frontier states, and store the new successors.
 
-        The function returns early if an array for the results is full.
+        Returns early if an output array is full.
 
         Args:
-            frontier: global states; the successors of those from index ``control[TAKEN]`` up to
-                ``control[LAST] - 1`` are wanted.
+            frontier: global states, of which ``control[TAKEN]`` to ``control[LAST] - 1`` are
+                expanded.
             fields: the position of each local state in a global state.
             rows: a description of each local state of each process.
             edges: the steps from each local state.
-            table: the hash table of all global states, which gets the new ones.
+            table: the hash table of visited states, to which new ones are added.
             judged: a hash table that prevents checking the properties twice.
-            ring: successors whose slots in ``table`` the processor is loading from memory.  There
-                must be room for :data:`PENDING` successors and for all successors of one global
-                state, rounded up to a power of two.
-            ring_numbers: a work array with three numbers for each successor in ``ring``, and one
-                number for each process.
-            scratch: a work array with the size of one global state and two bit masks of messages.
-            occurs: gets a 1 for each row in ``rows`` whose local state occurs in a new global
-                state.
-            out: gets the new global states.
-            to_judge: gets the global states in which the caller must check properties.  If a state
-                has the bit :data:`STUCK`, the caller must check the properties about the end of
-                runs, else all other properties.
-            control: the numbers that :data:`TAKEN` and the names beside it describe.
+            ring: a ring buffer of successors whose slots in ``table`` are being prefetched.  It
+                must hold :data:`PENDING` states plus all successors of one state, rounded up to a
+                power of two.
+            ring_numbers: scratch space for three numbers per entry of ``ring``, plus one per
+                process.
+            scratch: scratch space for one global state and two bit masks of messages.
+            occurs: output, set to 1 for each row in ``rows`` whose local state occurs in a new
+                global state.
+            out: output, the new global states.
+            to_judge: output, the states in which the caller must check properties: those about the
+                end of runs if the bit :data:`STUCK` is set, else the invariants.
+            control: counters and settings; see :data:`TAKEN`.
             any_words: the number of 64-bit words in a global state.
             any_masks: the size of a bit mask of messages, in 64-bit words.
         """
@@ -230,8 +227,8 @@ def specialized(fixed_words: int, fixed_masks: int) -> dict[str, object]:
             ring_numbers[3 * ring_size :],
         )
         key, unsent = scratch[:words], scratch[words : words + masks]
-        # The messages that nobody had sent before the last step.  Some that were sent can be among
-        # them, which only causes more look-ups.
+        # The messages that were still unsent before the last step.  This may be a superset, which
+        # only causes extra lookups.
         unsent_before = scratch[words + masks :]
         head: Index = 0
         tail: Index = 0
@@ -381,10 +378,10 @@ def specialized(fixed_words: int, fixed_masks: int) -> dict[str, object]:
         Args:
             table: the hash table, which must have room for all ``states``.
             states: the global states.
-            ring: memory for intermediate results, with the size of :data:`PENDING` global states.
-            ahead: memory for intermediate results: :data:`PENDING` integers.
-            mover_bits: the number of bits that say which process moved last; the table gets the
-                states without these bits.
+            ring: scratch space for :data:`PENDING` global states.
+            ahead: scratch space for :data:`PENDING` integers.
+            mover_bits: the number of bits that record which process moved last; they are cleared in
+                the table.
             any_words: the number of 64-bit words in a global state.
         """
         words = fixed_words or any_words

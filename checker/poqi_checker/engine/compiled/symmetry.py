@@ -1,18 +1,17 @@
-"""Find interchangeable processes, to store only one of two states that differ by a swap of them.
+"""Symmetry reduction: merge states that differ only by the names of nodes.
 
 Suppose that processes 1 and 2 run the same code.  In one state, only process 1 has voted; in a
 second state, only process 2 has voted.  The protocol continues from both states in the same way,
-apart from the names of the processes.  So it is enough to store one of the two states.
+apart from the names of the processes.  So it is enough to store one canonical representative.
 
-The protocol only says which processes could be interchangeable (:class:`.Alike`).  To find out
-whether they are, the search swaps two of them on trial.  The swap turns each local state and each
-message into its *counterpart*.  For example, the counterpart of the message "1 votes for 3" is "2
-votes for 3".
+The ``fast`` engine does this for a user's own protocol.  The protocol only says which processes
+might be interchangeable (:class:`.Alike`).  To verify this, the search tries swapping two of them.
+The swap maps each local state and each message to its *counterpart*.  For example, the counterpart
+of the message "1 votes for 3" is "2 votes for 3".
 
-Before the search continues from the latest states, it compares the possible steps from each local
-state with the steps from its counterpart.  As long as the steps correspond, the two processes count
-as interchangeable.  Otherwise the search adds the states that it has left out, and continues
-without symmetry.
+Before expanding each level, the search compares the enabled steps of each local state with those of
+its counterpart.  As long as they correspond, the two processes count as interchangeable.  Otherwise
+the search restores the states that it left out, and continues without the reduction.
 """
 
 from collections import defaultdict
@@ -32,14 +31,14 @@ from poqi_checker.engine.transition_table import Edge
 from poqi_checker.system import Alike
 
 STATES_BEFORE_SYMMETRY = 1 << 19
-"""The number of states that a search must reach before it tests whether processes can change
-places.  In a smaller search, the test takes longer than it saves."""
+"""The number of states at which a search starts to try symmetry reduction.  In a smaller search,
+testing for symmetry takes more time than it saves."""
 _MOST_PERMUTATIONS = 24
 _UNKNOWN = -1
 
 
 class LocalStates(Protocol):
-    """An interface for the local states of a process, which :class:`.Automaton` implements."""
+    """The interface to the local states of a process, implemented by :class:`.Automaton`."""
 
     @property
     def locals(self) -> Sized:
@@ -67,7 +66,7 @@ class LocalStates(Protocol):
 
 
 class KnownEdges(Protocol):
-    """An interface for the steps found so far, which :class:`.PackedSteps` implements."""
+    """The interface to the steps found so far, implemented by :class:`.PackedSteps`."""
 
     @property
     def sent(self) -> int:
@@ -75,7 +74,7 @@ class KnownEdges(Protocol):
         ...
 
     def edges_of(self, index: int, local: int) -> Sequence[Edge]:
-        """Return the steps found so far from a local state of the process number ``index``."""
+        """Return the steps found so far from state ``local`` of the process at ``index``."""
         ...
 
 
@@ -90,10 +89,9 @@ def _bits(mask: int) -> Iterator[int]:
 
 
 def reached_in(packing: Packing, occurs: Flags) -> list[tuple[int, int]]:
-    """Return the local states that were reached, as pairs of a process's index and a local state.
+    """Return ``(process index, local state)`` for each local state that ``occurs`` marks.
 
-    ``occurs`` has a flag for each row of :attr:`StepArrays.rows`: whether its local state was
-    reached.
+    ``occurs`` contains a flag for each row of :attr:`StepArrays.rows`.
     """
     return [
         (index, local)
@@ -105,10 +103,10 @@ def reached_in(packing: Packing, occurs: Flags) -> list[tuple[int, int]]:
 
 
 class Swap:
-    """A trial: two processes change places, to find out whether they are interchangeable.
+    """A trial swap of two processes, to test whether they are interchangeable.
 
-    The swap turns each local state and each message into its *counterpart*.  For example, if
-    processes 1 and 2 change places, the counterpart of "1 votes for 3" is "2 votes for 3".
+    The swap maps each local state and each message to its *counterpart*.  For example, swapping
+    processes 1 and 2 maps "1 votes for 3" to "2 votes for 3".
 
     Attributes:
         permutation: for each process, the index of the process whose place it takes.
@@ -122,10 +120,9 @@ class Swap:
         pair: tuple[int, int],
         address: Callable[[int], tuple[int, frozenset[int], object]],
     ) -> None:
-        """Swap two processes, and compare the initial states of all processes before and after.
+        """Set up the swap of the two processes in ``pair``, and match up the initial states.
 
-        ``address`` returns the sender, the recipients and the content of a message, given its
-        number.
+        ``address`` maps a message number to ``(sender, recipients, content)``.
 
         Raises:
             AsymmetryError: the two processes are not interchangeable.
@@ -149,10 +146,9 @@ class Swap:
                 self._pair(index, one, two, 0, 0)
 
     def _swapped(self, messages: int) -> int | None:
-        """Return what a set of messages becomes when the two processes change places.
+        """Apply the swap to the bit mask ``messages``; None if a counterpart is not known yet.
 
-        For example, "1 votes for 3" becomes "2 votes for 3".  ``messages`` and the result are bit
-        masks.  Returns None if it is not known yet what some message becomes.
+        For example, swapping processes 1 and 2 turns "1 votes for 3" into "2 votes for 3".
         """
         mask = 0
         for message in _bits(messages):
@@ -164,7 +160,7 @@ class Swap:
     def _pair(
         self, index: int, local: int, counterpart: int, sent: int, counterpart_sent: int
     ) -> None:
-        """Record that ``local`` becomes ``counterpart`` when the two processes change places.
+        """Record that the swap maps the local state ``local`` to ``counterpart``.
 
         Args:
             index: the index of the process with the local state ``local``.
@@ -220,14 +216,12 @@ class Swap:
         sent: int,
         edges_of: Callable[[int, int], Sequence[Edge]],
     ) -> None:
-        """Check that the possible steps stay the same when the two processes change places.
+        """Check that the swap preserves the enabled steps of the ``reached`` local states.
 
         Args:
-            reached: the local states whose steps are compared: pairs of a process's index and a
-                local state.
+            reached: the local states to check, as ``(process index, local state)``.
             sent: the bit mask of all messages that were sent so far.
-            edges_of: returns the steps found so far from a local state, given the index of its
-                process.
+            edges_of: maps ``(process index, local state)`` to the steps found so far.
 
         Raises:
             AsymmetryError: the two processes are not interchangeable.
@@ -247,10 +241,10 @@ class Swap:
         sent: int,
         edges_of: Callable[[int, int], Sequence[Edge]],
     ) -> bool:
-        """Check that the steps from a local state stay the same when the processes change places.
+        """Check that the swap preserves the enabled steps of one local state.
 
-        Returns False if it is too early for the check, because it is not known yet what the local
-        state or some message becomes.
+        Returns False if the check must be retried later, because the counterpart of the local state
+        or of a message is not known yet.
 
         Raises:
             AsymmetryError: the two processes are not interchangeable.
@@ -286,9 +280,9 @@ class Swap:
 
     @staticmethod
     def _possible(edges: Iterable[Edge], sent: int) -> dict[int, list[Edge]]:
-        """Group edges by the messages that they need.
+        """Group the enabled ``edges`` by the bit mask of the messages that they need.
 
-        Edges that need a message which is not in ``sent`` are left out.
+        An edge is enabled if all these messages are in ``sent``.
         """
         found = defaultdict[int, list[Edge]](list)
         for edge in edges:
@@ -307,12 +301,11 @@ class Swap:
 
 
 class Symmetry:
-    """All ways in which interchangeable processes can change places.
+    """The symmetry group of a protocol: the permutations of its interchangeable processes.
 
     Attributes:
-        permutations: a dictionary.  Each key is a permutation of the processes; for example,
-            (1, 0, 2) swaps processes 0 and 1.  The value has an array for each process: at index n,
-            what the local state n becomes when the processes change places.
+        permutations: permutation -> one array per process, which maps each local state to its
+            image.  For example, the key (1, 0, 2) swaps processes 0 and 1.
     """
 
     def __init__(
@@ -322,10 +315,9 @@ class Symmetry:
         alike: Alike[int],
         reached: Sequence[tuple[int, int]],
     ) -> None:
-        """Find out which processes are interchangeable.
+        """Detect which of the processes in ``alike`` are interchangeable.
 
-        ``reached`` has the local states whose steps are compared: pairs of a process's index and a
-        local state.
+        The test uses the steps from ``reached``, a list of ``(process index, local state)``.
         """
         self._steps, self._automata = steps, automata
         kinds, address = alike
@@ -354,9 +346,9 @@ class Symmetry:
             self._compose()
 
     def compare(self, reached: Sequence[tuple[int, int]]) -> None:
-        """Check that the processes are still interchangeable, now that the search has gone on.
+        """Check that the symmetry also holds for newly reached local states.
 
-        ``reached`` has the latest local states: pairs of a process's index and a local state.
+        ``reached`` contains them as ``(process index, local state)``.
 
         Raises:
             AsymmetryError: the processes are not interchangeable.
@@ -366,11 +358,11 @@ class Symmetry:
         self._compose()
 
     def _compose(self) -> None:
-        """Compute all permutations of processes that several swaps can produce.
+        """Compute the group of permutations that the swaps generate.
 
         Raises:
-            AsymmetryError: two orders of swaps lead to the same permutation, but to different
-                states.
+            AsymmetryError: two sequences of swaps give the same permutation, but map local states
+                differently.
         """
         same = tuple(range(len(self._automata)))
         found = {same: [np.arange(len(one.locals)) for one in self._automata]}
@@ -413,7 +405,7 @@ class Symmetry:
         self._arrays = np.array(sources), np.array(starts), np.concatenate(images)
 
     def images(self, vector: Sequence[int]) -> Iterator[tuple[int, ...]]:
-        """Yield the state that results from ``vector`` by each permutation of processes."""
+        """Yield the image of the state ``vector`` under each permutation."""
         for permutation, tables in self.permutations.items():
             image = [0] * len(vector)
             for index, local in enumerate(vector):
@@ -421,12 +413,12 @@ class Symmetry:
             yield tuple(image)
 
     def canonical(self, packing: Packing, states: Words) -> tuple[Words, Numbers]:
-        """Find for each state the least one that results from a permutation of processes.
+        """Return ``(canonical representatives, orbit sizes)`` for the packed ``states``.
 
-        Returns these states, and for each the number of different states that result from
-        permutations.
+        A state's orbit is the set of its images under all permutations, and the representative is
+        the minimum of the orbit.
         """
-        # This import takes time, and only a long search needs it.
+        # Lazy import: it is slow, and only a long search needs it.
         from poqi_checker.engine.compiled.symmetry_functions import choose_images
 
         count, processes = len(states) // packing.words, len(packing.fields)
@@ -436,7 +428,7 @@ class Symmetry:
         return least, orbits
 
     def unfolded(self, reduced: Visited, arrays: StepArrays, budget: Budget) -> list[Words] | None:
-        """Return all states that result from ``reduced`` by permutations of processes, by level.
+        """Undo the reduction: return all permutations of the ``reduced`` states, by level.
 
         Returns None if there is not enough memory.
         """
@@ -458,11 +450,9 @@ class Symmetry:
         return [np.concatenate([*level]) for level in unfolded.levels]
 
     def occurs(self, packing: Packing, stored: Iterable[Words]) -> Flags:
-        """Find the local states that occur in the ``stored`` states, or in symmetric states.
+        """Mark the local states that occur in the ``stored`` states or in their permutations.
 
-        Symmetric states differ from a stored state by a swap of interchangeable processes, and are
-        not stored.  Returns a flag for each row of :attr:`StepArrays.rows`: 1 if its local state
-        occurs.
+        Returns a flag for each row of :attr:`StepArrays.rows`.
         """
         flags = np.zeros(packing.rows, np.uint8)
         for states in stored:
@@ -476,24 +466,21 @@ class Symmetry:
 
 
 class SymmetricStore:
-    """The states that a search has reached; of several symmetric states, only one is stored.
+    """The visited states of a search under symmetry reduction: one representative per orbit.
 
-    Two states are symmetric if they differ by a swap of interchangeable processes.  For example,
-    only process 1 has voted in one state, and only process 2 in the other state.
+    An orbit is a set of states that differ only by a permutation of interchangeable processes, such
+    as "only process 1 has voted" and "only process 2 has voted".
     """
 
     def __init__(self, symmetry: Symmetry) -> None:
         self._symmetry, self._worker = symmetry, Worker()
         self._visited = Visited(Packing(()))
         self._orbits: list[list[int]] = []
-        """For each level, and for each array in it: a number n.  Each state in the array stands
-        for n symmetric states."""
+        """For each array of each level: the orbit size of its states, that is, how many symmetric
+        states each one represents."""
 
     def begin(self, arrays: StepArrays, levels: Sequence[Words]) -> None:
-        """Replace all stored states by those from ``levels``.
-
-        A level is an array of the states at the same distance from the initial ones.
-        """
+        """Replace all stored states by ``levels``: one array of states per search depth."""
         self._visited, self._orbits = Visited(arrays.packing), []
         for states in levels:
             self._visited.begin_level()
@@ -501,11 +488,11 @@ class SymmetricStore:
             self._receive(arrays, Budget(), states)
 
     def each(self, work: Callable[[Visited], Result]) -> list[Result]:
-        """Call ``work`` once, with all stored states; return a list with its result."""
+        """Call ``work`` on the visited states, and return its result in a one-element list."""
         return [work(self._visited)]
 
     def _receive(self, arrays: StepArrays, budget: Budget, states: Words) -> int | None:
-        """Add ``states`` to the last level, unless they are known.
+        """Add the representatives of ``states`` to the last level, unless already visited.
 
         Returns how many new states a search without symmetry would have found, or None if there is
         not enough memory.
@@ -525,10 +512,10 @@ class SymmetricStore:
         return total
 
     def expand(self, arrays: StepArrays, budget: Budget, depth: int, size: int) -> LevelResult:
-        """Find the successors of the latest states, and store those that are new.
+        """Expand the frontier, and store the representatives of new successors as the next level.
 
-        ``size`` is the number of the latest states, including symmetric ones that are not stored.
-        ``depth`` is their distance from the initial states.
+        The frontier stands for ``size`` unreduced states, at distance ``depth`` from the initial
+        states.
         """
         visited, worker, words = self._visited, self._worker, arrays.packing.words
         visited.repack(arrays)

@@ -1,4 +1,4 @@
-"""A compiled loop that tries all ways to swap processes, and picks the state to store."""
+"""Compiled loop that maps states to their canonical representatives under symmetry."""
 
 import numpy as np
 
@@ -18,25 +18,22 @@ def choose_images(
     orbits: Numbers,
     numbers: Numbers,
 ) -> None:
-    """Find for each state the least one that results from a permutation of processes.
+    """Compute each state's canonical representative: its minimum over all process permutations.
 
-    In a permutation, each process gets the local state of another process, or keeps its own.  A
-    table converts the number of this local state, because each process numbers its own local
-    states.  The first permutation must change nothing.
+    A permutation moves local states between processes.  Each process numbers its own local states,
+    so a lookup table translates the numbers.  The first permutation must be the identity.
 
     Args:
-        states: packed states of all processes.
+        states: packed global states.
         words: the number of 64-bit words in a state.
         fields: the position of each process's local state in a state.
-        sources: for each permutation, and for each process: the process from which it gets its new
-            local state.
-        starts: for each permutation, and for each process: the index in ``images`` at which the
-            table for its new local state begins.
-        images: all tables, one after another.  At index n, a table has the new number of local
-            state n.
-        least: gets the results.
-        orbits: gets for each state the number of different states that result from permutations.
-        numbers: a work array with two numbers for each process.
+        sources: by permutation and process, the process whose local state it receives.
+        starts: by permutation and process, the offset of its lookup table in ``images``.
+        images: all lookup tables, concatenated.  Each maps the old number of a local state to the
+            new one.
+        least: output, the representatives.
+        orbits: output, the size of each state's orbit (its number of distinct permuted states).
+        numbers: scratch space for two numbers per process.
     """
     processes = len(fields) // FIELD
     permutations = len(sources) // processes
@@ -50,7 +47,8 @@ def choose_images(
         times = 1
         for permutation in range(1, permutations):
             is_less, is_greater = False, False
-            # The last process counts most in this comparison, whatever the positions of the fields.
+            # Compare lexicographically from the last process, so that the order does not depend on
+            # the packing.
             for process in range(processes - 1, -1, -1):
                 number = permutation * processes + process
                 image = images[starts[number] + own[sources[number]]]
