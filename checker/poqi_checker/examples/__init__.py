@@ -1,1 +1,1 @@
-"""Examples of well-known protocols, to check or to copy, with mistakes that can be switched on."""
+"""Well-known protocols to check or copy, with mistakes that can be switched on."""

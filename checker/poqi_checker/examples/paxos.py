@@ -2,8 +2,8 @@
 
 The protocol is from L. Lamport, "The part-time parliament", ACM TOCS 16, 1998.  The model follows
 his TLA+ specification ``Paxos`` in "The Paxos algorithm, or how to win a Turing award".  The
-processes are the acceptors, and a leader for each ballot.  No process lies, but any of them can be
-slow for ever.
+processes are the acceptors, and a leader for each ballot.  No process lies, but any of them can
+stall forever.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -28,8 +28,8 @@ class Vote(NamedTuple):
 class Message(NamedTuple):
     """A message of an acceptor or a leader.
 
-    ``kind`` is 1a, 1b, 2a or 2b, as in the specification.  ``vote`` is the last vote of the
-    acceptor in 1b, the vote that the leader asks for in 2a, and the vote of the acceptor in 2b.
+    ``kind`` is 1a (prepare), 1b (promise), 2a (accept) or 2b (accepted).  ``vote`` is the
+    acceptor's last vote in 1b, the leader's proposal in 2a, and the acceptor's vote in 2b.
     """
 
     kind: str
@@ -97,9 +97,9 @@ Step: TypeAlias = Outcome[Local, Message, Vote]
 class Paxos(System[Local, Action, Message, Vote]):
     """The processes of Paxos: first all acceptors, then a leader for each ballot.
 
-    There are two mistakes to find.  With ``forgetful``, acceptors forget their promise to a leader,
-    and still vote in lower ballots.  With ``headstrong``, leaders ask for any value, whatever
-    acceptors have told them.
+    ``mistake`` injects a bug.  With ``forgetful``, acceptors forget their promise to a leader, and
+    still vote in lower ballots.  With ``headstrong``, leaders propose any value, ignoring the votes
+    that acceptors reported.
     """
 
     def __init__(self, acceptors: int, values: int, ballots: int, mistake: str | None) -> None:
@@ -123,7 +123,7 @@ class Paxos(System[Local, Action, Message, Vote]):
         return (Local(),)
 
     def events(self, process: int, sent: Collection[Message]) -> Iterable[Action]:
-        """Yield every action that is possible once the messages ``sent`` were sent."""
+        """Yield every action that is possible after the messages in ``sent``."""
         if process < self._acceptors:
             for message in sent:
                 if message.kind in ("1a", "2a"):

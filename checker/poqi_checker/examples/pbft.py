@@ -10,8 +10,7 @@ arrive at any time.  Except in view 0, it comes with signed view-changes, which 
 is safe.  The replicas with the highest numbers are Byzantine.  They can send any prepare, commit or
 view-change at any time.
 
-The only property is a safety property: all decisions are equal.  The model does not check liveness:
-whether a decision is ever made.
+The model checks only safety (all decisions are equal), not liveness.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -86,9 +85,8 @@ class Action(NamedTuple):
         vote: the value that the replica prepares or commits, and the view.  In a view-change, only
             the view counts.
         upon: the messages of other correct replicas that allow this step.
-        liars: the faulty replicas whose messages also allow this step.  These are all faulty
-            replicas, because they can send anything at any time.  Empty for a view-change, which
-            needs no messages.
+        liars: the faulty replicas that support this step: all of them, since they can send anything
+            at any time.  Empty for a view-change, which needs no messages.
     """
 
     kind: str
@@ -114,7 +112,8 @@ Step: TypeAlias = Outcome[Local, Message, Vote]
 class Pbft(System[Local, Action, Message, Vote]):
     """PBFT with ``faulty`` Byzantine replicas, which have the highest numbers.
 
-    A quorum has all replicas except f = ``tolerated``; for example, 2f + 1 of 3f + 1 replicas.
+    A quorum consists of all replicas except f = ``tolerated``; for example, 2f + 1 of 3f + 1
+    replicas.
 
     ``mistake`` adds a mistake that the checker can find:
 
@@ -152,7 +151,7 @@ class Pbft(System[Local, Action, Message, Vote]):
         return (Local(),)
 
     def events(self, process: int, sent: Collection[Message]) -> Iterable[Action]:
-        """Yield every action that is possible once the messages ``sent`` were sent."""
+        """Yield every action that is possible after the messages in ``sent``."""
         others = [one for one in sent if one.sender != process]
         yield from (Action("view-change", Vote(view, 0)) for view in self._views[1:])
         for view, value in product(self._views, self._values):
@@ -206,8 +205,8 @@ class Pbft(System[Local, Action, Message, Vote]):
     def _is_safe(self, vote: Vote, changes: Collection[Message]) -> bool:
         """Return whether the view-changes allow a replica to prepare ``vote``.
 
-        This is KnowsSafeAt in the specification.  Each faulty replica counts for every vote, as it
-        can say anything.
+        Corresponds to ``KnowsSafeAt`` in the TLA+ specification.  Each faulty replica counts for
+        every vote, as it can say anything.
         """
         if vote.view == 0 or self._believes:
             return True
@@ -218,7 +217,7 @@ class Pbft(System[Local, Action, Message, Vote]):
     def _is_only_candidate(self, view: int, value: int, changes: Collection[Message]) -> bool:
         """Return whether only ``value`` can have been committed in ``view`` or later.
 
-        ``changes`` are the view-changes that must prove this.
+        The proof must come from the view-change messages ``changes``.
         """
         nothing_else = support = self._faulty
         for change in changes:

@@ -1,7 +1,7 @@
-"""Example: a broadcast that reaches all honest processes or none, although some lie.
+"""Example: reliable broadcast, which reaches all honest processes or none despite liars.
 
 The model follows the TLA+ specification ``bcastByz`` by I. Konnov, T. H. Tran and J. Widder.  It
-has a single round of the protocol in T. K. Srikanth and S. Toueg, "Simulating authenticated
+covers a single round of the protocol in T. K. Srikanth and S. Toueg, "Simulating authenticated
 broadcasts to derive simple fault-tolerant algorithms", Distributed Computing 2, 1987.  In a step, a
 correct process receives any of the echoes that were sent, and acts on all that it has received so
 far.  Echoes of faulty processes can arrive at any time.
@@ -48,7 +48,7 @@ class Local(NamedTuple):
 class Reception(NamedTuple):
     """A step in which a process receives echoes and reacts to them.
 
-    ``action`` is what the process does then; one of :data:`ACTIONS`.
+    ``action`` is the reaction, one of :data:`ACTIONS`.
     """
 
     process: int
@@ -70,9 +70,9 @@ ACTIONS = ("UponV1", "UponNonFaulty", "UponAcceptNotSentBefore", "UponAcceptSent
 class ReliableBroadcast(System[Local, Reception, Echo, str]):
     """A broadcast among ``processes`` processes, of which those in ``faulty`` are Byzantine.
 
-    ``first`` says in which states a correct process can begin: V0 without the initial message, V1
-    with it.  With the mistake ``credulous``, a process sends its own echo although one echo is
-    still missing.
+    ``first`` lists the possible initial states of a correct process: V0 without the initial
+    message, V1 with it.  With the mistake ``credulous``, a process needs one echo too few before it
+    sends its own.
     """
 
     def __init__(
@@ -107,10 +107,7 @@ class ReliableBroadcast(System[Local, Reception, Echo, str]):
         return event.new - self._faulty - {Echo(event.process)}
 
     def is_progress(self, event: Reception) -> bool:
-        """Return whether fairness demands the step.
-
-        It demands every step in which no echo of a faulty process arrives.
-        """
+        """Return whether fairness demands the step: True unless it uses an echo of a liar."""
         return not event.new & self._faulty
 
     def step(self, process: int, state: Local, event: Reception) -> Step | None:
@@ -150,17 +147,17 @@ def _all_or_nobody(seen: Sequence[Seen[str]]) -> bool:
 
 
 UNFORGEABILITY = EverShown({"unforgeability": _nobody})
-"""The property ``unforgeability``: no correct process accepts.  This property is for runs in which
-no correct process has the initial message."""
+"""The property ``unforgeability``: no correct process accepts.  Applies only to runs in which no
+correct process has the initial message."""
 
 RELAY = EverShown[str]({}, {"relay": _all_or_nobody})
-"""The property ``relay``: if one correct process accepts, all correct processes do in the end."""
+"""The property ``relay``: if one correct process accepts, all correct processes eventually do."""
 
 CORRECTNESS = EverShown[str]({}, {"correctness": all, "relay": _all_or_nobody})
 """Two properties for runs in which all correct processes have the initial message.
 
-- ``correctness``: all correct processes accept in the end.
-- ``relay``: if one correct process accepts, all correct processes do in the end.
+- ``correctness``: all correct processes eventually accept.
+- ``relay``: if one correct process accepts, all correct processes eventually do.
 """
 
 _BEGINNINGS = {

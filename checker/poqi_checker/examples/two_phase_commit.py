@@ -1,4 +1,4 @@
-"""Example: two-phase commit, a transaction that all participants complete or abort.
+"""Example: two-phase commit, in which all participants commit a transaction or all abort.
 
 The protocol is described in J. Gray and L. Lamport, "Consensus on transaction commit", ACM TODS 31,
 2006.  Process 0 is the transaction manager, and processes 1 to n are the resource managers.  As in
@@ -64,7 +64,7 @@ Step: TypeAlias = Outcome[Local, Message, str]
 
 
 class TwoPhaseCommit(System[Local, Action, Message, str]):
-    """A transaction manager, and some resource managers.
+    """Two-phase commit between one transaction manager and several resource managers.
 
     With the mistake ``hasty``, the transaction manager commits as soon as one resource manager is
     prepared.
@@ -88,7 +88,7 @@ class TwoPhaseCommit(System[Local, Action, Message, str]):
         return (Local(),)
 
     def events(self, process: int, sent: Collection[Message]) -> Iterable[Action]:
-        """Yield every action that is possible once the messages ``sent`` were sent."""
+        """Yield every action that is possible after the messages in ``sent``."""
         own = "commit" if process == MANAGER else "prepare"
         yield from (Action(own), Action("abort"))
         for message in sent:
@@ -131,7 +131,7 @@ def _end(state: Local, phase: str) -> Step:
 
 
 def consistent(seen: Sequence[Seen[str]]) -> bool:
-    """Return whether all resource managers that have finished did the same: commit or abort."""
+    """Return True unless one resource manager has committed and another has aborted."""
     return not {"committed", "aborted"} <= frozenset[str]().union(*seen)
 
 
