@@ -1,1 +1,1 @@
-"""HTTPS server of a node, which clients ask for labels."""
+"""HTTPS server through which clients ask a node for labels."""

@@ -1,7 +1,7 @@
-"""Clients that a node accepts: their tokens, and how many inputs a second each client may send.
+"""Client authentication by token, and per-client rate limits in inputs per second.
 
-A client can send the token of the cluster.  The file ``clients.toml`` in the folder of a node names
-further clients with tokens of their own, and limits how much they may send::
+A client can use the cluster's shared token.  ``clients.toml`` in a node's folder lists further
+clients with their own tokens and rate limits::
 
     [shop]
     token = "..."
@@ -26,18 +26,18 @@ TOKEN_FILE = "token"
 CLIENTS_FILE = "clients.toml"
 
 LONGEST_NAME = 64
-"""Largest number of characters of a client's name."""
+"""Maximum length of a client's name, in characters."""
 
 _BURST = 1.0
-"""Seconds for which a client can save up its limit.  For example, a client that may send 50 inputs
-a second can send 50 inputs at once after a pause."""
+"""Burst size of the rate limit, in seconds' worth of inputs.  For example, a client limited to 50
+inputs per second can send 50 at once after a pause."""
 
 
 _WITHOUT_TOKEN = frozenset({"/health"})
 
 
 def needs_token(path: str) -> bool:
-    """Return whether a client must show a token to ask a node for a path such as ``/metrics``."""
+    """Return whether requests for a URL path, such as ``/metrics``, require a token."""
     return path not in _WITHOUT_TOKEN
 
 
@@ -73,15 +73,15 @@ class Client:
         self._left, self._since = rate * _BURST, monotonic()
 
     def seconds_to_wait(self, inputs: int) -> float:
-        """Return 0 if the client may send this many ``inputs`` now, or else the seconds to wait.
+        """Apply the rate limit to a request with this many ``inputs``; return the seconds to wait.
 
-        If the result is 0, the inputs count against the client's limit.
+        A result of 0 admits the request, and charges its inputs to the client.
         """
         if self.rate < math.inf:
             now = monotonic()
             self._left = min(self._left + (now - self._since) * self.rate, self.rate * _BURST)
             self._since = now
-            # A request with more inputs than a client can save up must also be possible.
+            # Cap at the burst size, or a larger request could never be admitted.
             if self._left < min(inputs, self.rate * _BURST):
                 return (min(inputs, self.rate * _BURST) - self._left) / self.rate
             self._left -= inputs
@@ -95,11 +95,10 @@ class Clients:
     def __init__(self, folder: NodeFolder, before: "Clients | None" = None) -> None:
         """Read the clients of a node from ``clients.toml``.
 
-        ``before`` has the clients from the last time that the file was read.  A client that is
-        still in the file keeps the number of inputs that it has sent so far.
+        On a reload, ``before`` holds the previous clients, whose input counters are carried over.
 
         Raises:
-            ClusterError: the file cannot be read, or has errors.
+            ClusterError: the file cannot be read, or is invalid.
         """
         file = folder.path / CLIENTS_FILE
         table = read_table(file, dict[str, _Entry | int]) if file.exists() else {}

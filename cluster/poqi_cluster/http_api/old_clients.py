@@ -1,12 +1,11 @@
-"""Recognizes clients of PoQI 0.1, which cannot follow changes of members, and advises them.
+"""Detect PoQI 0.1 clients, which cannot follow membership changes, and advise them.
 
-Such a client knows only the nodes in its own ``cluster.toml``.  After a change of members, it
-rejects the answer of the first node that it asks, and immediately sends the same request to a
-second node.  By then, the first node has passed the request on to the second node.  So the second
-node gets the request twice: first from another node, then from the client itself.
+Such a client knows only the nodes in its own ``cluster.toml``.  After a membership change, it
+rejects the first node's answer and immediately retries at a second node.  By then the first node
+has forwarded the request, so the second node receives it twice: from a peer, then from the client.
 
-This shows the second node that the client is old.  The node returns an error that says what to do.
-The client prints the errors of all nodes at the end.
+On seeing this pattern, the second node returns an error that says what to do.  The client prints
+the errors of all nodes when it gives up.
 """
 
 from collections import OrderedDict
@@ -21,25 +20,25 @@ ADVICE = (
 )
 
 _HEADERS = {"host", "authorization", "content-type", "content-length"}
-"""All HTTP headers that clients of the first release send."""
+"""Exact set of HTTP headers that PoQI 0.1 clients send."""
 
 _AT_ONCE = 0.9
-"""Longest time in seconds between the two arrivals of a request from a client of PoQI 0.1: first
-from another node, then from the client itself."""
+"""Window in seconds for detecting a PoQI 0.1 client's retry: the maximum time from a forwarded
+request to the same request arriving directly from the client."""
 
 _MOST_FORWARDED = 1_000
 
 
 class OldClients:
-    """Detector of clients with PoQI 0.1, which do not notice when a cluster gets new members."""
+    """Detector of PoQI 0.1 clients, which cannot follow membership changes."""
 
     def __init__(self) -> None:
         self._forwarded: OrderedDict[tuple[str, bytes], float] = OrderedDict()
-        """Time at which another node passed a request on to this node.  The key is the name of the
-        client, and the name of the request."""
+        """(client name, request hash) -> time at which a peer forwarded the request to this
+        node."""
 
     def note_forwarded(self, client: str, request: bytes) -> None:
-        """Remember that another node has passed on the ``request`` of a client to this node."""
+        """Record that a peer has forwarded a client's ``request`` to this node."""
         self._forwarded[client, request] = monotonic()
         self._forwarded.move_to_end((client, request))
         if len(self._forwarded) > _MOST_FORWARDED:
@@ -48,12 +47,12 @@ class OldClients:
     def has_just_asked_elsewhere(self, client: str, request: bytes) -> bool:
         """Return whether a client has just sent the same ``request`` to another node.
 
-        A client of the first release does so after a change of members, because it rejects the
-        answer of every node.
+        A PoQI 0.1 client does so after a membership change, because it rejects the answer of every
+        node.
         """
         return monotonic() - self._forwarded.get((client, request), 0.0) < _AT_ONCE
 
 
 def can_be_old(headers: Iterable[str], content_type: str) -> bool:
-    """Return whether a request looks like one from a client of the first release."""
+    """Return whether a request's headers look like those of a PoQI 0.1 client."""
     return content_type == MESSAGE_PACK and {name.lower() for name in headers} == _HEADERS

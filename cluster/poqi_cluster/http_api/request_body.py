@@ -1,4 +1,4 @@
-"""Body of a client's HTTP request: its largest size in bytes, and how gzip and JSON are read."""
+"""HTTP request bodies: maximum size in bytes, gzip decompression and JSON parsing."""
 
 import asyncio
 import zlib
@@ -13,25 +13,23 @@ from poqi_cluster.models.process_with_timeout import FunctionProcess
 from poqi_cluster.network.message_format import MESSAGE_PACK, inputs_frame
 
 LARGEST_BODY = 1 << 25
-"""Largest size of a body in bytes, both as it is sent and after it is decompressed."""
+"""Maximum size of a request body in bytes, both before and after decompression."""
 
 _AT_ONCE = 1 << 16
-"""Size in bytes below which the node parses JSON itself.  Longer JSON is parsed in a process of its
-own, so that the node can go on with other work."""
+"""Size in bytes from which JSON is parsed in a subprocess, so as not to block the node."""
 
 _PATIENCE = 60.0
-"""Time limit in seconds for parsing one long JSON body in its own process, and for the start of the
-process."""
+"""Timeout in seconds for starting the JSON subprocess, and for parsing one body in it."""
 
 _CHUNK, _MOST_MEMBERS = 1 << 16, 10_000
-"""Number of bytes that are decompressed at a time; and the largest number of gzip files that a body
-may contain, one after the other, as ``cat a.gz b.gz`` writes them."""
+"""Bytes decompressed at a time, and maximum number of concatenated gzip files in one body (as
+written by ``cat a.gz b.gz``)."""
 
 _GZIP = b"\x1f"
 """First byte of a body that is compressed with gzip."""
 
 _ANY_HEADER = 32 + zlib.MAX_WBITS
-"""Setting with which zlib reads gzip as well as the format that HTTP calls deflate."""
+"""Value of zlib's ``wbits`` that auto-detects a gzip or zlib (HTTP "deflate") header."""
 
 
 def _from_json(body: bytes) -> Inputs | str:
@@ -61,7 +59,7 @@ def _unpack(body: bytes) -> bytes:
     unpacker, members, data = zlib.decompressobj(header), 1, bytearray()
     for begins in range(0, len(body), _CHUNK):
         left = body[begins : begins + _CHUNK]
-        while left := left.lstrip(b"\0") if unpacker.eof else left:  # Some programs add zero bytes.
+        while left := left.lstrip(b"\0") if unpacker.eof else left:  # Skip zero padding.
             if unpacker.eof:
                 unpacker, members = zlib.decompressobj(header), members + 1
             try:
@@ -82,7 +80,7 @@ def _has_header(body: bytes) -> bool:
 
 
 class BodyReader:
-    """Reader of the inputs in all requests that one node gets."""
+    """Parser that extracts the inputs from the bodies of a node's HTTP requests."""
 
     def __init__(self) -> None:
         self._process = FunctionProcess("the reader of requests", _PATIENCE, _reader, _PATIENCE)
@@ -111,5 +109,5 @@ class BodyReader:
         return read
 
     def close(self) -> None:
-        """End the process that parses long JSON."""
+        """Stop the subprocess that parses large JSON bodies."""
         self._process.stop()

@@ -1,8 +1,8 @@
-"""HTTPS server of a node: the answer at each path, such as ``/health`` and ``/v1/classify``.
+"""HTTPS routes of a node, such as ``/health`` and ``/v1/classify``.
 
 ``POST /v1/classify`` takes ``{"inputs": [...]}`` and returns labels with their certificate.  The
 inputs can also be an :class:`.InputsFrame` in MessagePack, which is quicker.  ``GET
-/v1/members?since=2`` returns the changes of members since epoch 2, and ``POST /v1/members``
+/v1/members?since=2`` returns the membership changes since epoch 2, and ``POST /v1/members``
 proposes a change.  Every route except ``GET /health`` needs a token in the header ``Authorization:
 Bearer ...``.
 """
@@ -38,8 +38,7 @@ from poqi_cluster.requests import BusyError
 LOG = logging.getLogger("poqi.cluster")
 
 _CHECK_EVERY = 5.0
-"""Seconds between two checks of the number of connected nodes while a client waits for an
-answer."""
+"""Seconds between checks that enough nodes are still connected, while a client is waiting."""
 
 
 class HttpApi:
@@ -52,11 +51,11 @@ class HttpApi:
 
     @property
     def _node(self) -> ClusterNode:
-        """The node that this server belongs to.  Each change of members replaces the object."""
+        """The node that this server belongs to.  Each membership change replaces the object."""
         return self._service.node
 
     async def open(self) -> web.AppRunner:
-        """Open the port for clients, and begin to answer.
+        """Open the client port and start serving.
 
         Raises:
             ClusterError: the port cannot be used.
@@ -90,7 +89,7 @@ class HttpApi:
         return runner
 
     def renew(self) -> None:
-        """Load the TLS certificate again, as a change of members can give the node a new one."""
+        """Reload the TLS certificate, which a membership change may have replaced."""
         self._tls.load_cert_chain(self._node.folder.path / TLS_FILE)
 
     async def _close(self, application: web.Application) -> None:
@@ -171,7 +170,7 @@ class HttpApi:
 
     async def _health(self, request: web.Request) -> web.StreamResponse:
         healthy = self._node.connections.taking_part >= self._node.config.nodes_needed
-        # Anybody may ask, so the answer has no addresses and no messages of the model.
+        # This route needs no token, so it must not reveal addresses or model errors.
         problems = [PROBLEMS[name] for name in self._service.detector.problems]
         if not healthy:
             problems.insert(0, "It is connected to too few other nodes to decide anything.")
