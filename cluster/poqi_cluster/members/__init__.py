@@ -1,1 +1,1 @@
-"""Members of a cluster: the files that list them, and how the nodes agree to change them."""
+"""Cluster membership: the files that list members, and how nodes agree on changes."""

@@ -1,6 +1,6 @@
-"""File ``cluster.toml``: address and public key of each member, and the rules that nodes follow.
+"""``cluster.toml``: each member's address and public key, and the protocol settings.
 
-Every node has a copy of this file, and so has every client.
+Every node and every client has a copy of this file.
 """
 
 from collections.abc import Iterable, Mapping
@@ -38,7 +38,7 @@ def check_faults(nodes: int, faults: int) -> None:
 
 
 class Member(Struct, frozen=True):
-    """What everybody may know about a node: its addresses and public keys.
+    """Public information about a node: its addresses and public keys.
 
     Attributes:
         address: the host and port at which other nodes reach it.
@@ -84,12 +84,11 @@ class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members
 
     Attributes:
         name: the name of the cluster, which is only shown to people.
-        identity: bytes that every signature covers, so that no signature is valid in another
-            cluster.
+        identity: the cluster's ID.  Signatures cover it, so they are invalid in other clusters.
         faults: the number of nodes that may be faulty, called f.
         classes: the name of each label; empty if labels have no names.
         members: the nodes, by number.
-        epoch: how often the members have changed so far.
+        epoch: the number of membership changes so far.
         decimals: the number of decimals to which answers are rounded; unset if answers are classes.
     """
 
@@ -116,7 +115,7 @@ class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members
         return Config(len(self.members), self.faults, readings, keep_early=True)
 
     def numbers_of(self, labels: Iterable[int | None]) -> tuple[float | None, ...] | None:
-        """Return the number for which each label stands; None if models answer with classes."""
+        """Decode labels to the numbers that they stand for; None if models answer with classes."""
         decimals = self.decimals
         if decimals is UNSET:
             return None
@@ -127,10 +126,10 @@ class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members
         return next((number for number, one in enumerate(self.members) if one.key == key), None)
 
     def class_name(self, label: int | None) -> str:
-        """Return a label as text for people, such as "cat", "7", "3.14" or "undecided".
+        """Format a label for display, such as "cat", "7", "3.14" or "undecided" (for None).
 
-        The text is the name of the class, or the number of the class if classes have no names.  If
-        models answer with numbers, the text is the decided number.  None becomes "undecided".
+        A class without a name is shown by its number.  If models answer with numbers, the text is
+        the decided number.
         """
         if label is None:
             return "undecided"
@@ -140,7 +139,7 @@ class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members
 
 
 def write_cluster(folder: Path, cluster: ClusterDescription) -> None:
-    """Write ``cluster.toml``, and keep fields of the old file that this release does not know.
+    """Write ``cluster.toml``, preserving fields that this release does not know.
 
     If the folder has a ``certificates.pem``, it is updated, too.
 
@@ -155,7 +154,7 @@ def write_cluster(folder: Path, cluster: ClusterDescription) -> None:
 
 
 def _toml_text(cluster: ClusterDescription, before: Mapping[str, object]) -> str:
-    """Return ``cluster.toml`` as text, with the unknown fields of ``before``, the old file."""
+    """Format ``cluster.toml``, preserving unknown fields from its old content ``before``."""
     table = toml_table(cluster, before, FORMAT if cluster.decimals is UNSET else FORMAT_OF_NUMBERS)
     old = convert(before.get("nodes", ()), tuple[dict[str, object], ...])
     nodes, known = table.pop("nodes"), {node.get("key"): node for node in old}
@@ -173,7 +172,7 @@ def read_cluster(path: Path) -> ClusterDescription:
         path: the path of the file, or of its folder.
 
     Raises:
-        ClusterError: the file is missing, or has errors.
+        ClusterError: the file is missing or invalid.
     """
     file = path / CLUSTER_FILE if path.is_dir() else path
     return read_table(file, ClusterDescription, FORMAT_OF_NUMBERS)

@@ -1,8 +1,8 @@
-"""Refuses a change of members if too few nodes are running, either before or after the change.
+"""Refuse a membership change if too few nodes are running before or after it.
 
-Before the change, enough nodes must be running to decide it.  After the change, enough of the new
-members must be running.  Otherwise the nodes could decide nothing any more, not even to undo the
-change.  Commands check this before they send a change to a node, and the node checks it again.
+Enough current members must be running to decide the change.  Enough of the new members must be
+running too, or the cluster could never decide again, not even to undo the change.  Commands check
+this before submitting a change, and the receiving node checks it again.
 """
 
 import asyncio
@@ -14,25 +14,25 @@ from poqi_cluster.members.cluster_file import ClusterDescription, Member
 from poqi_cluster.network.listening_address import host_and_port
 
 _PATIENCE = 1.0
-"""Time limit in seconds for a new member to accept a connection."""
+"""Timeout in seconds for a new member to accept a connection."""
 
 _CONNECTING, _CHECK_EVERY = 1.0, 0.1
-"""Seconds that a node waits for enough other nodes to connect before it refuses a change of
-members; and the seconds between two checks of the connections."""
+"""Seconds to wait for enough peers to connect before refusing a membership change, and the polling
+interval in seconds."""
 
 
 class TooFewError(ClusterError):
-    """Refusal of a change of members because too few nodes are running to decide it."""
+    """Error raised if too few nodes are running to decide a membership change."""
 
 
 class TooFewAfterwardsError(TooFewError):
-    """Refusal of a change of members because too few nodes would be running afterwards."""
+    """Error raised if too few nodes would be running after a membership change."""
 
 
 def too_few_to_decide(running: Collection[int], cluster: ClusterDescription) -> TooFewError | None:
-    """Return an error if the running nodes are too few to decide a change of members, else None.
+    """Return an error if the running nodes are too few to decide a membership change, else None.
 
-    ``running`` has the numbers of the running nodes.
+    ``running`` contains node numbers.
     """
     needed = cluster.config.nodes_needed
     if len(running) >= needed:
@@ -55,10 +55,10 @@ def too_few_afterwards(
     before: ClusterDescription,
     after: ClusterDescription,
 ) -> TooFewAfterwardsError | None:
-    """Return an error if too few nodes would be running after a change of members, else None.
+    """Return an error if too few nodes would be running after a membership change, else None.
 
-    ``running`` has the numbers of the nodes that are running today.  ``ready`` has the new members
-    whose nodes have been started, and wait for the change.
+    ``running`` contains the numbers of the running current members.  ``ready`` contains the new
+    members that have been started and are waiting to join.
     """
     old = [before.number_of(member.key) for member in after.members]
     absent = [f"node {number}" for number in old if number is not None and number not in running]
@@ -87,14 +87,13 @@ def _what_to_do(absent: Sequence[str], new: Sequence[str]) -> Iterator[str]:
 async def check_enough(
     running: Callable[[], Collection[int]], before: ClusterDescription, after: ClusterDescription
 ) -> None:
-    """Check that enough nodes are running to decide a change of members, and to go on after it.
+    """Check that enough nodes are running to decide a membership change and continue after it.
 
-    A member of today counts as running if this node is connected to it.  A new member counts as
-    running if its address accepts a connection.  ``running`` returns the numbers of the connected
-    nodes and of this node.
+    ``running`` returns the numbers of this node and its connected peers.  A new member counts as
+    running if its address accepts a connection.
 
     Raises:
-        TooFewError: too few nodes are running to decide the change, or to go on after it.
+        TooFewError: too few nodes are running to decide the change, or to continue after it.
     """
     new = new_members(before, after)
     accept = await asyncio.gather(*map(_accepts, new))

@@ -1,8 +1,8 @@
-"""File ``epochs.json``: earlier members, and proofs of the latest 500 changes of members.
+"""``epochs.json``: earlier members, and proofs of the latest 500 membership changes.
 
-An *epoch* is the time between two changes of members.  With the earlier members, old certificates
-can be checked.  With the proofs, a node or client that was away can find out who the members are
-today.  A folder without this file belongs to a cluster that never changed.
+An *epoch* is the period between two membership changes.  The earlier members are needed to verify
+old certificates.  The proofs let a node or client that was offline catch up with the current
+members.  A folder without this file belongs to a cluster that never changed.
 """
 
 from collections.abc import Sequence
@@ -21,19 +21,18 @@ from poqi_core import initial
 EPOCHS_FILE = "epochs.json"
 
 _MOST_CHANGES = 500
-"""Largest number of changes of members that ``epochs.json`` keeps."""
+"""Maximum number of membership changes that ``epochs.json`` keeps."""
 
 
 class Epochs(Struct, frozen=True):
     """Content of ``epochs.json``.
 
     Attributes:
-        first: the earliest cluster that the file knows.
-        links: a proof of each later change of members, in order.
+        first: the cluster in the earliest recorded epoch.
+        links: a proof of each later membership change, in order.
         format: the format number of the file (:data:`.FORMAT`).
-        start: the state of the protocol in which the earliest cluster began.  It is only set if
-            ``poqi cluster recover`` created this cluster, to replace one that had lost too many
-            nodes.
+        start: the initial protocol state of ``first``; set only if ``poqi cluster recover`` created
+            the cluster to replace one that had lost too many nodes.
         earlier: the ``epochs.json`` of the replaced cluster; None if no cluster was replaced.
     """
 
@@ -44,21 +43,21 @@ class Epochs(Struct, frozen=True):
     earlier: "Epochs | None" = None
 
     def since(self, epoch: int) -> tuple[EpochLink, ...]:
-        """Return the proof of each change of members that happened after ``epoch`` began."""
+        """Return the proof of each membership change that happened after ``epoch`` began."""
         return self.links[epoch - self.first.epoch :] if epoch >= self.first.epoch else ()
 
     def clusters(self) -> dict[int, ClusterDescription]:
-        """Return the cluster as it was in each known epoch, by the number of the epoch.
+        """Return epoch number -> cluster description, for all known epochs.
 
         Raises:
-            ClusterError: the proof of a change of members is not valid.
+            ClusterError: the proof of a membership change is not valid.
         """
         known = (self.first, *clusters_after(self.first, self.links))
         earlier = {} if self.earlier is None else self.earlier.clusters()
         return earlier | {cluster.epoch: cluster for cluster in known}
 
     def with_links(self, links: Sequence[EpochLink]) -> "Epochs":
-        """Return a copy whose proofs of changes are the latest 500 of ``links``."""
+        """Return a copy with ``links`` as its proofs, keeping only the latest 500."""
         whole = structs.replace(self, links=tuple(links))
         if len(links) <= _MOST_CHANGES:
             return whole
@@ -70,7 +69,7 @@ def read_epochs(folder: Path) -> Epochs:
     """Read the earlier members from the folder of a cluster, node or client.
 
     Raises:
-        ClusterError: a file in the folder is missing, or has errors.
+        ClusterError: a file in the folder is missing or invalid.
     """
     file, cluster = folder / EPOCHS_FILE, read_cluster(folder)
     if not file.exists():
@@ -86,13 +85,13 @@ def read_epochs(folder: Path) -> Epochs:
 
 
 def cluster_of(path: Path, epoch: int) -> ClusterDescription:
-    """Return the cluster as it was in ``epoch``, or as it is today if the epoch is unknown.
+    """Return the cluster as it was in ``epoch``, or as it is now if the epoch is unknown.
 
-    ``path`` is the folder of a cluster, node or client, or a ``cluster.toml``.  ``epoch`` says how
-    often the members had changed at that time.
+    ``path`` is the folder of a cluster, node or client, or a ``cluster.toml``.  Earlier epochs are
+    found only in a folder.
 
     Raises:
-        ClusterError: a file is missing, or has errors.
+        ClusterError: a file is missing or invalid.
     """
     latest = read_cluster(path)
     if latest.epoch == epoch or not path.is_dir():
@@ -101,13 +100,13 @@ def cluster_of(path: Path, epoch: int) -> ClusterDescription:
 
 
 def was_member(folder: Path, key: bytes) -> bool:
-    """Return whether a node with this public ``key`` is or was a member, as far as is known."""
+    """Return whether the public ``key`` belongs to a member in any epoch recorded in ``folder``."""
     clusters = read_epochs(folder).clusters().values()
     return any(cluster.number_of(key) is not None for cluster in clusters)
 
 
 def apply_changes(folder: Path, links: Sequence[EpochLink]) -> ClusterDescription:
-    """Check the proofs ``links``, write the new members into a folder, and return the new cluster.
+    """Verify the proofs ``links``, save the new members in ``folder``, and return the new cluster.
 
     Raises:
         ClusterError: a proof is not valid, or the folder cannot be written.
@@ -140,7 +139,7 @@ def write_epochs(folder: Path, epochs: Epochs, latest: ClusterDescription) -> No
 
 
 def first_state_of(folder: Path, cluster: ClusterDescription) -> StateFrame:
-    """Return the state of the protocol in which all nodes of ``cluster`` began.
+    """Return the protocol state in which the nodes began the epoch of ``cluster``.
 
     Raises:
         ClusterError: the folder lacks the proof of the change that made this cluster.

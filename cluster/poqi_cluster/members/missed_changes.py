@@ -1,7 +1,7 @@
-"""How a node that was away learns which members have changed, and how often it asks.
+"""Catching up on missed membership changes, and how often a node asks for them.
 
-When such a node connects, the other nodes send it proofs of the changes.  But they refuse the
-connection if the node was removed, or has old keys.  The node then asks them as a client.
+When a node that was offline reconnects, its peers send it proofs of the changes.  If it was removed
+or has old keys, they refuse the connection, so it asks them over HTTPS like a client.
 """
 
 import asyncio
@@ -20,29 +20,29 @@ from poqi_cluster.network.message_format import MemberChangesFrame, WireError
 from poqi_cluster.network.tls import client_context
 
 ASK_EVERY = 5.0
-"""Seconds after which a node asks the others again whether the members have changed.  The node asks
-only while it is connected to too few nodes to decide anything."""
+"""Seconds between polls for missed membership changes.  A node polls only while it has too few
+connected peers to decide anything."""
 
 _PATIENCE = ClientTimeout(5.0)
-"""Time limit in seconds for the answer of a node."""
+"""Timeout in seconds for the answer of a node."""
 
 _MOST_SENT = 16
-"""Largest number of proofs of changes that a node sends in one message."""
+"""Maximum number of membership change proofs in one frame."""
 
 
 class _Members(Struct):
-    """Answer of ``GET /v1/members``."""
+    """Response to ``GET /v1/members``."""
 
     links: tuple[EpochLink, ...]
 
 
 def proofs_since(epoch: int, epochs: Epochs) -> MemberChangesFrame:
-    """Return a message with proofs of the next changes of members after ``epoch``."""
+    """Return a frame with proofs of up to 16 membership changes that follow ``epoch``."""
     return MemberChangesFrame(json.encode(epochs.since(epoch)[:_MOST_SENT]))
 
 
 def read_proofs(frame: MemberChangesFrame, cluster: ClusterDescription) -> Sequence[EpochLink]:
-    """Check the proofs of changes that another node has sent, and return them.
+    """Verify and return the proofs of membership changes in a peer's frame.
 
     ``cluster`` is the cluster before the first of these changes.
 
@@ -58,11 +58,11 @@ def read_proofs(frame: MemberChangesFrame, cluster: ClusterDescription) -> Seque
 
 
 async def missed_changes(folder: NodeFolder) -> Sequence[EpochLink]:
-    """Ask all other members for the changes of members that a node has missed.
+    """Ask all other members for the membership changes that a node has missed.
 
     Returns:
-        A proof of each missed change; empty if nothing has changed.  Some members may have missed
-            changes, too, so the longest answer counts.
+        A proof of each missed change; empty if nothing has changed.  Peers may be behind too, so
+        the longest valid response is used.
     """
     context = client_context(folder.cluster)
     head = {"Authorization": f"Bearer {folder.token}"}

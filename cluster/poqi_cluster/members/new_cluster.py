@@ -1,7 +1,7 @@
-"""New cluster: its folder, its token, and defaults for the number of nodes and for their ports.
+"""Create a cluster: its folder, token, and default number of nodes and ports.
 
-The folder of a cluster has ``cluster.toml``, the token of its clients, and a folder for each node.
-The folder of a node has its private keys, and can be moved to another machine as it is.
+The cluster folder contains ``cluster.toml``, the client token, and a folder per node.  A node's
+folder contains its private keys, and can be moved to another machine as it is.
 """
 
 import secrets
@@ -32,11 +32,10 @@ FIRST_PORT = 7100
 _LAST_PORT = 65_535
 
 NODES = 4
-"""Default number of nodes in a new cluster.  This is the least number that tolerates a faulty
-one."""
+"""Default number of nodes in a new cluster: the minimum that tolerates one faulty node."""
 
 THIS_MACHINE = "127.0.0.1"
-"""Address of the nodes of a new cluster if the user names no machines."""
+"""Default host of the nodes of a new cluster."""
 
 
 def create(
@@ -64,7 +63,7 @@ def create(
         decimals: the number of decimals to which answers are rounded; None if answers are classes.
 
     Raises:
-        ClusterError: the folder exists already, or cannot be written.  Or an argument is wrong: a
+        ClusterError: the folder already exists, or cannot be written.  Or an argument is wrong: a
             host is not valid, there are too few nodes to tolerate ``faults`` faulty ones, there are
             too few ports, or the number of models does not fit the number of nodes.
     """

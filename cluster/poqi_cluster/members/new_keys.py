@@ -1,8 +1,7 @@
-"""New keys of a node: how they are made, and when they replace its old keys.
+"""Generate node keys, and rotate them once the cluster accepts the new ones.
 
-A running node uses its old keys until the other nodes have accepted the new keys.  Until then, the
-new keys are in the folder ``next`` inside the folder of the node.  A node that has never run has no
-old keys, so its folder has the new keys directly.
+A running node keeps using its old keys until then, and the new keys wait in its subfolder ``next``.
+A node that has never run has no old keys, so its keys go directly into its folder.
 """
 
 from pathlib import Path
@@ -34,14 +33,14 @@ _END = "-----END CERTIFICATE-----"
 """Last line of the certificate in ``tls.pem``.  The private key follows it."""
 
 NEXT_KEYS = "next"
-"""Name of the folder with new keys, inside the folder of the running node."""
+"""Name of the subfolder in which a node's new keys wait until the cluster accepts them."""
 
 
 class NewNode(NamedTuple):
     """Keys and settings of a new node.
 
     Attributes:
-        member: what everybody may know about the node.
+        member: its public addresses and keys, for ``cluster.toml``.
         file: its private settings, for ``node.toml``.
         tls: its TLS certificate with the private key, for ``tls.pem``.
     """
@@ -80,7 +79,7 @@ def write_node(folder: Path, cluster: ClusterDescription, node: NewNode) -> None
     """Create the folder of a new node.
 
     Raises:
-        OSError: the folder exists already, or cannot be written.
+        OSError: the folder already exists, or cannot be written.
     """
     folder.mkdir(mode=0o700)
     write_cluster(folder, cluster)
@@ -109,10 +108,7 @@ def read_new_node(folder: Path) -> NewNode | None:
 
 
 def next_key(folder: Path) -> str:
-    """Return the new public key of a node, hexadecimal, or "" if the node has no new key.
-
-    The new key waits in the folder of the node until the other nodes accept it.
-    """
+    """Return a node's pending public key in hex, or "" if no key rotation is pending."""
     node = read_new_node(folder / NEXT_KEYS)
     return "" if node is None else node.file.public.hex()
 
@@ -132,12 +128,12 @@ def write_next_keys(folder: Path, node: NewNode) -> None:
 
 
 def use_next_keys(folder: Path) -> None:
-    """Replace the keys of a node by its new keys, if the other nodes have accepted the new keys.
+    """Switch a node to its pending keys, if the cluster has accepted them.
 
-    The old keys are deleted.  Nothing else changes in the settings of the node.
+    The old keys are deleted.  The node's other settings, apart from its number, stay unchanged.
 
     Raises:
-        ClusterError: a file has errors, or the folder cannot be written.
+        ClusterError: a file is invalid, or the folder cannot be written.
     """
     following = folder / NEXT_KEYS
     if not (following / NODE_FILE).exists():

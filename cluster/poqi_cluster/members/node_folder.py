@@ -1,4 +1,4 @@
-"""Folder of a node: private keys and settings in ``node.toml``, and whether it is a member."""
+"""A node's folder: private keys, settings in ``node.toml``, and the membership check."""
 
 from pathlib import Path
 
@@ -30,13 +30,13 @@ class NodeFile(Struct, frozen=True, omit_defaults=True):
             model server.
         token: the token that clients must send.
         key: the private Ed25519 key with which the node signs.
-        has_journal: True if the folder was created with a journal.  If the journal is missing, it
-            was lost, and the node must not start.  PoQI 0.1 created folders without a journal.
+        has_journal: True if the folder was created with a journal.  A missing journal then counts
+            as lost, and the node must not start.  PoQI 0.1 created folders without a journal.
         listen: the host, the port, or both, at which the node listens for other nodes.  By default,
             the node listens at its address in ``cluster.toml`` (:mod:`.listening_address`).
-        listen_http: the host, the port, or both, at which the node listens for clients.  By
-            default, the port is 1 higher than the port in ``listen``.  If ``listen`` has no port,
-            ``cluster.toml`` has the port for clients.
+        listen_http: the host, the port, or both, at which the node listens for clients.  The
+            default port is the one in ``listen`` plus 1, or else the client port in
+            ``cluster.toml``.
         address: the host and port at which other nodes will reach a new node.  The address of a
             member is in ``cluster.toml``.
         http: the host and port at which clients will reach a new node.
@@ -67,19 +67,19 @@ class NodeFile(Struct, frozen=True, omit_defaults=True):
 
 
 class NodeFolder(NodeFile, frozen=True, kw_only=True):
-    """Settings of a node, with the path of its folder, and its cluster."""
+    """Settings of a node, together with its folder's path and its cluster description."""
 
     path: Path
     cluster: ClusterDescription
 
     @property
     def member(self) -> Member:
-        """The addresses and public keys of the node, as ``cluster.toml`` has them."""
+        """The node's entry in ``cluster.toml``: its addresses and public keys."""
         return self.cluster.members[self.number]
 
 
 def write_node_file(folder: Path, node: NodeFile) -> None:
-    """Write ``node.toml``, and keep fields of the old file that this release does not know.
+    """Write ``node.toml``, preserving fields that this release does not know.
 
     Raises:
         OSError: the file cannot be written.
@@ -92,7 +92,7 @@ def read_node_file(folder: Path) -> NodeFile:
     """Read ``node.toml`` from the folder of a node.
 
     Raises:
-        ClusterError: the file is missing, or has errors.
+        ClusterError: the file is missing or invalid.
     """
     return read_table(folder / NODE_FILE, NodeFile)
 
@@ -102,7 +102,7 @@ def read_node(folder: Path) -> NodeFolder:
 
     Raises:
         LeftError: the node has left the cluster.
-        ClusterError: a file is missing, or has errors.
+        ClusterError: a file is missing or invalid.
     """
     if not (folder / NODE_FILE).is_file():
         raise ClusterError(f"{folder} is not the folder of a node: it has no {NODE_FILE}")

@@ -1,6 +1,6 @@
-"""Checks proofs of changes of members, for nodes and clients that know only the old members.
+"""Verify proofs of membership changes, knowing only the old members.
 
-Each proof is a certificate: the old members have signed that they accept the change.
+Each proof contains a certificate in which the old members accept the change.
 """
 
 from collections.abc import Iterable
@@ -16,11 +16,11 @@ from poqi_core.protocols.new_members import next_epoch
 
 
 class EpochLink(Struct, frozen=True):
-    """Proof of one change of members.
+    """Proof of one membership change, which links an epoch to the next.
 
     Attributes:
         change: the :class:`.MemberChange`, as JSON.
-        state: the state of the protocol in which all old members stopped.
+        state: the final protocol state of the old epoch.
         certificate: the signatures of old members, which cover the change and the state.
     """
 
@@ -51,10 +51,9 @@ class EpochLink(Struct, frozen=True):
 def clusters_after(
     before: ClusterDescription, links: Iterable[EpochLink]
 ) -> tuple[ClusterDescription, ...]:
-    """Check several proofs, and return the cluster after each of the changes.
+    """Verify a chain of proofs, and return the cluster after each change.
 
-    ``before`` is the cluster before the first change.  ``links`` has a proof of each change, in
-    order.
+    ``before`` is the cluster before the first change, and ``links`` are the proofs in order.
 
     Raises:
         ClusterError: a proof is not valid.
@@ -66,17 +65,17 @@ def clusters_after(
 
 
 def state_to_sign(state: StateFrame) -> tuple[bytes, tuple[int | None, ...]]:
-    """Return what a node signs for ``state``: its hash, and an empty tuple instead of labels."""
+    """Return ``(hash of state, ())``, to sign a state like a request without labels."""
     return hashed(packed(state)), ()
 
 
 def first_state(
     before: ClusterDescription, cluster: ClusterDescription, last_state: StateFrame
 ) -> StateFrame:
-    """Compute the state of the protocol in which the nodes begin after a change of members.
+    """Compute the initial protocol state of a new epoch from ``last_state`` of the old one.
 
-    Members that stay are recognized by their keys.  The nodes stopped in ``last_state`` before the
-    change.
+    ``before`` and ``cluster`` describe the old and the new epoch.  Members that stay are matched by
+    their keys.
     """
     numbers = {member.key: number for number, member in enumerate(before.members)}
     stays = tuple(numbers.get(member.key) for member in cluster.members)

@@ -1,9 +1,8 @@
-"""Which changes of members are valid: what a change contains, and how many nodes must approve it.
+"""Valid membership changes: their content, and how many nodes must approve them.
 
-The time between two changes of members is called an *epoch*.  A change contains the
-``cluster.toml`` of the next epoch, and is approved if a quorum of today's nodes has signed it.  The
-nodes then decide about it as about any input of a client, but ask no model.  If they accept it, the
-next epoch begins with the next input.
+A change contains the ``cluster.toml`` of the next epoch, and is approved once a quorum of the
+current members has signed it.  The nodes then decide it like a client's input, but without asking
+their models.  If they accept it, the next epoch begins with the next input.
 """
 
 from collections.abc import Sequence
@@ -19,28 +18,23 @@ from poqi_cluster.storage.file_formats import FORMAT, check_format
 from poqi_core.messages.message_limits import LARGEST_LABEL
 
 ACCEPTED = LARGEST_LABEL
-"""Label with which a node votes for a change of members.  No model can give this label to an input
+"""Label with which a node votes for a membership change.  No model can give this label to an input
 (:func:`.read_answer`)."""
 
 _KIND, _AXES = "<u1", (1, 1, 1, 1, 1)
-"""Array type, and lengths of the middle axes, which mark a message as a change of members.
+"""Pseudo dtype and dummy axes that mark an :class:`.InputsFrame` as a membership change.
 
-A change of members is sent in the same format as inputs: an array type, a shape, and the data.  Its
-type is ``<u1``, which NumPy always writes as ``|u1``.  So nodes can tell the two kinds of messages
-apart.
-
-Nodes of PoQI 0.1 do not know changes of members, and take such a message for inputs.  Their models
-fail because of the many axes, so these nodes abstain.
+NumPy always writes ``<u1`` as ``|u1``, so real inputs never have this dtype.  PoQI 0.1 nodes
+mistake such a frame for inputs; the dummy axes make their models fail, so they abstain.
 """
 
 
 class MemberChange(Struct, frozen=True):
-    """Proposed change of members, with the approvals that it has so far.
+    """Proposed membership change, with the approvals collected so far.
 
     Attributes:
         cluster: the ``cluster.toml`` after the change, as JSON.
-        approvals: the signature of each node whose operator approves the change, by the number that
-            the node has before the change.
+        approvals: node number before the change -> signature with which its operator approves.
         format: the format number of this document (:data:`.FORMAT`).
     """
 
@@ -54,7 +48,7 @@ class MemberChange(Struct, frozen=True):
         return structs.replace(self, approvals={**self.approvals, node: signature})
 
     def with_approvals_of(self, other: "MemberChange | None") -> "MemberChange":
-        """Return a copy with all approvals of both, if ``other`` proposes the same members."""
+        """Return a copy with the approvals of ``other`` added, if it is the same proposal."""
         if other is None or bytes(other.cluster) != bytes(self.cluster):
             return self
         return structs.replace(self, approvals={**other.approvals, **self.approvals})
@@ -80,10 +74,9 @@ def propose_change(
 
 
 def _identity(before: ClusterDescription, after: ClusterDescription) -> bytes:
-    """Compute the identity of the cluster after a change of members.
+    """Derive the cluster's new identity after a membership change.
 
-    Every signature covers the identity.  So signatures from before the change are not valid after
-    it.
+    Every signature covers the identity, so signatures from the old epoch are invalid in the new.
     """
     keys = [member.key for member in after.members]
     meaning = after.epoch, after.faults, after.classes, keys
@@ -99,10 +92,10 @@ def _approval(before: ClusterDescription, file: Raw) -> bytes:
 
 
 def read_change(data: bytes) -> MemberChange:
-    """Read a change of members from JSON.
+    """Read a membership change from JSON.
 
     Raises:
-        ClusterError: ``data`` is not a change of members, or was written by a later release.
+        ClusterError: ``data`` is not a membership change, or was written by a later release.
     """
     try:
         check_format(json.decode(data, type=dict[str, object]))
@@ -112,7 +105,7 @@ def read_change(data: bytes) -> MemberChange:
 
 
 def wanted_cluster(change: MemberChange) -> ClusterDescription:
-    """Return the cluster that a change proposes, without comparing it with the cluster of today.
+    """Return the cluster that a change proposes, without validating it against the current one.
 
     Raises:
         ClusterError: the change contains no valid cluster.
@@ -145,7 +138,7 @@ def next_cluster(before: ClusterDescription, change: MemberChange) -> ClusterDes
 
 
 def approved_cluster(before: ClusterDescription, data: bytes) -> ClusterDescription:
-    """Check that a quorum has approved a change of members, and return the cluster after it.
+    """Check that a quorum has approved a membership change, and return the cluster after it.
 
     Raises:
         ClusterError: the change does not fit the cluster ``before``, or too few nodes approve it.
@@ -167,11 +160,11 @@ def approved_cluster(before: ClusterDescription, data: bytes) -> ClusterDescript
 
 
 def change_request(change: bytes) -> tuple[bytes, bytes]:
-    """Encode a change of members as a message; return the message's hash, and the message."""
+    """Encode a membership change as a request; return ``(hash of frame, packed frame)``."""
     frame = packed(InputsFrame(_KIND, (1, *_AXES, len(change)), change))
     return hashed(frame), frame
 
 
 def is_change(frame: InputsFrame) -> bool:
-    """Return whether a message carries a change of members, and not inputs of a client."""
+    """Return whether a frame carries a membership change rather than a client's inputs."""
     return frame.kind == _KIND

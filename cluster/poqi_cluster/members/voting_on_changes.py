@@ -1,8 +1,7 @@
-"""How a node votes on a change of members, and proves to others that it was accepted.
+"""Vote on a membership change, and prove to others that it was accepted.
 
-Once the nodes have accepted a change, they decide nothing more.  Each node waits for the signatures
-of f+1 nodes, which prove the change, and sends the proof to the others.  Then the node begins again
-with the new members, as after a restart (:mod:`.service`).
+Accepting a change is the last decision of an epoch.  Each node collects f+1 signatures as proof,
+sends the proof to its peers, and restarts with the new members (:mod:`.service`).
 """
 
 import asyncio
@@ -21,12 +20,12 @@ from poqi_cluster.node.core_and_journal import CoreAndJournal
 from poqi_core.messages.prediction import ABSTAINS
 
 SENDING_LAST_MESSAGES = 0.05
-"""Seconds for which a node keeps its connections after a change, so that its last messages
+"""Seconds for which connections stay open after a membership change, so that the last messages
 arrive."""
 
 
 class VotesOnChanges:
-    """Votes of a node on changes of members, and the proof of an accepted change."""
+    """Votes of a node on membership changes, and the proof of an accepted change."""
 
     def __init__(
         self,
@@ -42,11 +41,11 @@ class VotesOnChanges:
         self._cluster, self._number = folder.cluster, folder.number
         self._core, self._answers, self._wake = core, answers, wake
         self._certificates: dict[bytes, asyncio.Future[Certificate]] = {}
-        """Certificate of the nodes' decision about each proposed change, by the name of the change.
-        The certificate arrives once enough nodes have signed the decision."""
+        """Hash of a proposed change -> future certificate of the decision on it, resolved once
+        enough nodes have signed."""
 
     def vote(self, name: bytes, change: bytes) -> Labels:
-        """Return this node's vote on a change of members: :data:`.ACCEPTED`, or -1 to abstain."""
+        """Return this node's vote on a membership change: :data:`.ACCEPTED`, or -1 to abstain."""
         try:
             approved_cluster(self._cluster, change)
         except ClusterError:
@@ -64,7 +63,7 @@ class VotesOnChanges:
             self._certificates[name].add_done_callback(lambda _: self._wake())
 
     def resume(self) -> None:
-        """After a restart, go on collecting signatures that prove an accepted change of members."""
+        """Resume collecting signatures for an accepted membership change after a restart."""
         name = self._decided()
         own = None if name is None else self._answers.remembered(name)
         if name is not None and own is not None:
@@ -72,7 +71,7 @@ class VotesOnChanges:
             self._core.after_flush.append(partial(self._answers.add_signature, self._number, own))
 
     def _decided(self) -> bytes | None:
-        """Return the name of the change that the nodes accepted; None if they accepted none."""
+        """Return the hash of the accepted membership change, or None if there is none."""
         if self._core.change_decision is None:
             return None
         sample, _, parts, labels = self._core.change_decision
@@ -83,7 +82,7 @@ class VotesOnChanges:
         return None
 
     def proof(self) -> Sequence[EpochLink]:
-        """Return the proof of the accepted change; empty as long as signatures are missing."""
+        """Return a tuple with the proof of the accepted change; empty until enough nodes sign."""
         name = self._decided()
         certificate = None if name is None else self._certificates.get(name)
         if name is None or certificate is None or not certificate.done():

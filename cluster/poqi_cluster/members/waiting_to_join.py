@@ -1,8 +1,8 @@
-"""Lets a new node wait until the other nodes accept it as a member.
+"""Keep a new node waiting until the cluster accepts it as a member.
 
-Nodes accept a change of members only if enough members will run afterwards.  So a new node must be
-started before it is a member.  While the node waits, it loads its model.  It also answers requests
-for its status, so that operators see that it runs.
+A membership change is accepted only if enough members will be running afterwards, so a new node may
+have to start before it is a member.  Meanwhile it loads its model and answers status requests, so
+that operators can see that it is running.
 """
 
 import asyncio
@@ -27,14 +27,11 @@ from poqi_cluster.storage.folder_lock import lock_folder
 LOG = logging.getLogger("poqi.cluster")
 
 _ASK_EVERY = 0.5
-"""Seconds between two checks whether the node is a member."""
+"""Seconds between checks of whether the node has become a member."""
 
 
 def not_approved(folder: Path) -> NotYetError:
-    """Return the error for a new node that the other nodes do not know yet.
-
-    ``folder`` is the folder of the new node.
-    """
+    """Return the error for the new node in ``folder``, whose keys are not approved yet."""
     return NotYetError(
         f"the nodes do not know the keys in {folder} yet: a quorum of operators must approve them "
         "first"
@@ -48,7 +45,7 @@ def waiting_node(folder: Path, listen: str = "") -> NodeFolder:
 
     Raises:
         NotYetError: the folder does not say at which address others will reach the node.
-        ClusterError: a file in the folder has errors.
+        ClusterError: a file in the folder is invalid.
     """
     node, cluster = read_new_node(folder), read_cluster(folder)
     if node is None or not node.file.address:
