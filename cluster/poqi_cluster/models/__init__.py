@@ -1,1 +1,1 @@
-"""Model of a node: how it runs, whose inputs it gets next, and what its answers mean."""
+"""A node's model: how it runs, whose inputs come next, and what its answers mean."""

@@ -1,7 +1,6 @@
-"""Gets labels for as many inputs as possible from a model that fails for some of them.
+"""Isolate inputs on which a model fails, so that the others still get labels.
 
-A model can raise an exception, hang, or end its process.  It is then called again with fewer inputs
-at a time.
+If the model raises an exception, hangs or crashes, it is retried with fewer inputs at a time.
 """
 
 from collections import deque
@@ -17,16 +16,16 @@ from poqi_cluster.models.process_with_timeout import FunctionProcess, ProcessEnd
 from poqi_core.messages.prediction import ABSTAINS
 
 _PARTS, _SHARE = 32, 0.1
-"""Number of parts into which inputs are divided after the model has hung or ended its process.  The
-second number is the share of the usual time limit that the model gets for each part."""
+"""Number of parts into which inputs are split after the model hangs or crashes, and the fraction of
+the usual timeout that each part gets."""
 
 _MOST_CRASHES, _MOST_CRASHES_AT_FIRST = 8, 3
-"""Number of times that the model may hang or end its process.  After that, the remaining inputs
-stay without labels.  The second, smaller number applies as long as no input has a label."""
+"""Maximum number of hangs or crashes before the remaining inputs are left without labels.  The
+second, lower limit applies until the model has answered once."""
 
 _MOST_FAILURES = 8
-"""Number of failed calls with a single input, after which the model is not called again.  The limit
-applies only as long as the model has not answered for any input."""
+"""Number of failed single-input calls after which bisection gives up, unless the model has answered
+for some input."""
 
 
 def answer_in_parts(
@@ -34,12 +33,12 @@ def answer_in_parts(
 ) -> ModelAnswer:
     """Return labels for ``inputs``, even if the model raises an exception for some of them.
 
-    After an exception the model is called with each half of the inputs, and so on until ``seconds``
-    are over.  This runs in the process of the model.
+    After an exception, the inputs are bisected and retried, for up to ``seconds``.  This function
+    runs in the model's process.
 
     Raises:
-        Exception: the model answered for none of the inputs, or its server did not answer; this is
-            the first exception of the model.
+        Exception: the model's first exception, if no input was answered or its server is
+            unavailable.
     """
     ends, labels = monotonic() + seconds, [ABSTAINS] * len(inputs)
     parts, problems, first, failed, answered = [(0, len(inputs))], list[str](), None, 0, False
@@ -68,12 +67,11 @@ def answer_in_parts(
 async def answer_despite_crashes(
     process: FunctionProcess[Inputs, ModelAnswer], inputs: Inputs, seconds: float
 ) -> ModelAnswer:
-    """Return labels for ``inputs``, even if some make the model hang or end its process.
+    """Return labels for ``inputs``, even if some make the model hang or crash.
 
-    The model gets the inputs in small parts.  A part that ends the process is divided again, until
-    only the inputs that end it are left without labels.  The process is started again whenever it
-    has ended.  ``seconds`` is the time limit for all calls together, without the time to start
-    processes.
+    The model gets the inputs in small parts.  After a hang or crash, the process is restarted and
+    that part is split again, until the offending inputs are isolated.  ``seconds`` is the time
+    budget for all calls together, excluding restarts.
 
     Raises:
         ClusterError: the model answered for none of the inputs, or could not be loaded again;
@@ -104,9 +102,9 @@ async def answer_despite_crashes(
 
 
 def _divided(begins: int, stops: int) -> list[tuple[int, int]]:
-    """Divide the positions from ``begins`` to ``stops`` into ranges, for calls with fewer inputs.
+    """Split ``range(begins, stops)`` into up to 32 ``(start, stop)`` parts.
 
-    The list is empty if there is only one position, as a single input cannot be divided.
+    The list is empty for a single position, which cannot be split.
     """
     if stops - begins == 1:
         return []

@@ -1,4 +1,4 @@
-"""Converts a model's scores or classes to labels, and decides which answers give no label.
+"""Convert a model's scores or classes to labels, and decide when it abstains.
 
 Nodes vote on labels, which are the numbers of classes.
 """
@@ -19,8 +19,7 @@ class ModelAnswer(NamedTuple):
 
     Attributes:
         labels: the label of each input; -1 if the model has no answer for it.
-        problem: the reason why inputs have no label although the model should have one for them; ""
-            if there are no such inputs.
+        problem: why some inputs unexpectedly got no label; "" if none did.
     """
 
     labels: Labels
@@ -28,11 +27,16 @@ class ModelAnswer(NamedTuple):
 
 
 def read_answer(answer: object, inputs: int, classes: Sequence[str] = ()) -> ModelAnswer:
-    """Convert the answer of a model to a label for each input.
+    """Convert a model's answer to one label per input.
 
-    A row of scores becomes the class with the highest score.  If a row has NaN or infinity, or the
-    same score for all classes, the input gets no label.  A model can also answer with the number of
-    a class, with a name in ``classes``, or with None for no label.  Any other name gives no label.
+    The answer for an input can be:
+
+    - a row of scores, which gives its argmax;
+    - the number of a class, or a name in ``classes``;
+    - None, to abstain.
+
+    An input also gets no label (-1) for an unknown name, or for a row that contains NaN or +inf, or
+    whose scores are all equal.
 
     Raises:
         ValueError: the answer has neither scores nor classes, or not one for each input.
@@ -46,7 +50,7 @@ def read_answer(answer: object, inputs: int, classes: Sequence[str] = ()) -> Mod
         )
     if outputs.ndim == 1:
         said = outputs.tolist()
-        # If one number is wrong, all may be, so only unknown names are accepted.
+        # An unknown name only abstains.  An invalid number raises, as all numbers may be off.
         unknown = [one for one in said if classes and isinstance(one, str) and one not in classes]
         labels = tuple(ABSTAINS if one in unknown else _label_of(one, classes) for one in said)
         return ModelAnswer(labels, _unknown(unknown[0], classes) if unknown else "")

@@ -1,4 +1,4 @@
-"""Loads the model of a node, and limits the time for loading it and for each batch of inputs.
+"""Load a node's model, with timeouts for loading and for each batch.
 
 A model is a Python function that takes a batch of inputs, and returns a row of scores, a class or a
 number for each input.  A model can also be the address of a model server (:mod:`.model_server`).
@@ -31,10 +31,10 @@ ModelFunction: TypeAlias = Callable[[Inputs | list[object]], object]
 each."""
 
 SECONDS = 10.0
-"""Default time limit in seconds for one call of a model."""
+"""Default timeout in seconds for one call of a model."""
 
 _LOADING = 600.0
-"""Time limit in seconds for loading a model.  Large models are read from a disk or downloaded."""
+"""Timeout in seconds for loading a model, long enough to download a large one."""
 
 
 def load(model: str) -> ModelFunction:
@@ -77,7 +77,7 @@ def _classifier(
     """Load a model, and return a function that classifies inputs with it.
 
     ``classes`` is empty if classes have no names, and ``decimals`` is unset if answers are classes.
-    ``seconds`` is the time limit for one call.
+    ``seconds`` is the timeout for one call.
     """
     os.environ[MODEL_SECONDS] = str(seconds)
     function = load(model)
@@ -98,12 +98,12 @@ def _classifier(
 
 
 class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
-    """Process in which a model runs.  The process is killed if a call takes too long.
+    """Subprocess that runs a model, and is killed if a call times out.
 
     Attributes:
         name: the model, as for :func:`load`.
         problem: the reason why some inputs of the last call have no label (:class:`.ModelAnswer`).
-        has_ended: True if the process ended during the last call, or was killed.
+        has_ended: True if the process crashed or was killed during the last call.
     """
 
     problem, has_ended = "", False
@@ -119,7 +119,7 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
 
         Args:
             model: the model, as for :func:`load`.
-            seconds: the time limit for one call.
+            seconds: the timeout for one call.
             classes: the name of each class; empty if classes have no names.
             decimals: the number of decimals to which answers are rounded; unset if answers are
                 classes.
@@ -129,14 +129,14 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
         self.name = model
 
     def replaced_by(self, model: str, cluster: ClusterDescription) -> "ModelProcess":
-        """Return a process for another ``model`` with the same time limit."""
+        """Return a process for another ``model`` with the same timeout."""
         return ModelProcess(model, self._seconds, cluster.classes, cluster.decimals)
 
     async def classify(self, inputs: Inputs, *, in_parts: bool = False) -> Labels | str:
-        """Return the label of each input, or the reason why the model gave none.
+        """Return the label of each input, or an error message if the model gave none.
 
-        If ``in_parts`` is True, the model gets few inputs at a time.  Use it for inputs of which
-        some may make the model hang or end its process.
+        Set ``in_parts`` if some inputs may make the model hang or crash: it then gets only a few
+        inputs at a time.
         """
         self.has_ended = False
         try:

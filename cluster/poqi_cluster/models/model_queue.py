@@ -1,9 +1,9 @@
-"""Which client's inputs the model gets next, and when a slow client gets a process of its own.
+"""Schedule clients' inputs for the model, and isolate slow clients in a second process.
 
-The model gets the requests of many clients together.  If it fails, it gets the requests of each
-client separately.  If a call takes much longer than usual while other clients wait, the node loads
-the model in a second process, which serves the other clients.  The first process finishes the call.
-From then on it serves only *slow clients*, whose inputs may take long.
+Requests of many clients are batched into one model call.  If the call fails, each client is retried
+separately.  If it takes much longer than usual while other clients wait, the node loads the model
+in a second process to serve them.  The first process finishes the call, and from then on serves
+only *slow clients*, whose inputs may take long.
 """
 
 import asyncio
@@ -25,22 +25,21 @@ from poqi_core.messages.prediction import ABSTAINS
 LOG = logging.getLogger("poqi.cluster")
 
 _SOON = 2.0
-"""Limit in seconds for the expected answer time of the model.  Below this limit, the nodes begin to
-decide a request before the model has answered."""
+"""Latency limit in seconds: if the model is expected to answer a request within it, the nodes start
+deciding the request without waiting for that answer."""
 
 _QUICK = 0.02
-"""Limit in seconds for the expected answer time of a new request.  Below this limit, the model
-answers the request later, together with other requests.  Above the limit, the model begins with the
-request at once."""
+"""Expected model latency, in seconds, above which a new request goes to the model at once.  Quicker
+requests wait to be batched with others."""
 
 _LONG, _TIMES_LONGER = 1.0, 4.0
-"""Limits for the time of a call of the model: a number of seconds, and a multiple of the usual
-time.  A call that exceeds both limits is slow."""
+"""Thresholds for a slow model call, which must exceed both: a duration in seconds, and a multiple
+of the usual duration."""
 
 _LEAST_SECONDS, _HANDICAP = 0.0002, 4.0
-"""Least time in seconds that the model is assumed to take for an input; and the factor that puts
-clients with many inputs further back in the queue.  If the model needs 1 s for all waiting inputs
-of a client, small requests that other clients send in the next 4 s go first."""
+"""Minimum assumed model time per input in seconds, and the queueing penalty factor for clients with
+many inputs.  For example, if a client's waiting inputs need 1 s, small requests from other clients
+overtake them for the next 4 s."""
 
 _SLOW_FOR = 600.0
 """Seconds for which a client counts as slow after its inputs took long."""
@@ -48,8 +47,7 @@ _SLOW_FOR = 600.0
 _MOST_ANSWERED_CLIENTS = 1_000
 
 ClientId: TypeAlias = tuple[int, str]
-"""Client, identified by the number of the node that gets its requests, and by its name at that
-node."""
+"""Identity of a client: (number of the node that it talks to, its name at that node)."""
 
 
 @dataclass(slots=True)
@@ -57,21 +55,19 @@ class Request:
     """Inputs that a client has sent, and that the nodes have not decided yet.
 
     Attributes:
-        frame: the message that carries the inputs to other nodes.
-        inputs: the inputs, in an array whose first axis counts them.
+        frame: the packed :class:`.InputsFrame`, for sending to peers.
+        inputs: the inputs, in an array whose first axis indexes them.
         source: the number of the node that got the request from the client.
         client: the name of the client at that node.
-        queue_time: the place in the queue, as a time in seconds.  The request with the earliest
-            time is next.  A small request can get an earlier time than a large request that came
-            before it.
-        received_by: if the request is long, the other nodes that have received it.
+        queue_time: the queue priority, as a time in seconds; the earliest goes first.  A small
+            request can overtake a large one.
+        received_by: the peers that have received the request; tracked only for large requests.
         labels: the labels of this node's model; None until the model has answered.
         tries: how often the nodes had to decide again because models had not answered.
-        must_be_alone: True if the model must not get other requests together with this one.
-        in_parts: True if some of the inputs may make the model hang or end its process, so that the
-            model must get few of them at a time.
-        not_before: the time before which this node does not propose to decide the request again.
-        needs_no_model: True if the node votes without its model, as on changes of members.
+        must_be_alone: True if the request must not share a model call with others.
+        in_parts: True if some inputs may make the model hang or crash, so it gets a few at a time.
+        not_before: the earliest time at which this node proposes the request again (backoff).
+        needs_no_model: True if the node votes without its model, as on membership changes.
     """
 
     frame: bytes
@@ -94,7 +90,7 @@ class Request:
 
 
 def in_order(waiting: Mapping[bytes, Request]) -> list[tuple[bytes, Request]]:
-    """Return waiting requests with their names, in the order in which the model gets them."""
+    """Return the waiting requests as ``(name, request)`` pairs, in queue order."""
     return sorted(waiting.items(), key=lambda named: named[1].queue_time)
 
 
@@ -129,18 +125,18 @@ class _Call:
 
     @property
     def shows_speed(self) -> bool:
-        """True if the duration of this call helps to estimate the duration of later calls."""
+        """True if this call's duration is representative enough to estimate later calls."""
         # A failed call can end early, and a call in small parts takes longer.
         return not self.in_parts and not isinstance(self.answer.result(), str)
 
     @property
     def must_be_divided(self) -> bool:
-        """True if the model has hung or crashed, and must get the inputs again in small parts."""
+        """True if the model hung or crashed, so the inputs must be retried in small parts."""
         return self._model.has_ended and self.inputs > 1 and not self.in_parts
 
     @property
     def problem(self) -> str:
-        """Reason why some inputs got no label although the model has answered."""
+        """Reason why some inputs got no label in an otherwise successful call."""
         return self._model.problem
 
 
@@ -161,32 +157,28 @@ class ModelQueue:
     ) -> None:
         """Create the queue.
 
-        ``waiting`` has the requests that wait for a decision of the nodes, by name.
-        :class:`.RequestPool` adds and removes them.  ``answered`` is called after each call of the
-        model.
+        ``waiting`` contains the undecided requests by name, and is maintained by
+        :class:`.RequestPool`.  ``answered`` is called after each model call.
         """
         self._model = model
         self._second = self._own = model.copy()
         self._waiting, self._answered = waiting, answered
         self._needed, self._second_needed = asyncio.Event(), asyncio.Event()
         self._slow_call: _Call | None = None
-        """Running call of the model for clients whose inputs take long; None if no such call
-        runs."""
+        """Model call in progress for slow clients, or None."""
         self.failures, self._warning = 0, RepeatedWarning()
         self.last_failure, self.has_answered = "", True
         self._seconds, self._inputs = _LONG, MOST_INPUTS
-        """Time that the latest successful call took in seconds, and its number of inputs."""
+        """Duration in seconds and number of inputs of the latest successful call."""
         self._answered_clients: dict[ClientId, None] = {}
-        """Clients whose inputs have got labels, the latest clients last."""
+        """Clients whose inputs have received labels, as an ordered set with the latest last."""
         self._separate: set[ClientId] = set()
-        """Clients that must not share a call of the model with other clients, because an earlier
-        call for several clients has failed or taken long."""
+        """Clients that get model calls of their own, because a shared call failed or was slow."""
         self._slow: dict[ClientId, float] = {}
-        """Clients whose inputs may take the model a long time.  The value is a time: until then, a
-        client stays here even if the model is quick with its inputs."""
+        """Slow client -> time until which it counts as slow, even if its calls become quick."""
 
     async def change_model(self, model: ModelProcess) -> None:
-        """Use another ``model`` from now on.  The old one finishes the calls that have begun."""
+        """Switch to another ``model``; the old one finishes its calls in progress."""
         before = self._model, self._second, self._own
         self._model, self._second = model, model.copy()
         self._own = self._second
@@ -195,7 +187,7 @@ class ModelQueue:
             await one.retire()
 
     def note_earlier(self, before: "ModelQueue") -> None:
-        """Take over the failures that the node's queue had counted before a change of members."""
+        """Carry over the failure statistics from ``before``, the previous epoch's queue."""
         self.failures, self.last_failure = before.failures, before.last_failure
         self.has_answered = before.has_answered
 
@@ -204,16 +196,16 @@ class ModelQueue:
         return self._seconds * max(1, inputs / self._inputs)
 
     def queue_time(self, inputs: int) -> float:
-        """Return the place of a new request in the queue, as a time in seconds.
+        """Return the queue priority of a new request, as a time in seconds; the earliest is next.
 
-        ``inputs`` is the number of all waiting inputs of the same client.  The more inputs wait,
-        the later is the time, so that other clients can go first.
+        ``inputs`` is the client's total number of waiting inputs.  More inputs give a later time,
+        so that other clients can go first.
         """
         seconds = max(_LEAST_SECONDS, self._seconds / self._inputs)
         return time.monotonic() + _HANDICAP * seconds * inputs
 
     def is_slow(self, request: Request) -> bool:
-        """Return whether the model may take much longer than usual for the inputs of a request."""
+        """Return whether a request comes from a client whose inputs may take unusually long."""
         # A slow client may have moved to another node, where the model has not answered it yet.
         return request.client_id in self._slow or (
             request.client_id not in self._answered_clients
@@ -230,9 +222,9 @@ class ModelQueue:
         return is_usual and (not self._answered_clients or self.seconds(inputs) <= _SOON)
 
     def note_new(self, request: Request) -> None:
-        """Let the model begin with a new request at once, if the answer will probably be slow.
+        """Start the model on a new request at once, if the call is expected to be slow.
 
-        Otherwise the request waits, so that the model can answer several requests together.
+        Otherwise the request waits to be batched with others.
         """
         if self.is_slow(request) or self.seconds(len(request.inputs)) > _QUICK:
             self.wake()
@@ -243,7 +235,7 @@ class ModelQueue:
         self._second_needed.set()
 
     async def run(self) -> None:
-        """Let the model answer waiting requests until the task is cancelled."""
+        """Feed waiting requests to the model until the task is cancelled."""
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._answer())
@@ -265,7 +257,7 @@ class ModelQueue:
                     self._end(call)
 
     async def _answer_slow_clients(self) -> None:
-        """Let a second process answer the clients for whose inputs the model takes long."""
+        """Serve the slow clients with the second model process, forever."""
         while True:
             await self._second_needed.wait()
             self._second_needed.clear()
@@ -278,10 +270,9 @@ class ModelQueue:
                 await self._prepare_second_process()  # The call may have ended the process.
 
     def _next(self, *, slow: bool) -> list[Request]:
-        """Choose the requests for the next call of the model.
+        """Choose the requests for the next model call.
 
-        If ``slow`` is True, these are requests for which the model may take long, and otherwise
-        all others.
+        Only slow clients are considered if ``slow`` is True, and only the other clients if not.
         """
         unanswered = [
             request
@@ -303,10 +294,9 @@ class ModelQueue:
         return self._alike(together)
 
     def _alike(self, requests: Sequence[Request]) -> list[Request]:
-        """Return the first request, and others that the model can answer in the same call.
+        """Return the first request, plus those that can share a model call with it.
 
-        Their inputs must have the same type and shape, and the call must not take longer than a
-        second.
+        They must have the same dtype and shape, and fit into an estimated second of model time.
         """
         alike: list[Request] = []
         left = min(MOST_INPUTS, _LONG * self._inputs / self._seconds)
@@ -320,9 +310,10 @@ class ModelQueue:
         return alike
 
     async def _takes_long(self, call: _Call) -> bool:
-        """Wait until a call ends; return True earlier if the call blocks other clients.
+        """Wait for a call to end and return False, or return True early if it blocks others.
 
-        A call blocks other clients if it takes much longer than usual while they wait.
+        A call blocks other clients if it takes much longer than usual while they wait.  True also
+        means that the second process is ready to serve them.
         """
         patience = self._patience(call)
         while not (await asyncio.wait({call.answer}, timeout=patience))[0]:
@@ -334,11 +325,11 @@ class ModelQueue:
         return False
 
     def _patience(self, call: _Call) -> float:
-        """Return the seconds after which a call has taken much longer than usual."""
+        """Return the seconds after which a call counts as slow."""
         return max(_LONG, _TIMES_LONGER * self.seconds(call.inputs))
 
     async def _prepare_second_process(self) -> bool:
-        """Make the model's second process ready for calls; return False if it cannot start."""
+        """Start the second model process if necessary; return False if it cannot start."""
         with suppress(ClusterError):
             await self._second.be_ready()
             return True
@@ -382,7 +373,7 @@ class ModelQueue:
                 self._needed.set()
 
     def _end(self, call: _Call) -> None:
-        """Store the labels of a call, or prepare another call if the model has failed."""
+        """Store the labels of a finished call, or arrange a retry if it failed."""
         answer, requests, clients = call.answer.result(), call.requests, call.clients
         if not isinstance(answer, str):
             self.has_answered = any(label != ABSTAINS for label in answer) or not call.problem
@@ -416,7 +407,7 @@ class ModelQueue:
         self._answered()
 
     def _note_failure(self, reason: str) -> None:
-        """Log why the model has failed.  If it keeps failing, the lines in the log get rarer."""
+        """Count a model failure and log its reason, with backoff if failures repeat."""
         self.failures += 1
         self.last_failure = reason
         self._warning.warn("the model gave no label: %s", reason)

@@ -1,8 +1,8 @@
-"""Sends inputs to a model server with the Open Inference Protocol (KServe, Triton, MLServer).
+"""Client for model servers with the Open Inference Protocol (KServe, Triton, MLServer).
 
-The server says which inputs the model takes, and how many at a time.  The node converts and divides
-the inputs of clients accordingly.  Numbers are sent as binary data if the server supports that:
-JSON has no 16-bit floating-point numbers, and takes five times as long.
+The server reports the model's input tensors and maximum batch size, and the node converts and
+splits inputs to match.  Numbers are sent in binary if the server supports it: JSON has no 16-bit
+floats, and takes five times as long.
 """
 
 import json
@@ -31,23 +31,21 @@ _NUMPY_TYPES = {
 """NumPy type for each number type of the Open Inference Protocol."""
 
 _JSON_LENGTH = "Inference-Header-Content-Length"
-"""HTTP header with the length of the JSON at the beginning of a body, if binary data follows the
-JSON."""
+"""HTTP header that gives the length of a body's JSON part when binary data follows it."""
 
 _BUSY = (429, 502, 503, 504)
-"""HTTP statuses of a server that has not started yet, or has too much to do."""
+"""HTTP statuses of a server that is still starting or is overloaded."""
 
 _PARALLEL_REQUESTS = 8
 
 Metadata = TypeVar("Metadata")
 
 TensorValues: TypeAlias = Inputs | NDArray[np.str_]
-"""Values of an input or output tensor of the model, in an array whose first axis counts the
-inputs."""
+"""Values of a model's input or output tensor; the first axis is the batch axis."""
 
 
 class UnansweredError(ValueError):
-    """Failure of a server to answer, perhaps only for now."""
+    """Error for a model server that is unreachable or busy, perhaps only temporarily."""
 
 
 class _Parameters(Struct):
@@ -55,7 +53,7 @@ class _Parameters(Struct):
 
 
 class _Tensor(Struct):
-    """What the server says about an input or output tensor of the model."""
+    """Server's metadata for an input or output tensor of the model."""
 
     name: str
     datatype: str = ""
@@ -63,22 +61,22 @@ class _Tensor(Struct):
 
 
 class _Model(Struct):
-    """What the server says about the model.  Some servers leave out its inputs and outputs."""
+    """Server's metadata for the model.  Some servers omit the inputs and outputs."""
 
     inputs: tuple[_Tensor, ...] = ()
     outputs: tuple[_Tensor, ...] = ()
 
 
 class _Server(Struct):
-    """What the server says about itself."""
+    """Server metadata: the protocol extensions that it supports."""
 
     extensions: tuple[str, ...] = ()
 
 
 class _Settings(Struct):
-    """Settings of the model at its server.
+    """Model configuration reported by the server.
 
-    If the largest batch is 0, the model takes one input at a time, without a batch axis.
+    ``max_batch_size`` is 0 if the server reports none, or if the model has no batch axis.
     """
 
     max_batch_size: int = 0
@@ -112,7 +110,7 @@ class ServedModel:
         self._model: _Model | None = None
         self._sends_bytes = False
         self._batch_limit = 0
-        """Largest number of inputs that the server takes at a time; 0 if it does not say."""
+        """Server's maximum batch size; 0 if it reports none."""
 
     @property
     def _address(self) -> str:
@@ -131,14 +129,14 @@ class ServedModel:
         self._model = model
 
     def _optional(self, address: str, kind: type[Metadata]) -> Metadata:
-        """Ask for information that not every server has; return default values if it is missing."""
+        """Fetch metadata that not every server offers; return defaults if it is unavailable."""
         try:
             return convert(self._send(address)[0], kind, strict=False)
         except ValueError:
             return kind()
 
     def __call__(self, inputs: Inputs | list[object]) -> TensorValues:
-        """Let the model answer for ``inputs``, and return its labels or scores.
+        """Run the model on ``inputs``, and return its labels or scores.
 
         Raises:
             ValueError: the inputs do not fit the model, or the server returned an error.
@@ -166,9 +164,9 @@ class ServedModel:
     def _columns(
         self, inputs: Inputs | list[object], wanted: Sequence[_Tensor]
     ) -> list[tuple[TensorValues, _Tensor]]:
-        """Return an array with values for each input tensor that the model wants.
+        """Return ``(values, tensor)`` for each of the model's input tensors, ``wanted``.
 
-        If there are several tensors, each input must be a record with a field for each.
+        If there are several tensors, each input must be a record with one field per tensor.
         """
         only = wanted[0] if wanted else _Tensor("input")
         if not isinstance(inputs, list) or not all(isinstance(one, dict) for one in inputs):
@@ -202,9 +200,9 @@ class ServedModel:
     def _infer(
         self, columns: Sequence[tuple[TensorValues, _Tensor]], first: int, count: int, least: int
     ) -> TensorValues:
-        """Ask the server about ``count`` inputs from position ``first`` on, and return its answer.
+        """Run inference on ``count`` inputs starting at index ``first``, and return the output.
 
-        If there are fewer than ``least`` inputs, the last one is repeated.
+        The batch is padded to ``least`` inputs by repeating the last one.
         """
         assert self._model is not None
         inputs, data = [], b""
@@ -238,18 +236,15 @@ class ServedModel:
         return found[:count]
 
     def _wanted(self, output: _Tensor) -> dict[str, object]:
-        """Return the part of a request that asks for one output tensor.
-
-        The server is asked for binary data if it can send any.
-        """
+        """Return the request entry for one output tensor, asking for binary data if supported."""
         if self._sends_bytes and output.datatype in _NUMPY_TYPES:
             return {"name": output.name, "parameters": {"binary_data": True}}
         return {"name": output.name}
 
     def _answer_in(self, outputs: Sequence[_Output], data: bytes) -> TensorValues:
-        """Return the output that has labels or scores.
+        """Return the output tensor that contains the labels or scores.
 
-        ``data`` is the binary data of the response, with the values that the JSON lacks.
+        ``data`` is the binary part of the response, with the values that are not in the JSON.
         """
         arrays = {}
         for one in outputs:
@@ -285,8 +280,8 @@ class ServedModel:
             reason = f"{address} refuses: {_reason(said) or refusal.reason}"
             raise (UnansweredError if refusal.code in _BUSY else ValueError)(reason) from None
         except (OSError, HTTPException) as error:
-            # Docker opens the port of a container before its server listens, and closes such
-            # connections.
+            # A closed connection may be temporary too: Docker opens a container's port before
+            # the server listens.
             cause = error.reason if isinstance(error, URLError) else error
             raise UnansweredError(f"{address} does not answer: {cause}") from None
         try:
@@ -296,7 +291,7 @@ class ServedModel:
 
 
 def _reason(said: str) -> str:
-    """Return the reason in an error: its field ``error``, or the last line of a traceback."""
+    """Extract the reason from an error response: its ``error`` field, or else its last line."""
     try:
         return str(json.loads(said)["error"])
     except (ValueError, KeyError, TypeError):
@@ -304,7 +299,10 @@ def _reason(said: str) -> str:
 
 
 def _largest_batch(columns: Sequence[tuple[TensorValues, _Tensor]], most: int) -> tuple[int, bool]:
-    """Return how many inputs a model takes at a time, and True if it takes exactly that many."""
+    """Return ``(batch size, whether the model requires exactly that size)``.
+
+    The size is ``most`` unless the shape of an input tensor dictates it.
+    """
     for column, tensor in columns:
         if not tensor.shape:
             continue
@@ -318,11 +316,11 @@ def _largest_batch(columns: Sequence[tuple[TensorValues, _Tensor]], most: int) -
 def _tensor(
     column: TensorValues, wanted: _Tensor, sends_bytes: bool
 ) -> tuple[dict[str, object], bytes]:
-    """Convert the values for an input tensor to the type and shape that the model wants.
+    """Convert values to the dtype and shape of the input tensor ``wanted``.
 
     Returns:
-        The description of the tensor for the server, and its values as binary data.  If the server
-            takes no binary data, the values are in the description.
+        ``(description, data)``: the tensor's JSON entry and its values in binary.  For texts, or
+        without ``sends_bytes``, the values are in the JSON entry instead.
 
     Raises:
         ValueError: the values do not fit the type.
@@ -356,10 +354,10 @@ def _tensor(
 
 
 def _shape(own: tuple[int, ...], wanted: tuple[int, ...]) -> tuple[int, ...]:
-    """Return the shape in which the model wants an array.
+    """Adapt an array's shape ``own`` to the number of axes in the model's shape ``wanted``.
 
-    Some models want no batch axis.  Others want an additional axis of length 1, such as the colour
-    channel of a grey picture.  ``wanted`` is the shape that the server names for the tensor.
+    Some models take no batch axis.  Others need an extra axis of length 1, such as the colour
+    channel of a grey picture.
     """
     if wanted and len(wanted) == len(own) - 1:
         return own[1:]
@@ -371,7 +369,7 @@ def _shape(own: tuple[int, ...], wanted: tuple[int, ...]) -> tuple[int, ...]:
 
 
 def _type_name(column: TensorValues) -> str:
-    """Return the type of an array's values as the Open Inference Protocol names it, such as "FP32".
+    """Return the Open Inference Protocol's name for an array's dtype, such as "FP32".
 
     Raises:
         ValueError: the values are neither numbers nor texts.

@@ -1,8 +1,8 @@
-"""Rounds the numbers that models return, and stores them as labels, on which nodes can vote.
+"""Round models' numeric answers and encode them as fixed-point labels for voting.
 
-Labels are whole numbers from 0.  With two decimals, 3.14 is 314 steps above the label of the number
-0, which is :data:`~poqi_core.messages.prediction.ZERO`.  Labels have the same order as their
-numbers, so the median of labels is that of the numbers.
+Labels are non-negative integers.  With two decimals, 3.14 is encoded as
+:data:`~poqi_core.messages.prediction.ZERO` + 314.  The encoding preserves order, so the median
+label encodes the median number.
 """
 
 import warnings
@@ -33,7 +33,7 @@ def number_of(label: Label, decimals: int) -> float:
 
 
 def number_text(label: Label, decimals: int) -> str:
-    """Convert a label to the text of the number for which it stands, such as "3.14"."""
+    """Format the number for which a label stands, such as "3.14"."""
     return f"{Decimal(label - ZERO).scaleb(-decimals).normalize():f}"
 
 
@@ -44,8 +44,8 @@ def labels_from_numbers(answer: object, inputs: int, decimals: int) -> tuple[Lab
     decimals.  An input gets no label if its number is None, NaN, infinite or too large.
 
     Returns:
-        The label of each input (-1 if it has none), and the reason why some numbers are not valid.
-        The reason is "" if there are only valid numbers and None.
+        ``(labels, problem)``: each input's label (-1 for none), and the reason why numbers were
+        rejected, or "".  An answer of None is not a problem.
 
     Raises:
         ValueError: the answer is not one number for each input.
@@ -70,7 +70,7 @@ def labels_from_numbers(answer: object, inputs: int, decimals: int) -> tuple[Lab
 
 
 def _warn_of_lost_digits(numbers: Numbers, steps: Numbers, decimals: int) -> None:
-    """Warn if rounding makes all numbers 0 although some were not 0."""
+    """Warn if rounding turns an answer with non-zero numbers into all zeros."""
     lost = numbers[(steps == 0) & (numbers != 0)]
     if len(lost) and not np.nan_to_num(steps).any():
         warnings.warn(
@@ -81,7 +81,7 @@ def _warn_of_lost_digits(numbers: Numbers, steps: Numbers, decimals: int) -> Non
 
 
 def _reason_without_label(without: Sequence[float], decimals: int) -> str:
-    """Return in words why some numbers of a model cannot be stored as labels."""
+    """Explain why the numbers ``without`` cannot be encoded as labels."""
     too_large = next((number for number in without if isfinite(number)), None)
     if too_large is None:
         return f"it gave NaN or infinity for {len(without)} input{'s' * (len(without) > 1)}"

@@ -1,6 +1,6 @@
-"""Runs any function in a process of its own, and kills it after the time limit that callers set.
+"""Run a function in a subprocess, and kill it after the caller's timeout.
 
-If the function fails or ends its process, the node goes on without the answer.
+If the function fails or its process crashes, the node continues without the result.
 """
 
 import asyncio
@@ -16,8 +16,7 @@ from typing import Generic, Self, TypeVar, cast
 from poqi_cluster.errors import ClusterError
 
 _LATE_CALLS = 0.1
-"""Seconds for which a process that was replaced still accepts calls, because some may be on their
-way."""
+"""Grace period in seconds during which a replaced process still accepts calls in flight."""
 
 Argument = TypeVar("Argument")
 Returned = TypeVar("Returned")
@@ -29,7 +28,7 @@ def _serve(
 ) -> None:
     """Load the function, call it for each argument that arrives, and send back what it returns.
 
-    This runs in the function's own process.  If the function fails, an error message is sent back.
+    This is the subprocess's main loop.  If the function fails, an error message is sent back.
     """
     problem, function = None, None
     try:
@@ -47,11 +46,11 @@ def _serve(
 
 
 class ProcessEndedError(ClusterError):
-    """Failure of a call during which the process ended, or was killed at the time limit."""
+    """Error for a call during which the process crashed, or was killed on timeout."""
 
 
 class FunctionProcess(Generic[Argument, Returned]):
-    """Function that runs in a process of its own.  Several calls are made one after the other."""
+    """Function that runs in its own subprocess, one call at a time."""
 
     def __init__(
         self,
@@ -64,9 +63,9 @@ class FunctionProcess(Generic[Argument, Returned]):
 
         Args:
             name: the name of the function in error messages.
-            seconds: the time limit for one call.
+            seconds: the timeout for one call.
             load: called in the new process; returns the function.
-            loading_seconds: the time limit for ``load``.
+            loading_seconds: the timeout for ``load``.
         """
         self._name = name
         self._seconds = seconds
@@ -110,7 +109,7 @@ class FunctionProcess(Generic[Argument, Returned]):
         return other
 
     async def be_ready(self) -> None:
-        """Start the process of the function, unless it runs already.
+        """Start the process if it is not running.
 
         Raises:
             ClusterError: the function cannot be loaded.
@@ -120,15 +119,15 @@ class FunctionProcess(Generic[Argument, Returned]):
                 await self.start()
 
     async def call(self, argument: Argument, seconds: float | None = None) -> Returned:
-        """Call the function in its process, which is started again if it has ended.
+        """Call the function in its process, restarting the process if necessary.
 
-        ``seconds`` is the time limit, if it is not the usual one.
+        ``seconds`` overrides the default timeout.
 
         Raises:
-            ProcessEndedError: the process ended, or was killed at the time limit.
+            ProcessEndedError: the process crashed, or was killed on timeout.
             ClusterError: the function failed; the message says why.
         """
-        # A cancelled call must still take its answer, or the next call would get it.
+        # A cancelled call must still consume its reply, or the next call would get it.
         return await asyncio.shield(self._call(argument, seconds or self._seconds))
 
     async def _call(self, argument: Argument, seconds: float) -> Returned:
@@ -138,7 +137,7 @@ class FunctionProcess(Generic[Argument, Returned]):
             return cast("Returned", await self._answer(seconds, argument))
 
     async def _answer(self, seconds: float, *arguments: Argument) -> Returned | None:
-        """Send arguments and wait for the answer, both in a thread, as both can take long."""
+        """Send ``arguments`` and await the reply in a thread, since both steps can block."""
         try:
             told = await asyncio.to_thread(self._exchange, seconds, *arguments)
         except (EOFError, OSError):
@@ -162,7 +161,7 @@ class FunctionProcess(Generic[Argument, Returned]):
         return connection.recv() if connection.poll(seconds) else None
 
     async def retire(self) -> None:
-        """End the process after all calls that have begun."""
+        """Stop the process once the calls in progress have finished."""
         await asyncio.sleep(_LATE_CALLS)
         async with self._turn:
             self.stop()
