@@ -1,1 +1,1 @@
-"""What a node reports about itself: problems, metrics, and lines in its log."""
+"""What a node reports about itself: problems, metrics and log lines."""

@@ -1,4 +1,4 @@
-"""Status of a node, and its metrics for Prometheus, with an explanation of each number."""
+"""Node status and Prometheus metrics, with an explanation of each number."""
 
 import json
 from bisect import bisect_left
@@ -17,11 +17,11 @@ class Counts:
     Attributes:
         decisions: batches that the nodes have decided.
         labels: inputs that got a label.
-        outvoted: inputs that got another label than the node's own model gave.  If models answer
-            with numbers, only large differences count.
+        outvoted: inputs whose decided label differs from that of the node's own model.  If models
+            answer with numbers, only large differences count.
         undecided: inputs that got no label.
         refused: messages that this node has rejected, because no honest node sends them.
-        ballots: attempts to decide that failed because their leader did not answer in time.
+        ballots: ballots that failed because their leader timed out.
         failures: calls of the node's own model in which it failed for some or all inputs.
         abstained: inputs that got a label although the node's own model had none for them.
     """
@@ -43,19 +43,17 @@ class NodeStatus:
     Attributes:
         node: the number of the node.
         sample: the number of the next input to decide.  Inputs are numbered from 0.
-        ballot: how many attempts to decide the next input have failed.
+        ballot: the current ballot, which is the number of failed attempts to decide ``sample``.
         waiting: how many requests the nodes have not decided yet.
         connected: the numbers of the other nodes to which the node is connected.
         counts: the counters of the node since its start.
-        epoch: how many changes of members the node knows; None if its release does not support
-            changes.
-        problems: the problems of the node in words (:mod:`.problems`).
+        epoch: the node's epoch; None if its release does not support membership changes.
+        problems: descriptions of the node's current problems (:mod:`.problems`).
         release: the release of PoQI that the node runs.
         seconds_since_decision: the time since the last decision, or since the start of the node.
         disk_free_bytes: the free space on the disk that has the node's journal.
         needed: how many nodes are needed to decide anything.
-        next_key: the public key that will replace the key of the node as soon as the other nodes
-            accept it, hexadecimal; "" if the node has no new key.
+        next_key: the node's pending public key in hex; "" if no key rotation is pending.
     """
 
     node: int
@@ -82,12 +80,12 @@ class Latency:
         self._sum = 0.0
 
     def add(self, seconds: float) -> None:
-        """Count an answer for which a client has waited this many ``seconds``."""
+        """Record the latency of one answer."""
         self._counts[bisect_left(self._bounds, seconds)] += 1
         self._sum += seconds
 
     def lines(self, name: str) -> Iterator[str]:
-        """Yield the lines of the histogram in the format of Prometheus."""
+        """Yield the lines of the histogram in the Prometheus text format."""
         bounds = (*map(str, self._bounds), "+Inf")
         for bound, count in zip(bounds, accumulate(self._counts), strict=True):
             yield f'{name}_bucket{{le="{bound}"}} {count}'
@@ -125,10 +123,10 @@ def metrics(
     latency: Latency | None = None,
     asked: Mapping[str, int] = MappingProxyType({}),
 ) -> str:
-    """Return the metrics of a node in the format of Prometheus.
+    """Return a node's metrics in the Prometheus text format.
 
-    ``problems`` says for each kind of problem whether the node has it, and ``asked`` how many
-    inputs each client has sent.
+    ``problems`` maps each kind of problem to whether the node has it.  ``asked`` maps each client's
+    name to the number of inputs that it has sent.
     """
     values = {**vars(status), **vars(status.counts), "connected": len(status.connected)}
     lines: list[str] = []

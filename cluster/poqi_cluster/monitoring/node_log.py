@@ -1,4 +1,4 @@
-"""Log of a node: its lines as text or JSON, and how soon a warning is repeated."""
+"""A node's log as text or JSON, and backoff for repeated warnings."""
 
 import json
 import logging
@@ -9,8 +9,7 @@ from time import monotonic
 LOG = logging.getLogger("poqi.cluster")
 
 _FIRST_PAUSE, _LONGEST_PAUSE = 10.0, 3600.0
-"""Shortest and longest time in seconds before a warning is repeated, as long as its reason lasts.
-Each pause is twice as long as the one before."""
+"""Initial and maximum interval in seconds between repeats of a warning; it doubles each time."""
 
 
 class _JsonFormatter(logging.Formatter):
@@ -44,16 +43,16 @@ class NodeLog:
         self.begin(None)
 
     def begin(self, number: int | None) -> None:
-        """Set the number of the node for all later lines; None if the number is not known yet."""
+        """Configure logging to tag each line with the node's ``number``; None if not yet known."""
         handler = logging.StreamHandler()
         text = logging.Formatter(f"%(asctime)s node {number}: %(message)s")
         handler.setFormatter(_JsonFormatter(number) if self.in_json else text)
         logging.basicConfig(handlers=[handler], level=logging.INFO, force=True)
-        # asyncio warns of closed connections, about which the node says more itself.
+        # Silence asyncio's warnings about closed connections; the node logs better ones.
         logging.getLogger("asyncio").setLevel(logging.ERROR)
 
     def say(self, text: str, *, is_error: bool = False) -> None:
-        """Print a message for the person who started the node, or log it if the log is in JSON."""
+        """Print a message for the operator, or log it if the log is in JSON."""
         if self.in_json:
             LOG.log(logging.ERROR if is_error else logging.INFO, "%s", text)
         else:
@@ -61,13 +60,13 @@ class NodeLog:
 
 
 class RepeatedWarning:
-    """Warning that is repeated in the log of a node, after longer and longer pauses."""
+    """Rate-limited log warning, repeated with exponential backoff."""
 
     def __init__(self) -> None:
         self._pause, self._next = _FIRST_PAUSE, 0.0
 
     def warn(self, text: str, *values: object) -> None:
-        """Write the warning to the log, unless too little time has passed since the last one.
+        """Log the warning, unless the previous one was too recent.
 
         ``values`` replace the placeholders in ``text``, as in :func:`logging.warning`.
         """
@@ -78,8 +77,5 @@ class RepeatedWarning:
             LOG.warning(text, *values)
 
     def end(self) -> None:
-        """Note that the problem behind the warning is over.
-
-        The pause after the next warning is then short again.
-        """
+        """Reset the backoff, because the problem behind the warning is over."""
         self._pause = _FIRST_PAUSE

@@ -1,4 +1,4 @@
-"""Decides when a node reports a problem, such as a full disk, or a model that fails or is outvoted.
+"""Detect a node's problems, such as a full disk or a failing or outvoted model.
 
 The log says when a problem begins and when it is over.  ``/v1/status``, ``/health`` and
 ``/metrics`` show the current problems.
@@ -15,7 +15,7 @@ from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_cluster.node.main_loop import ClusterNode
 
 CHECK_EVERY = 2.0
-"""Seconds between two checks for problems."""
+"""Seconds between checks for problems."""
 
 PEERS, ADDRESS, CERTIFICATE, MODEL, DISK = "peers", "address", "certificate", "model", "disk"
 _OUTVOTED, _STUCK = "outvoted", "stuck"
@@ -29,7 +29,7 @@ PROBLEMS = {
     _STUCK: "Somebody waits for an answer, and nothing is decided.",
     DISK: "Its disk is nearly full.",
 }
-"""Each kind of problem by its name in ``/metrics``, with the sentence that ``/health`` shows."""
+"""Problem name, as in ``/metrics`` -> sentence that ``/health`` shows."""
 
 _OVER = {
     ADDRESS: "the other nodes reach this one again",
@@ -37,25 +37,23 @@ _OVER = {
     _STUCK: "the nodes decide again",
     DISK: "there is room on the disk again",
 }
-"""What the log says at the end of a problem, by the name of the problem."""
+"""Problem name -> line to log when the problem is over."""
 
 _CHECKS_TO_REPORT = {MODEL: 2, ADDRESS: 5, _STUCK: 15}
-"""Number of checks in a row that must find a problem before it is reported; 1 for all others."""
+"""Problem name -> consecutive checks that must find it before it is reported (default 1)."""
 
 _CHECKS_TO_REPORT_PEERS = 3
-"""Number of checks in a row that must fail to reach another node before the log says so.
-The other node may be starting."""
+"""Consecutive checks after which an unreachable peer is reported; it may just be starting."""
 
 _LABELS_TO_JUDGE = 100
-"""Number of labels after which the node judges whether its model is often wrong."""
+"""Minimum number of decided labels over which the model's outvoted rate is measured."""
 
 _LEAST_ROOM = 1 << 28
-"""Free bytes on the disk below which the node reports a problem.  A node must stop if its disk is
-full."""
+"""Free disk space in bytes below which a problem is reported; a full disk stops the node."""
 
 
 def problems_of(node: ClusterNode) -> dict[str, str]:
-    """Return the problems that a node has now in words, by their names in :data:`PROBLEMS`."""
+    """Return a node's address, certificate, model and disk problems as name -> description."""
     found, connections = {}, node.connections
     one_way = connections.connected - connections.incoming
     if one_way:
@@ -83,7 +81,7 @@ def _named(nodes: Iterable[int]) -> str:
 
 
 def has_own_certificate(folder: NodeFolder) -> bool:
-    """Return whether a node has the TLS certificate that ``cluster.toml`` names for it."""
+    """Return whether a node's TLS certificate matches its entry in ``cluster.toml``."""
     try:
         text = (folder.path / TLS_FILE).read_text("ascii")
         begins, ends = text.index("-----BEGIN CERT"), text.index("-----END CERT")
@@ -95,10 +93,10 @@ def has_own_certificate(folder: NodeFolder) -> bool:
 
 
 class ProblemDetector:
-    """Detector of problems, which compares the status of a node with its status at earlier checks.
+    """Detector of a node's problems, which compares its status across periodic checks.
 
     Attributes:
-        problems: the current problems in words, by their names in :data:`PROBLEMS`.
+        problems: name in :data:`PROBLEMS` -> description, for each current problem.
     """
 
     def __init__(self, needed: int) -> None:
@@ -109,14 +107,13 @@ class ProblemDetector:
         self._needed = needed
         self.problems: dict[str, str] = {}
         self._in_a_row = dict.fromkeys(PROBLEMS, 0)
-        """How many checks in a row have found a problem, by the name of the problem."""
+        """Problem name -> number of consecutive checks that have found it."""
         self._connected: frozenset[int] = frozenset()
         self._unreached = Counter[int]()
-        """How many checks in a row have failed to reach a node, by the number of the node."""
+        """Peer number -> number of consecutive checks at which it was unreachable."""
         self._decisions = 0
         self._labels = self._outvoted = 0
-        """Value of the node's counter ``labels`` when its model was last judged.  ``_outvoted`` is
-        the value of the counter ``outvoted`` at the same time."""
+        """Values of the counters ``labels`` and ``outvoted`` when the model was last judged."""
 
     def check(
         self,
@@ -124,10 +121,10 @@ class ProblemDetector:
         found: Mapping[str, str] = MappingProxyType({}),
         unreached: Mapping[int, str] = MappingProxyType({}),
     ) -> Iterator[str]:
-        """Compare the status with the status at the last check, and yield lines for the log.
+        """Update the problems from a new ``status``, and yield log lines about what has changed.
 
-        ``found`` has the problems that :func:`problems_of` has found.  ``unreached`` has the
-        address of each node that cannot be reached, and the reason.
+        ``found`` is the result of :func:`problems_of`.  ``unreached`` maps each unreachable peer to
+        "address: reason".
         """
         yield from self._check_peers(status)
         yield from self._check_unreached(unreached)
@@ -161,13 +158,13 @@ class ProblemDetector:
             yield f"{' and '.join(told)}; {self._connected_in_words()}"
 
     def _connected_in_words(self) -> str:
-        """Return in words how many nodes are connected, and whether they can decide anything."""
+        """Describe how many nodes are connected, and whether they are too few to decide."""
         there = len(self._connected) + 1
         few = "" if there >= self._needed else f", too few to decide: it takes {self._needed}"
         return (f"{there} nodes are there" if there > 1 else "only this node is there") + few
 
     def _unreached_because(self, unreached: Mapping[int, str], peers: Iterable[int]) -> str:
-        """Return in words why ``peers`` cannot be reached; warn if too few nodes are connected."""
+        """Explain why ``peers`` are unreachable, adding a warning if too few are connected."""
         is_enough = len(self._connected) + 1 >= self._needed
         return _reasons_in_words(unreached, peers) + (
             "" if is_enough else f"; {self._connected_in_words()}"
@@ -215,7 +212,7 @@ class ProblemDetector:
 
 
 def _reasons_in_words(unreached: Mapping[int, str], peers: Iterable[int]) -> str:
-    """Return in words why ``peers`` cannot be reached."""
+    """Explain why ``peers`` are unreachable, grouped by reason."""
     by_reason = defaultdict[str, list[str]](list)
     for peer in sorted(peers):
         where, _, reason = unreached[peer].partition(": ")
