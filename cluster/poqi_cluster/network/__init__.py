@@ -1,1 +1,1 @@
-"""Connections between nodes, and the messages that nodes send over them."""
+"""Connections between nodes, and the messages sent over them."""

@@ -1,9 +1,8 @@
-"""Connects nodes: how long they try, how many strangers may connect, and why a connection fails.
+"""Connect to peers: timeouts, the limit on unauthenticated connections, and failure reasons.
 
-Connections use TLS 1.3, and both nodes must show the certificates that ``cluster.toml`` has for
-them.  Each node opens a connection to every other node, and uses it only to send.  So there are two
-connections between two nodes.  If a connection breaks, messages can be lost.  The node then notices
-this, and opens the connection again.
+Connections use mutual TLS 1.3 with the certificates in ``cluster.toml``.  Each node opens a
+connection to every peer and uses it only to send, so each pair of nodes has two connections.  If a
+connection breaks, messages can be lost, and the node reconnects.
 """
 
 import asyncio
@@ -27,34 +26,33 @@ from poqi_cluster.network.transfer import Incoming, Outgoing
 LOG = logging.getLogger("poqi.cluster")
 
 _MOST_STRANGERS = 32
-"""Largest number of open connections whose other end has not shown a valid certificate yet."""
+"""Maximum number of incoming connections that have not completed the TLS handshake."""
 
 _CHECK_EVERY = 1.0
-"""Seconds between two checks whether the nodes at the other ends still answer."""
+"""Seconds between checks that the connected peers are still alive."""
 
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.05, 0.5
 _CONNECTING = 2.0
-"""Time limit in seconds for opening a TCP connection.  The operating system would try for much
-longer, with longer and longer pauses."""
+"""Timeout in seconds for opening a TCP connection.  The operating system alone would retry for much
+longer."""
 
 _RECONNECTING = 3.0
-"""Seconds that nodes may take to reconnect after a change of members, before they count as
+"""Grace period in seconds for peers to reconnect after a membership change, before they count as
 absent."""
 
 NEXT_ADDRESS = 0.25
-"""Seconds after which the next address of a host is tried as well (RFC 8305)."""
+"""Happy Eyeballs delay (RFC 8305): seconds before a host's next address is tried as well."""
 
 _HANDSHAKE, _RETRIED_AFTER = 5.0, 1.0
-"""Time limits in seconds for a TLS handshake: the usual one, and a shorter one.  The shorter limit
-applies when the other node has just connected to this one, and so certainly runs."""
+"""Timeouts in seconds for a TLS handshake: the usual one, and a shorter one for a peer that has
+just connected to this node and is thus known to be running."""
 
 
 class Connections:
     """Connections of one node to all others.
 
     Attributes:
-        reconnects_until: the time by which nodes should have reconnected after a change of
-            members.
+        reconnects_until: the time by which nodes should have reconnected after a membership change.
     """
 
     def __init__(
@@ -68,11 +66,10 @@ class Connections:
 
         Args:
             folder: the folder of the node.
-            receive: called with the number of another node and a message from it.  If it raises a
+            receive: called with a peer's number and a message from it.  If it raises a
                 :class:`WireError`, the connection is closed.
-            changed: called with the number of another node if the connection to it was opened or
-                broke.
-            missed_changes: returns a message with proofs of all changes of members since an epoch,
+            changed: called with a peer's number when the connection to it opens or breaks.
+            missed_changes: returns a message with proofs of all membership changes since an epoch,
                 for nodes that have missed them.
         """
         self._folder = folder
@@ -86,22 +83,22 @@ class Connections:
             for number, member in enumerate(folder.cluster.members)
         }
         self._links: dict[int, Outgoing] = {}
-        """Open connections on which messages can be sent, by the number of the other node."""
+        """Peer number -> open outgoing connection."""
         self._other_epochs: dict[int, Outgoing] = {}
-        """Open connections to nodes that know fewer or more changes of members than this node."""
+        """Peer number -> open outgoing connection, for peers in a different epoch."""
         self._attempts: dict[int, asyncio.Timeout] = {}
-        """Time limit for each connection that is being opened, by the number of the other node."""
+        """Peer number -> timeout of the connection attempt in progress."""
         self._refused: dict[int, Greeting] = {}
-        """First message from each node that was refused because its release of PoQI is too new."""
+        """Peer number -> greeting, for peers refused because their release is too new."""
         self._accepted: set[Incoming] = set()
         self._strangers: dict[asyncio.Task[None], None] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self._listeners: list[socket.socket] = []
         self.unreached: dict[int, str] = {}
-        """For each node without a connection, its address and why the latest attempt failed."""
+        """Unreachable peer's number -> "address: reason" of the latest failed attempt."""
 
     async def open(self) -> None:
-        """Open the port of the node, and begin to connect to all other nodes.
+        """Open the node's port, and start connecting to all peers.
 
         Raises:
             ClusterError: the port cannot be used.
@@ -141,7 +138,7 @@ class Connections:
         return max(there, self._needed) if monotonic() < self.reconnects_until else there
 
     def allow_time_to_reconnect(self) -> None:
-        """Give nodes 3 seconds to connect to each other again after a change of members."""
+        """Give nodes 3 seconds to connect to each other again after a membership change."""
         self.reconnects_until = monotonic() + _RECONNECTING
 
     @property
@@ -150,28 +147,28 @@ class Connections:
         return {link.peer for link in self._accepted if link.peer is not None}
 
     def understands(self, peer: int, format: int) -> bool:
-        """Return whether a node is connected, and understands messages of this ``format``."""
+        """Return whether ``peer`` is connected and supports the message ``format``."""
         return peer in self._links and self._links[peer].greeted.result().newest >= format
 
     def send(self, peer: int, frame: bytes, at_once: bool = True) -> None:
-        """Send a short message to a node.  The message is lost if there is no connection.
+        """Send a short message to a peer; the message is lost if there is no connection.
 
-        If ``at_once`` is False, the message waits up to 20 ms for the next message.
+        If ``at_once`` is False, it may be delayed by up to 20 ms to go out with the next one.
         """
         if peer in self._links:
             self._links[peer].send(frame, at_once=at_once)
 
     def send_long(self, peer: int, key: object, frames: Iterable[bytes]) -> None:
-        """Send long messages to a node, as fast as the node takes them.
+        """Stream long messages to a peer, as fast as it accepts them.
 
-        ``key`` identifies these messages, such as the name of a request.  If messages with the
-        same key are still being sent, the call has no effect.
+        ``key`` identifies the transfer, for example by a request's name.  The call has no effect if
+        a transfer with the same key is in progress.
         """
         if peer in self._links:
             self._links[peer].send_long(key, frames)
 
     def is_sending(self, peer: int, key: object) -> bool:
-        """Return whether messages with this ``key`` from :meth:`send_long` are still being sent."""
+        """Return whether the :meth:`send_long` transfer with this ``key`` is still in progress."""
         return peer in self._links and self._links[peer].is_sending(key)
 
     async def _check_connections(self) -> None:
@@ -207,10 +204,7 @@ class Connections:
             pause = min(2 * pause, _LONGEST_PAUSE)
 
     def _has_same_epoch(self, link: Outgoing) -> bool:
-        """Return whether the other node knows the same changes of members as this one.
-
-        If the other node has missed changes, this node sends it the proofs.
-        """
+        """Return whether the peer is in this node's epoch; if it is behind, send it the proofs."""
         greeting = link.greeted.result()
         if greeting.epoch < self._epoch and greeting.newest >= THIRD_FORMAT:
             link.send(self._missed_changes(greeting.epoch))
@@ -219,10 +213,10 @@ class Connections:
     async def _connect(
         self, peer: int, address: str, context: ssl.SSLContext, attempt: int
     ) -> Outgoing:
-        """Open a connection to a node, and wait for the node's first message (:class:`.Greeting`).
+        """Open a connection to a peer, and wait for its :class:`.Greeting`.
 
-        A host name can have several addresses, of which some can belong to other servers.  So each
-        ``attempt`` begins with another address.
+        A host name can resolve to several addresses, some of which may belong to other servers, so
+        each ``attempt`` starts with a different one.
 
         Raises:
             OSError: the node cannot be reached, its release is too new, or another server answers.
@@ -258,19 +252,17 @@ class Connections:
         return link
 
     def _is_refused(self, peer: int, greeting: Greeting) -> bool:
-        """Return whether the release of a node is too new for this one, and log that once."""
+        """Return whether a peer's release is too new for this node, and log that once."""
         if greeting.is_newer() and self._refused.get(peer) != greeting:
             self._refused[peer] = greeting
             LOG.error("cannot talk to node %d: %s", peer, greeting.refusal())
         return greeting.is_newer()
 
     def _identify(self, transport: asyncio.BaseTransport) -> int | None:
-        """Return the number of the node that has opened a connection to this one.
+        """Return the number of the peer behind an incoming connection; None if it is not a peer.
 
-        The result is None if the certificate does not belong to another member.
-
-        The connection also shows that the other node runs.  So if this node has tried for more than
-        a second to connect to the other node, it gives up this attempt, and soon begins a new one.
+        The connection shows that the peer is running.  So if this node's own handshake with it has
+        stalled for over a second, that attempt is aborted and soon retried.
         """
         peer = self._number_of(transport)
         limit, now = (
@@ -282,22 +274,19 @@ class Connections:
         return peer
 
     def _number_of(self, transport: asyncio.BaseTransport) -> int | None:
-        """Return the number of the node at the other end of a connection, by its certificate.
-
-        The result is None if the certificate does not belong to another member.
-        """
+        """Return the number of the peer that owns a connection's certificate; None if none does."""
         connection = transport.get_extra_info("ssl_object")
         number = self._numbers.get(connection.getpeercert(binary_form=True))
         return None if number == self._folder.number else number
 
     async def _accept(self, listener: socket.socket, context: ssl.SSLContext) -> None:
-        """Accept connections; if too many have not shown a certificate yet, close the oldest."""
+        """Accept connections; if too many handshakes are pending, drop the oldest."""
         loop = asyncio.get_running_loop()
         while True:
             try:
                 connection, _ = await loop.sock_accept(listener)
             except OSError:
-                await asyncio.sleep(_LONGEST_PAUSE)  # This process has too many open files.
+                await asyncio.sleep(_LONGEST_PAUSE)  # Probably out of file descriptors.
                 continue
             if len(self._strangers) >= _MOST_STRANGERS:
                 next(iter(self._strangers)).cancel()  # The first is the oldest.
@@ -320,7 +309,7 @@ class Connections:
 
 
 def reason_of(error: Exception) -> str:
-    """Return in words why a node could not be reached."""
+    """Describe a connection error for users."""
     match error:
         case TimeoutError():
             return "no answer in time"

@@ -1,8 +1,8 @@
-"""Where a node listens: its address and port, and what to do if another program uses the port.
+"""The address and port where a node listens, and advice if the port is in use.
 
-By default, a node listens at the address in ``cluster.toml``, at which others reach it.  Behind
-NAT, in a container, or with a forwarded port, the machine itself has another address or port.  The
-setting ``listen`` in ``node.toml`` then names it.
+By default, a node listens at its advertised address in ``cluster.toml``.  Behind NAT, in a
+container, or with port forwarding, the local address differs, and ``listen`` in ``node.toml`` sets
+it.
 """
 
 import errno
@@ -38,10 +38,10 @@ def host_and_port(address: str) -> tuple[str, int]:
 
 
 def listen_setting(text: str) -> tuple[str, int | None]:
-    """Return the host and the port in a setting ``host``, ``host:port`` or ``:port``.
+    """Parse ``host``, ``host:port`` or ``:port`` into ``(host, port)``.
 
-    Without a host, the node listens at every address of its machine.  Without a port, the node uses
-    the port in ``cluster.toml``.
+    A missing host is "", meaning all local addresses.  A missing port is None, meaning the port in
+    ``cluster.toml``.
 
     Raises:
         ClusterError: the port is not a number from 1 to 65,535.
@@ -65,9 +65,8 @@ def listen_for_nodes(folder: NodeFolder) -> list[socket.socket]:
 def listen_for_clients(folder: NodeFolder) -> list[socket.socket]:
     """Open the port at which a node listens for clients.
 
-    The setting ``listen_http`` names the port.  Without this setting, the port is 1 higher than the
-    port in the setting ``listen``.  If both settings are missing, ``cluster.toml`` has the port for
-    clients.
+    The setting ``listen_http`` gives the port.  The default is the port in ``listen`` plus 1, or
+    else the client port in ``cluster.toml``.
 
     Raises:
         ClusterError: the port cannot be opened.
@@ -80,10 +79,9 @@ def listen_for_clients(folder: NodeFolder) -> list[socket.socket]:
 
 
 def _listen(setting: str, host: str, port: int) -> list[socket.socket]:
-    """Open a port.
+    """Open listening sockets at the address in ``setting``.
 
-    ``setting`` is the setting for the address and port; "" to use ``host`` and ``port``, at which
-    others reach the node.
+    If ``setting`` is empty, the node's advertised ``host`` and ``port`` are used.
 
     Raises:
         ClusterError: the port cannot be opened.
@@ -92,7 +90,7 @@ def _listen(setting: str, host: str, port: int) -> list[socket.socket]:
         host, other_port = listen_setting(setting)
         port = other_port or port
     elif not _is_ip_or_localhost(host):
-        # Other machines cannot reach the address that a machine's own name can have: 127.0.1.1.
+        # Listen everywhere: the machine's own name may resolve to the loopback address 127.0.1.1.
         host = ""
     try:
         return _open(host, port)
@@ -116,7 +114,7 @@ def _is_ip_or_localhost(host: str) -> bool:
 
 
 def _open(host: str, port: int) -> list[socket.socket]:
-    """Open a port at each address of ``host``, or if that is "", at all addresses of this machine.
+    """Listen on ``port`` at every address of ``host``; "" or "*" means all local addresses.
 
     Raises:
         OSError: this machine has none of the addresses, or another program uses the port.

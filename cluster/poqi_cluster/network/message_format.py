@@ -1,4 +1,4 @@
-"""All types of messages between nodes, called *frames*: their fields, and their largest size.
+"""Message types between nodes (*frames*): their fields and maximum size.
 
 Clients send one or several inputs in a *request*, and nodes decide several requests together, as a
 *batch*.  All inputs are numbered from 0.  In a frame, ``sample`` is the number of the first input
@@ -15,10 +15,10 @@ from poqi_cluster.http_api.client_tokens import LONGEST_NAME
 from poqi_core import Config, NodeState, initial
 
 LARGEST_FRAME = 1 << 25
-"""Largest size of a frame in bytes."""
+"""Maximum size of a frame in bytes."""
 
 LARGEST_WITHOUT_INPUTS = 1 << 20
-"""Largest size in bytes of a frame that contains no inputs of clients."""
+"""Maximum size in bytes of a frame that contains no inputs of clients."""
 
 MESSAGE_PACK = "application/msgpack"
 """Content type of HTTP requests whose body is a frame."""
@@ -32,25 +32,24 @@ class WireError(Exception):
 
 
 class BatchPart(Struct, array_like=True, frozen=True):
-    """Request in a batch: the name of the request, and its number of inputs."""
+    """One request in a batch: its name (hash) and its number of inputs."""
 
     request: bytes
     inputs: int
 
 
 class MessageFrame(Struct, array_like=True, frozen=True, tag=1):
-    """Message of the protocol, with the signatures that it needs."""
+    """Protocol message with its signatures."""
 
     kind: str
     """Type of the message: the name of its class in ``poqi_core``."""
     sample: int
     message: bytes
-    """Fields of the message as JSON, because whole numbers in MessagePack have at most 64 bits."""
+    """Fields of the message, as JSON because MessagePack integers are limited to 64 bits."""
     evidence: bytes
-    """Hash of the signed predictions that the message is about, if they are not among its
-    fields."""
+    """Hash that replaces the evidence in a prepare or commit message; empty in other messages."""
     signatures: tuple[bytes, ...]
-    """Signatures of the sender, and of other nodes whose signed statements the message quotes."""
+    """Signatures of the sender and of the nodes whose statements the message quotes."""
     parts: tuple[BatchPart, ...] = ()
     """Requests of the decided batch, if the message proves a decision."""
 
@@ -63,31 +62,31 @@ class BatchFrame(Struct, array_like=True, frozen=True, tag=2):
 
 
 class InputsFrame(Struct, array_like=True, frozen=True, tag=3):
-    """Inputs of a request, in an array whose first axis counts them."""
+    """Inputs of a request, as a serialized array whose first axis indexes them."""
 
     kind: str
-    """Type of the numbers in the array, as NumPy names it."""
+    """NumPy dtype string of the array, or a marker for JSON inputs or a membership change."""
     shape: tuple[int, ...]
     data: bytes
 
 
 class FetchFrame(Struct, array_like=True, frozen=True, tag=4):
-    """Message that asks for the inputs of some requests, which the sender does not have."""
+    """Message that asks a peer for the inputs of requests that the sender lacks."""
 
     requests: tuple[bytes, ...]
 
 
 class CatchUpFrame(Struct, array_like=True, frozen=True, tag=5):
-    """Message that asks for the proofs of all decisions from the input number ``sample`` on."""
+    """Message that asks for proofs of all decisions from input number ``sample`` onwards."""
 
     sample: int
 
 
 class StateFrame(Struct, array_like=True, frozen=True, tag=6):
-    """State of the protocol in which every node begins a batch.
+    """Checkpoint of the protocol state at the start of a batch, the same at every node.
 
-    ``sample`` is the number of the first input in the batch.  A node gets this frame if it has
-    missed decisions whose proofs are no longer kept.
+    ``sample`` is the number of the batch's first input.  A lagging node receives this frame if the
+    proofs of the decisions that it missed are no longer kept.
     """
 
     sample: int
@@ -100,7 +99,7 @@ class StateFrame(Struct, array_like=True, frozen=True, tag=6):
         return cls(state.sample, state.view, tuple(map(str, state.rewards)))
 
     def state(self, config: Config, node: int) -> NodeState:
-        """Return the state in the frame, as the protocol needs it for the node number ``node``.
+        """Convert the frame to the protocol state of node number ``node``.
 
         Raises:
             WireError: the state is not valid.
@@ -119,14 +118,14 @@ class AnswerFrame(Struct, array_like=True, frozen=True, tag=7):
 
     sample: int
     answers: tuple[tuple[bytes, tuple[int | None, ...]], ...]
-    """Name of each request with its labels; None stands for an input that gets no label."""
+    """``(request name, labels)`` for each request; a label is None if the input gets none."""
     signature: bytes
 
 
 class AwaitedFrame(Struct, array_like=True, frozen=True, tag=8):
-    """Names of all requests for which clients of the sender wait.
+    """Names (hashes) of all requests that the sender's clients are waiting for.
 
-    Nodes of release 0.1 do not understand this frame.
+    PoQI 0.1 nodes do not understand this frame.
     """
 
     ready: tuple[bytes, ...]
@@ -136,15 +135,15 @@ class AwaitedFrame(Struct, array_like=True, frozen=True, tag=8):
 
 
 class MemberChangesFrame(Struct, array_like=True, frozen=True, tag=9):
-    """Proofs of changes of members (:class:`.EpochLink`) as JSON, for a node that missed them."""
+    """Proofs of membership changes (:class:`.EpochLink`) as JSON, for a node that missed them."""
 
     links: bytes
 
 
 class ForwardedFrame(Struct, array_like=True, frozen=True, tag=10):
-    """Inputs that a client has sent to the sender of this frame, with the name of the client.
+    """Client's request forwarded to a peer, with the client's name.
 
-    Older nodes do not understand it (:data:`.THIRD_FORMAT`), and get an :class:`InputsFrame`.
+    Peers older than :data:`.THIRD_FORMAT` get a plain :class:`InputsFrame` instead.
     """
 
     client: Annotated[str, Meta(max_length=LONGEST_NAME)]
@@ -153,7 +152,7 @@ class ForwardedFrame(Struct, array_like=True, frozen=True, tag=10):
 
 
 class SignedStatement(Struct, array_like=True, frozen=True):
-    """Signature of a node under a message, with a hash in place of the message."""
+    """A node's signature on a message, with a hash in place of the message."""
 
     sample: int
     signed: bytes
@@ -162,10 +161,10 @@ class SignedStatement(Struct, array_like=True, frozen=True):
 
 
 class KnownSignaturesFrame(Struct, array_like=True, frozen=True, tag=11):
-    """Latest signatures that the receiver of this frame has made, as far as the sender knows them.
+    """The recipient's own latest signatures, as seen by the sender.
 
-    If the receiver's journal lacks one of them, the journal is an old copy.  Older nodes do not
-    understand this frame (:data:`.THIRD_FORMAT`).
+    If one is missing from the recipient's journal, that journal is an old copy.  Peers older than
+    :data:`.THIRD_FORMAT` do not understand this frame.
     """
 
     statements: tuple[SignedStatement, ...]
@@ -220,8 +219,8 @@ def inputs_frame(data: bytes) -> InputsFrame:
 
 
 def hashed(*parts: bytes) -> bytes:
-    """Return the hash of several byte strings.
+    """Return the hash of the concatenated ``parts``.
 
-    Only one string may have a variable length, or different strings could have the same hash.
+    At most one part may have a variable length, or different parts could give the same hash.
     """
     return blake2b(b"".join(parts), digest_size=HASH_BYTES).digest()

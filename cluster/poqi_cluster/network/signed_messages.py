@@ -1,9 +1,8 @@
-"""Signs messages between nodes, and limits how many signatures a node accepts from another one.
+"""Sign and verify protocol messages, and limit the signatures accepted per peer.
 
-Many messages quote what other nodes have signed, and contain the signatures of these nodes as well.
-Each signature covers the identity of the cluster, so it is not valid in another cluster.  Some
-messages are about *evidence*: the signed predictions from which labels are computed.  If the
-receiver must have the evidence already, such a message contains only a hash of it.
+Many messages quote other nodes' statements, and carry their signatures as well.  Each signature
+covers the cluster's identity, so it is invalid in other clusters.  Prepare and commit messages
+contain only a hash of their evidence, which the receiver must already have.
 """
 
 from collections import Counter
@@ -33,12 +32,11 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.quoted_signatures import Statement, statements
 
 _MOST_SIGNATURES = 5_000
-"""Largest number of new signatures that a node accepts from another one for the same batch.  Honest
-nodes send fewer."""
+"""Maximum number of new signatures accepted from one peer per batch.  Honest nodes send fewer."""
 
 
 class UnknownEvidenceError(WireError):
-    """Error if a message arrives before the evidence that it is about."""
+    """Error for a message that arrives before the evidence that it refers to."""
 
 
 _WITH_EVIDENCE_HASH = (EvidencePrepare, EvidenceCommit)
@@ -55,10 +53,10 @@ def _evidence_hash(evidence: Evidence) -> bytes:
 
 
 def _split(message: EvidenceMessage | Statement) -> tuple[bytes, bytes]:
-    """Return a hash and JSON, which together stand for a message.
+    """Encode a message as ``(evidence hash, JSON)``.
 
-    In prepare and commit messages, the hash stands for the evidence.  All other messages are
-    completely in the JSON, and their hash is empty.
+    In prepare and commit messages, the hash replaces the evidence.  For all other messages the hash
+    is empty, and the JSON is complete.
     """
     if isinstance(message, _WITH_EVIDENCE_HASH):
         fields = {"node": message.node, "sample": message.sample, "ballot": message.ballot}
@@ -72,7 +70,7 @@ def _signed_statements(message: EvidenceMessage) -> Iterable[Statement]:
 
 
 class WireFormat:
-    """Encoder and decoder for the signed messages of the protocol, for one node."""
+    """One node's encoder and decoder of signed protocol messages."""
 
     def __init__(self, cluster: ClusterDescription, key: bytes | None = None) -> None:
         """Prepare for a cluster; without the node's private ``key``, only decoding works."""
@@ -81,14 +79,14 @@ class WireFormat:
         self._keys = [VerifyKey(member.key) for member in cluster.members]
         self._sample = -1
         self._signatures: dict[bytes, bytes] = {}
-        """Valid signatures of all nodes about the latest batch, by the hash that was signed."""
+        """Signed hash -> valid signature, cached for all nodes' statements on the current batch."""
         self._received: Counter[int] = Counter()
-        """Number of different signatures that each node has sent about the latest batch."""
+        """Peer number -> number of new signatures that it has sent for the current batch."""
 
     def frame(self, message: EvidenceMessage, parts: tuple[BatchPart, ...] = ()) -> MessageFrame:
         """Sign a message, and encode it as a frame.
 
-        ``parts`` has the requests of the batch if the message proves a decision.
+        ``parts`` contains the requests of the batch if the message proves a decision.
         """
         self._begin_batch(message.sample)
         evidence, fields = _split(message)
@@ -99,14 +97,14 @@ class WireFormat:
     def message(
         self, sender: int, frame: MessageFrame, prepared: Iterable[Evidence]
     ) -> EvidenceMessage:
-        """Decode the message in a frame, and check all its signatures.
+        """Decode the message in a frame, and verify all its signatures.
 
-        ``prepared`` has the evidence that this node has.  The frame can contain a hash in place of
-        the evidence.
+        If the frame contains only a hash of its evidence, the evidence is looked up in
+        ``prepared``.
 
         Raises:
             WireError: the frame has no valid message, or a wrong signature.
-            UnknownEvidenceError: the frame contains the hash of other evidence.
+            UnknownEvidenceError: the hash matches no evidence in ``prepared``.
         """
         try:
             message = _MESSAGE_DECODERS[frame.kind].decode(frame.message)
@@ -130,7 +128,7 @@ class WireFormat:
         return message
 
     def _begin_batch(self, sample: int) -> None:
-        """Forget all signatures if ``sample`` begins another batch."""
+        """Clear the signature cache if ``sample`` belongs to a different batch."""
         if sample != self._sample:
             self._sample = sample
             self._signatures.clear()
@@ -141,7 +139,7 @@ class WireFormat:
         return hashed(self._identity, type(statement).__name__.encode(), *_split(statement))
 
     def _signature(self, statement: Statement) -> bytes:
-        """Return the known signature under a statement, or sign the statement as this node."""
+        """Return the cached signature of a statement, or else sign it with this node's key."""
         signed = self._signed(statement)
         if signed not in self._signatures:
             assert self._key is not None
@@ -154,7 +152,7 @@ class WireFormat:
         return SignedStatement(frame.sample, signed, b"".join(frame.signatures[:1]))
 
     def lacks_signature(self, statement: SignedStatement) -> bool:
-        """Return whether this node has signed ``statement``, but no longer knows the signature."""
+        """Return whether this node validly signed ``statement`` but no longer remembers it."""
         assert self._key is not None
         try:
             self._key.verify_key.verify(statement.signed, statement.signature)

@@ -1,4 +1,4 @@
-"""TLS of nodes and clients: which version and certificates they accept, and when those expire."""
+"""TLS for nodes and clients: accepted versions and certificates, and certificate expiry."""
 
 import re
 import ssl
@@ -17,9 +17,9 @@ from poqi_cluster.members.cluster_file import ClusterDescription
 from poqi_cluster.members.node_folder import TLS_FILE, NodeFolder
 
 _VALID_FROM, _VALID_UNTIL = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, tzinfo=UTC)
-"""First and last day on which certificates are valid: practically for ever.  Nodes accept only the
-certificates in ``cluster.toml``, so an expiry date would protect nobody.  It would only exclude
-nodes whose clock is wrong."""
+"""Validity period of TLS certificates: practically forever.  Certificates are pinned in
+``cluster.toml``, so an expiry date would protect nobody, and only lock out nodes with a wrong
+clock."""
 
 _LONGEST_NAME = 64
 
@@ -39,7 +39,7 @@ def new_certificate(name: str, host: str) -> tuple[str, str]:
         ValueError: ``host`` is not a valid host name or address.
     """
     key = ec.generate_private_key(ec.SECP256R1())
-    # OpenSSL finds certificates by their subject, so each needs another one.  The name alone is not
+    # OpenSSL finds certificates by their subject, so it must be unique.  The name alone is not
     # enough, as a new node can get the number of a node that has left.
     attributes = {NameOID.COMMON_NAME: name[:_LONGEST_NAME], NameOID.SERIAL_NUMBER: token_hex(8)}
     subject = x509.Name([x509.NameAttribute(*one) for one in attributes.items()])
@@ -64,7 +64,7 @@ def new_certificate(name: str, host: str) -> tuple[str, str]:
 
 
 def _names_of(host: str) -> list[x509.GeneralName]:
-    """Return all host names and addresses that the certificate for ``host`` must have."""
+    """Return the subject alternative names for the certificate of ``host``."""
     try:
         address = ip_address(host)
     except ValueError:
@@ -83,7 +83,7 @@ def _names_of(host: str) -> list[x509.GeneralName]:
 
 
 def tls_context(folder: NodeFolder, *, server: bool) -> ssl.SSLContext:
-    """Return the TLS settings of a node, which accept only certificates of the cluster's nodes.
+    """Return a node's TLS context, which trusts only the certificates of the cluster's members.
 
     Raises:
         ClusterError: the file with the node's own certificate is missing or damaged.
@@ -110,5 +110,5 @@ def _with_certificates(cluster: ClusterDescription, kind: int) -> ssl.SSLContext
 
 
 def client_context(cluster: ClusterDescription) -> ssl.SSLContext:
-    """Return the TLS settings of a client, which accept only certificates of the nodes."""
+    """Return a client's TLS context, which trusts only the members' certificates."""
     return _with_certificates(cluster, ssl.PROTOCOL_TLS_CLIENT)

@@ -1,12 +1,11 @@
-"""Sends messages over one connection, and closes it if the other node is silent or too slow.
+"""Send frames over one connection, and close it if the peer is silent or too slow.
 
-Only the node that opened the connection sends messages.  Each message is sent as a *frame*: its
-length, followed by its content.  Long frames are divided into pieces, so that short frames can be
-sent in between.  The other node only answers with single bytes, called *heartbeats*, which show
-that it still runs.
+Only the node that opened the connection sends frames, each prefixed with its length.  Long frames
+are split into pieces, so that short frames can be interleaved.  The peer replies only with
+single-byte heartbeats.
 
-Both nodes begin with a :class:`Greeting`, which names their release.  Nodes of release 0.1 are an
-exception: they send no greetings, pieces or heartbeats.
+Both ends begin with a :class:`Greeting`, which names their release.  PoQI 0.1 nodes send no
+greetings, pieces or heartbeats.
 """
 
 import asyncio
@@ -21,31 +20,29 @@ from poqi_cluster.network.greeting import ALPN_NAME, Greeting
 from poqi_cluster.network.message_format import LARGEST_FRAME, WireError
 
 PIECE = 1 << 16
-"""Size in bytes of a piece.  A longer frame is sent in several pieces."""
+"""Size in bytes of the pieces into which longer frames are split."""
 
 _LENGTH = 4
 _IS_PIECE, _HAS_MORE = 1 << 31, 1 << 30
-"""Bits in the length of a frame which say that it is a piece of a long frame, and that more pieces
-follow."""
+"""Flag bits in the length prefix.  ``_IS_PIECE`` marks a piece of a long frame, and ``_HAS_MORE``
+means that more pieces follow."""
 
 _KERNEL_BUFFER = 1 << 18
-"""Size in bytes of the operating system's buffer for data to send.  New frames must wait for the
-data in it: 0.2 s at 10 Mbit/s."""
+"""Size in bytes of the socket's send buffer.  New frames queue behind its content, which takes 0.2
+s at 10 Mbit/s."""
 
 _MOST_WAITING = 1 << 26
-"""Size in bytes of unsent short frames at which the connection is closed, as the other node is far
-too slow."""
+"""Maximum backlog of unsent frames in bytes; beyond it, the peer is disconnected as too slow."""
 
 _LONGEST_DELAY = 0.02
-"""Longest time in seconds for which a frame waits to be sent together with the next one."""
+"""Maximum time in seconds for which a frame is held back to be sent with the next one."""
 
 _HEARTBEAT_EVERY = 0.5
-"""Shortest time in seconds between two heartbeats."""
+"""Minimum time in seconds between heartbeats."""
 
 _PATIENCE, _PATIENCE_OF_LISTENERS = 2, 30
-"""Number of checks in a row without any data from the other node, after which a node closes a
-connection.  The first number is for connections that the node has opened itself, and the second for
-connections that other nodes have opened."""
+"""Idle limits for outgoing and for incoming connections, in checks (one per second).  A connection
+is closed if the peer sends nothing for longer."""
 
 
 def _framed(data: bytes, flags: int = 0) -> bytes:
@@ -53,7 +50,7 @@ def _framed(data: bytes, flags: int = 0) -> bytes:
 
 
 def _pieces(data: bytes) -> Iterator[bytes]:
-    """Yield the pieces of a long frame, each with its length."""
+    """Yield the pieces of a long frame, each with its length prefix."""
     for begins in range(0, len(data), PIECE):
         more = _HAS_MORE if begins + PIECE < len(data) else 0
         yield _framed(data[begins : begins + PIECE], _IS_PIECE | more)
@@ -64,9 +61,9 @@ class _PeerConnection(asyncio.Protocol):
 
     _transport: asyncio.Transport
     epoch = 0
-    """Number of changes of members that this node knows."""
+    """Epoch of this node: the number of membership changes that it knows of."""
     greets = False
-    """True if the other node begins with a :class:`.Greeting`; False for nodes of release 0.1."""
+    """True if the other node begins with a :class:`.Greeting`; False for PoQI 0.1 nodes."""
     idle = 0
     """Number of checks since data last arrived from the other node."""
 
@@ -90,12 +87,12 @@ class Outgoing(_PeerConnection):
         self.epoch = epoch
         self.closed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.greeted: asyncio.Future[Greeting] = asyncio.get_running_loop().create_future()
-        """First message of the other node, once it has arrived."""
+        """Future that resolves to the peer's greeting."""
         self._arrived = bytearray()
         self._short_frames = bytearray()
-        """Short frames that are sent next, together."""
+        """Buffer of short frames that go out together in the next write."""
         self._queue: dict[object, Iterator[bytes]] = {}
-        """Long frames that are being sent, by the ``key`` of :meth:`send_long`."""
+        """``key`` of :meth:`send_long` -> remaining pieces of that transfer."""
         self._is_full = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -119,7 +116,7 @@ class Outgoing(_PeerConnection):
             self.closed.set_result(None)
 
     def data_received(self, data: bytes) -> None:
-        """Read the first message of the other node.  All later data is only a heartbeat."""
+        """Read the peer's greeting; treat all later data as heartbeats."""
         self.idle = 0
         if self.greeted.done():
             return
@@ -132,7 +129,7 @@ class Outgoing(_PeerConnection):
                 self.greeted.set_exception(ConnectionError())
 
     def check_alive(self) -> None:
-        """Ask the other node for a heartbeat; close the connection if several did not come."""
+        """Ping the peer for a heartbeat, or close the connection if it has missed several."""
         if not self.greets:
             return
         self.idle += 1
@@ -144,7 +141,7 @@ class Outgoing(_PeerConnection):
     def send(self, frame: bytes, *, at_once: bool = True) -> None:
         """Send a short frame.
 
-        If ``at_once`` is False, the frame waits up to 20 ms for the next frame.
+        If ``at_once`` is False, it may be delayed by up to 20 ms to go out with the next one.
         """
         if self._transport.is_closing():
             return
@@ -162,17 +159,17 @@ class Outgoing(_PeerConnection):
             self._transport.write(data)
 
     def send_long(self, key: object, frames: Iterable[bytes]) -> None:
-        """Send long frames, one after the other, as fast as the other node takes them.
+        """Stream long frames in order, as fast as the peer accepts them.
 
-        ``key`` identifies these frames, such as the name of a request.  If frames with the same
-        key are still being sent, the call has no effect.
+        ``key`` identifies the transfer, for example by a request's name.  The call has no effect if
+        a transfer with the same key is in progress.
         """
         if key not in self._queue and not self._transport.is_closing():
             self._queue[key] = self._parts(iter(frames))
             self._send_pieces()
 
     def is_sending(self, key: object) -> bool:
-        """Return whether frames with this ``key`` from :meth:`send_long` are still being sent."""
+        """Return whether the :meth:`send_long` transfer with this ``key`` is still in progress."""
         return key in self._queue
 
     def _parts(self, frames: Iterator[bytes]) -> Iterator[bytes]:
@@ -187,7 +184,7 @@ class Outgoing(_PeerConnection):
         self._is_full = True
 
     def resume_writing(self) -> None:
-        """Go on with long frames, as the buffer has room again."""
+        """Resume sending long frames, as the buffer has room again."""
         self._is_full = False
         self._send_pieces()
 
@@ -226,7 +223,7 @@ class Incoming(_PeerConnection):
         self._last_heartbeat = 0.0
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Recognize the other node by its certificate, and send a :class:`.Greeting`."""
+        """Identify the peer by its certificate, and send a :class:`.Greeting`."""
         super().connection_made(transport)
         self.peer = self._number_of(transport)
         self._greeted = not self.greets
@@ -273,14 +270,14 @@ class Incoming(_PeerConnection):
                 data, self._long = bytes(self._long), bytearray()
                 self._pass_on(peer, data)
         elif not self._greeted:
-            self._greeted = True  # The other node checks the formats.
+            self._greeted = True  # Format compatibility is checked by the sending end.
             with suppress(DecodeError):
                 self._their_epoch = msgpack.decode(data, type=Greeting).epoch
         elif data or not self.greets:
             self._pass_on(peer, data)
 
     def _pass_on(self, peer: int, data: bytes) -> None:
-        """Let this node handle a frame, unless its sender has missed a change of members."""
+        """Deliver a frame to this node, unless its sender is in an earlier epoch."""
         if self._their_epoch >= self.epoch:
             self._receive(peer, data)
 
