@@ -1,4 +1,4 @@
-"""Counts decisions and how often models are outvoted, and signs the decided labels."""
+"""After a decision: sign the labels, and count decisions and outvoted models."""
 
 import time
 from collections import Counter
@@ -18,8 +18,8 @@ from poqi_core.messages.prediction import ABSTAINS, labels_of
 from poqi_core.protocols.ties import is_tie
 
 _MOST_DISTANCE = 5
-"""Largest distance from the decided number at which a model's number still counts as right, as a
-multiple of the median distance of all models."""
+"""Outlier threshold for numeric answers: a model counts as outvoted if its distance from the
+decided number exceeds this multiple of the median distance of all models."""
 
 
 def ties_of(config: Config, decision: DecidedBatch) -> set[int]:
@@ -29,7 +29,7 @@ def ties_of(config: Config, decision: DecidedBatch) -> set[int]:
     """
     answers = [labels_of(signed.label) for signed in decision.evidence]
     if answers.count(answers[0]) == config.nodes:
-        return set()  # All nodes agree.  This quick check is usually enough.
+        return set()  # Fast path for the usual case: all nodes agree.
     columns = enumerate(zip(*answers, strict=True), decision.sample)
     return {
         sample
@@ -39,10 +39,9 @@ def ties_of(config: Config, decision: DecidedBatch) -> set[int]:
 
 
 def _far_from_others(node: int, decision: DecidedBatch) -> Iterator[bool]:
-    """Yield for each number from the node's model whether it is far from the decided one.
+    """Yield, for each numeric answer of ``node``, whether it is far from the decided number.
 
-    The distance is compared with the median distance of all models, which a minority hardly
-    changes.
+    The yardstick is the median distance of all models, which a minority can hardly shift.
     """
     said = [labels_of(signed.label) for signed in decision.evidence]
     own = next((labels_of(one.label) for one in decision.evidence if one.node == node), ())
@@ -54,7 +53,7 @@ def _far_from_others(node: int, decision: DecidedBatch) -> Iterator[bool]:
 
 
 def _answering(decision: DecidedBatch) -> Counter[bytes]:
-    """Return for each request how many models have an answer for at least one of its inputs."""
+    """Return request name -> number of models that answered at least one of its inputs."""
     answers, begins, found = (
         [labels_of(one.label) for one in decision.evidence],
         0,
@@ -70,7 +69,7 @@ def _answering(decision: DecidedBatch) -> Counter[bytes]:
 
 
 class AfterDecision:
-    """Work of a node after each decision: counting the labels, and signing them for clients.
+    """Handler that updates a node's counters and signs the labels after each decision.
 
     Attributes:
         counts: the counters of the node since its start.
@@ -89,14 +88,14 @@ class AfterDecision:
         self.latest = time.monotonic()
 
     def continue_from(self, before: "AfterDecision") -> None:
-        """Take over the counters after a change of members."""
+        """Carry over the counters from ``before``, the previous epoch's handler."""
         self.counts, self.has_voted, self.latest = before.counts, before.has_voted, before.latest
 
     def count_and_sign(self, core: CoreAndJournal, decision: DecidedBatch) -> None:
-        """Update the counters after a decision, sign its labels, and send them to the other nodes.
+        """Update the counters after a decision, sign its labels, and send them to the peers.
 
-        The other nodes need the signature to answer their own clients.  Requests whose inputs got
-        no label may be decided again.
+        The peers need the signature to answer their own clients.  Requests with unlabelled inputs
+        may be decided again.
         """
         self._count(core.config, decision)
         sample, evidence, parts, labels = decision

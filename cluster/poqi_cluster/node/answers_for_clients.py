@@ -1,7 +1,7 @@
-"""Gives clients their answers once enough nodes have signed, and remembers answers for a while.
+"""Answer clients once enough nodes have signed, and cache the answers.
 
-Each node signs the labels of a batch, and sends them to the others.  A client gets a certificate
-once f+1 nodes have signed the same labels, as one of them must be honest.
+Each node signs the labels of a batch and sends them to its peers.  A client gets a certificate once
+f+1 nodes have signed the same labels, as one of them must be honest.
 """
 
 import asyncio
@@ -18,10 +18,10 @@ from poqi_cluster.members.node_folder import NodeFolder
 from poqi_cluster.network.message_format import AnswerFrame, BatchPart, WireError
 
 _PROVISIONAL = 2.0
-"""Seconds for which a node remembers an answer that can still change."""
+"""Seconds for which a node caches an answer that may still change."""
 
 _MOST_REMEMBERED = 1_000
-"""Largest number of requests whose answers a node remembers, for clients that ask again."""
+"""Maximum number of requests whose answers are cached for clients that ask again."""
 
 
 class _WaitingClients(NamedTuple):
@@ -30,9 +30,8 @@ class _WaitingClients(NamedTuple):
     inputs: int
     certificate: asyncio.Future[Certificate]
     signatures: dict[int, tuple[int, tuple[bytes, ...], bytes]]
-    """Signatures that prove the answer, by the number of the node that has signed.  Each signature
-    covers a whole batch.  It comes with the number of the batch's first input, and a hash of each
-    request's labels."""
+    """Node number -> (first input number of the batch, result hash of each request in the batch,
+    that node's signature on both)."""
     clients: int = 0
 
 
@@ -42,7 +41,7 @@ class ClientAnswers:
     def __init__(self, folder: NodeFolder, undecided: Container[bytes]) -> None:
         """Create an empty store.
 
-        ``undecided`` has the names of the requests that the nodes have not decided yet.
+        ``undecided`` contains the names of the requests that the nodes have not decided yet.
         """
         self._cluster = folder.cluster
         self._number = folder.number
@@ -50,7 +49,7 @@ class ClientAnswers:
         self._undecided = undecided
         self._clients: dict[bytes, _WaitingClients] = {}
         self._remembered: dict[bytes, tuple[AnswerFrame, float]] = {}
-        """Answer to each request, and the time at which the node forgets the answer."""
+        """Answer cache: request name -> (answer, expiry time)."""
 
     def sign(
         self,
@@ -60,14 +59,14 @@ class ClientAnswers:
         ties: Container[int] = (),
         extra: Iterable[tuple[bytes, tuple[int | None, ...]]] = (),
     ) -> AnswerFrame:
-        """Sign the labels of a decided batch, and return the message for the other nodes.
+        """Sign the labels of a decided batch, and return the frame for the peers.
 
         Args:
             sample: the number of the first input of the batch.
             parts: the requests of the batch.
-            decided: the label of each input that got one, by the number of the input.
+            decided: input number -> label, for the inputs that got one.
             ties: the numbers of the inputs whose vote was tied.
-            extra: what else to sign, such as the state of the protocol (:func:`.state_to_sign`).
+            extra: what else to sign, such as the protocol state (:func:`.state_to_sign`).
         """
         answers: list[tuple[bytes, tuple[int | None, ...]]] = []
         first, tied = sample, list[int]()
@@ -82,13 +81,13 @@ class ClientAnswers:
         return AnswerFrame(sample, tuple(answers), self._key.sign(signed).signature)
 
     def remember(self, answer: AnswerFrame, final: Iterable[bytes], *, is_whole: bool) -> None:
-        """Remember the node's own answer to a batch, for clients that ask again.
+        """Cache the node's own answer to a batch, for clients that ask again.
 
         Args:
             answer: the answer to all requests of the batch.
             final: the names of the requests that the nodes do not decide again.
-            is_whole: True if all models have voted.  Otherwise answers that lack a label are soon
-                forgotten.
+            is_whole: True if all models have voted.  Otherwise answers with a missing label expire
+                soon.
         """
         soon = time.monotonic() + _PROVISIONAL
         labels = dict(answer.answers)
@@ -99,12 +98,12 @@ class ClientAnswers:
             del self._remembered[next(iter(self._remembered))]
 
     def expire_soon(self) -> None:
-        """Forget all answers soon, as the node may have got another model."""
+        """Make all cached answers expire soon, since the node's model may have changed."""
         soon = time.monotonic() + _PROVISIONAL
         self._remembered = {name: (answer, soon) for name, (answer, _) in self._remembered.items()}
 
     def remembered(self, request: bytes) -> AnswerFrame | None:
-        """Return the answer to a request if the node still remembers it, and None otherwise."""
+        """Return the cached answer to a request, or None if there is none or it has expired."""
         answer, holds_until = self._remembered.get(request, (None, 0.0))
         return answer if time.monotonic() < holds_until else None
 
@@ -125,14 +124,11 @@ class ClientAnswers:
         return waiting.certificate
 
     def take_over(self, request: bytes, before: "ClientAnswers") -> None:
-        """Take over clients that still wait for the answer to ``request``.
-
-        ``before`` has these clients.  It is the store that the node used until the members changed.
-        """
+        """Take over the clients waiting for ``request`` from ``before``, the last epoch's store."""
         self._clients[request] = before._clients[request]._replace(signatures={})
 
     def give_up(self, certificate: asyncio.Future[Certificate]) -> bool:
-        """Forget a client that has given up; return True if no other one waits for its request."""
+        """Remove a client that has given up; return True if it was the last one for its request."""
         for request, waiting in self._clients.items():
             if waiting.certificate is certificate:
                 self._clients[request] = waiting._replace(clients=waiting.clients - 1)

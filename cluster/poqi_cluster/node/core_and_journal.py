@@ -1,10 +1,10 @@
-"""Runs the protocol for a node, saves its state, and restores it after a crash or an upgrade.
+"""Run the protocol, journal its events, and recover after a crash or an upgrade.
 
-The code of the protocol, called the *core*, has no side effects: it gets events, such as a message
-or a timeout, and returns messages to send.  Each event is on the disk before these messages are
-sent.  So a node that was killed repeats the events, and never contradicts what it has signed.  If
-the core of a new release acts differently on the same events, the node goes on in a new ballot, in
-which it has not signed anything.
+The protocol code, called the *core*, has no side effects: it takes events, such as a message or a
+timeout, and returns messages to send.  Each event is on disk before these messages are sent.  After
+a crash, the node replays the events, and so never contradicts what it has signed.  If a new release
+acts differently on the same events, the node continues in a new ballot, in which it has signed
+nothing.
 """
 
 import logging
@@ -57,12 +57,12 @@ from poqi_core.version import __version__
 LOG = logging.getLogger("poqi.cluster")
 
 STATE_EVERY = 500
-"""Number of decided inputs after which a node writes the state of the protocol to its journal.  A
-node that restarts, or that was away for long, begins with such a state."""
+"""Number of decided inputs between checkpoints of the protocol state in the journal.  A node starts
+from a checkpoint after a restart or a long absence."""
 
 _MEMBERS_CHANGED = -1
-"""Special ballot number in the journal.  It means that the members have changed, and that the node
-signs nothing more as one of the old members."""
+"""Sentinel ballot number in the journal: the epoch has ended, and the node signs nothing more in
+it."""
 
 
 class DecidedBatch(NamedTuple):
@@ -74,26 +74,22 @@ class DecidedBatch(NamedTuple):
     parts: tuple[BatchPart, ...]
     """Requests of the batch; empty if the node does not know them."""
     labels: dict[int, int]
-    """Label of each input that got one, by the number of the input."""
+    """Input number -> label, for the inputs that got one."""
 
 
 class CoreAndJournal:
-    """The protocol as one node runs it, with the journal of the node.
+    """One node's protocol state machine, together with its journal (write-ahead log).
 
     Attributes:
-        batches: the requests of each batch that was proposed since the last decision, by
-            :func:`.batch_digest`.
-        answers: the labels for which the node has voted in each of these batches.  They never
-            change.
-        sent: the messages that the node has sent since the last decision, with their receivers.
-            The node sends them again to receivers that may have missed them.
-        after_flush: functions to call as soon as all events are on the disk.
-        checks_journal: True after a start, until enough other nodes have said which signatures of
-            this node they have.  Until then the node signs nothing, as its journal may lack some of
-            these signatures.
-        changes: the changes of members for which the node votes, by name.
-        change_decision: the decision that has changed the members of the cluster, and has ended the
-            work of this object; None until then.
+        batches: :func:`.batch_digest` -> requests, for each batch proposed since the last decision.
+        answers: batch digest -> the labels that the node voted for, which never change.
+        sent: ``(recipients, message)`` for everything sent since the last decision, for resending.
+        after_flush: functions to call as soon as all events are on disk.
+        checks_journal: True while the node checks after a start whether its journal is an old copy
+            (:mod:`.outdated_journal`).  The node signs nothing meanwhile.
+        changes: the membership changes for which the node votes, by name.
+        change_decision: the decision that changed the members and ended this epoch; None until
+            then.
     """
 
     def __init__(
@@ -109,7 +105,7 @@ class CoreAndJournal:
         keeps it for other nodes.
 
         Raises:
-            ClusterError: the folder cannot be used, or the node runs already.
+            ClusterError: the folder cannot be used, or the node is already running.
         """
         self._number = folder.number
         self._send = send
@@ -117,24 +113,21 @@ class CoreAndJournal:
         self.wire = WireFormat(folder.cluster, folder.key)
         self._kept = kept
         self._flushed = 0
-        """Number of the first input whose decision may not be on the disk yet."""
+        """Number of the first input whose decision may not be on disk yet."""
         self._unwritten: list[JournalEntry] = []
         self._checksum = 0
-        """Checksum of the messages that have followed from the latest event."""
+        """Checksum of the messages sent in response to the latest event."""
         self.after_flush: list[Callable[[], object]] = []
         self.config = folder.cluster.config
         self._signs_from = 0
-        """Number of the first input about which the node may sign anything.  It signs nothing about
-        earlier inputs."""
+        """Number of the first input about which the node may sign anything."""
         self._unsigned = UnsignedBallotEntry(first_state_of(folder.path, folder.cluster))
-        """First ballot in which the node has signed nothing, for the next entry in the journal."""
+        """First ballot in which the node has signed nothing, cached for the next journal write."""
         self._unsigned_at: object = None
-        """Position of the node when ``_unsigned`` was last computed: the next input to decide, the
-        ballot, and the ballot in which the node last committed.  If the position changes,
-        ``_unsigned`` is computed again."""
+        """Cache key of ``_unsigned``: (next input to decide, ballot, ballot of the lock)."""
         self._remembers_from = 0
-        """Number of the first input about which the node remembers everything that it has signed.
-        The same is true of all later inputs."""
+        """Number of the first input for which the node's record of its own signatures is
+        complete."""
         self.checks_journal = False
         self.change_decision: DecidedBatch | None = None
         self.changes: dict[bytes, bytes] = {}
@@ -154,10 +147,10 @@ class CoreAndJournal:
         self.sent: list[tuple[Collection[int], bytes]] = []
 
     def recover(self) -> None:
-        """Restore the state of the protocol by repeating the latest events in the journal.
+        """Restore the protocol state by replaying the latest events in the journal.
 
-        Another release may have written the journal.  If this release acts differently on the same
-        events, the node goes on in the next ballot.
+        If another release wrote the journal and this one acts differently on the same events, the
+        node continues in the next ballot.
 
         Raises:
             ClusterError: the journal is damaged, or was written by a later release.
@@ -178,7 +171,7 @@ class CoreAndJournal:
 
     @property
     def batch_start(self) -> StateFrame:
-        """The state of the protocol at this node when the current batch began."""
+        """The protocol state at this node when the current batch began."""
         return StateFrame.of(self._batch_start)
 
     def lacks_signature(self, statement: SignedStatement) -> bool:
@@ -187,7 +180,7 @@ class CoreAndJournal:
         return not is_over and self.wire.lacks_signature(statement)
 
     def _replay(self, entry: JournalEntry) -> bool:
-        """Repeat an event; return whether the same messages follow from it as before."""
+        """Replay a journal entry; return whether it produces the same messages as originally."""
         if isinstance(entry, StateFrame):
             if entry != self._saved_state:
                 self._begin_with(entry)
@@ -202,11 +195,11 @@ class CoreAndJournal:
         return False
 
     def _continue_in(self, ballot: UnsignedBallotEntry, found: Iterable[JournalEntry]) -> None:
-        """Go on in a new ballot, because this release acts differently from the one before.
+        """Continue in a fresh ``ballot``, because the replay diverged after an upgrade.
 
-        The node may have signed messages that this release would not send.  In a ballot in which it
-        has signed nothing, it cannot contradict them.  ``found`` has the latest events in the
-        journal.
+        The node may have signed messages that this release would not send.  It cannot contradict
+        them in a ballot in which it has signed nothing.  ``found`` contains the latest journal
+        entries.
         """
         self._change_ballot(ballot)
         for entry in found:
@@ -221,7 +214,7 @@ class CoreAndJournal:
         )
 
     def _change_ballot(self, ballot: UnsignedBallotEntry) -> None:
-        """Begin a ballot, and tell the other nodes what this node committed last."""
+        """Enter ``ballot``, and send the peers a ballot change with this node's lock."""
         self._begin_with(ballot.state)
         if ballot.number == _MEMBERS_CHANGED:
             self._signs_from = sys.maxsize
@@ -247,7 +240,7 @@ class CoreAndJournal:
         where = state.sample, ballot, log.lock and log.lock.ballot
         if where != self._unsigned_at:
             lock = None
-            if log.lock is not None:  # What the node would sign next.
+            if log.lock is not None:  # Store the lock as the next ballot change.
                 shown = BallotChange(self._number, state.sample, log.lock.ballot + 1, log.lock)
                 lock = self.wire.frame(shown)
             self._unsigned_at = where
@@ -255,7 +248,7 @@ class CoreAndJournal:
         return self._unsigned
 
     def skip_to(self, beginning: StateFrame) -> None:
-        """Go on from a later state of the protocol, which f+1 other nodes have sent.
+        """Catch up by jumping to a later protocol state that f+1 peers have sent.
 
         Raises:
             WireError: the state is not valid.
@@ -264,12 +257,11 @@ class CoreAndJournal:
         self._unwritten.append(beginning)
 
     def process(self, entry: MessageEntry | ClassifiedEntry | TimerEntry) -> bool:
-        """Give an event to the protocol; return False if it changes nothing.
+        """Feed an event to the protocol; return False if it changes nothing.
 
         Raises:
             WireError: the event is a message that no honest node sends.
-            UnknownEvidenceError: the event is a message about signed predictions that the node has
-                not received yet.
+            UnknownEvidenceError: the message refers to evidence that has not arrived yet.
         """
         before = self.state
         if (
@@ -309,7 +301,7 @@ class CoreAndJournal:
         return True
 
     def _with_changes(self, entry: ClassifiedEntry) -> ClassifiedEntry:
-        """Return a copy of ``entry`` with the changes of members that the node votes to accept."""
+        """Return a copy of ``entry`` with the membership changes that the node votes to accept."""
         if ACCEPTED not in entry.labels:
             return entry
         self.changes |= {change_request(change)[0]: change for change in entry.changes}
@@ -318,25 +310,25 @@ class CoreAndJournal:
         return structs.replace(entry, changes=changes)
 
     def send(self, recipients: Collection[int], data: bytes, at_once: bool = True) -> None:
-        """Send a message as soon as the event that has caused it is on the disk.
+        """Send a message as soon as the event that caused it is on disk.
 
-        The message is kept until the next decision, for nodes that miss it.  If ``at_once`` is
-        False, it waits up to 20 ms for the next message.
+        The message is kept for resending until the next decision.  If ``at_once`` is False, it may
+        be delayed by up to 20 ms to go out with the next one.
         """
         self.sent.append((recipients, data))
         self.after_flush.append(partial(self._send, recipients, data, at_once))
 
     def send_again(self, *peers: int) -> None:
-        """Send all messages since the last decision again, to the nodes ``peers`` or to all.
+        """Resend all messages since the last decision to ``peers``, by default to all.
 
-        They are sent as soon as all events so far are on the disk.
+        They are sent as soon as all events so far are on disk.
         """
         for recipients, data in self.sent:
             chosen = [peer for peer in recipients if not peers or peer in peers]
             self.after_flush.append(partial(self._send, chosen, data, True))
 
     def _decisions(self, outputs: Sequence[Output]) -> dict[int, DecidedBatch]:
-        """Return the decisions that followed from one event, by the number of their first input."""
+        """Return the decisions in one step's ``outputs``, keyed by their first input number."""
         labels = {output.sample: output.label for output in outputs if isinstance(output, Decided)}
         found = {}
         for output in outputs:
@@ -369,10 +361,10 @@ class CoreAndJournal:
             self._kept.add_proof(before, proof, following)
 
     def proofs(self, sample: int) -> Iterator[bytes]:
-        """Yield messages for a node that has missed all decisions from ``sample`` on.
+        """Yield catch-up frames for a peer that has missed all decisions from ``sample`` onwards.
 
-        They contain proofs of these decisions, or a later state of the protocol if the proofs are
-        no longer kept.  Decisions that are not on the disk yet are left out.
+        The frames contain proofs of the decisions, or a checkpoint if the proofs are no longer
+        kept.  Decisions that are not on disk yet are left out.
         """
         while sample in self._kept.proofs and sample < self._flushed:
             proof, sample = self._kept.proofs[sample]
@@ -381,9 +373,7 @@ class CoreAndJournal:
             yield packed(self._saved_state)
 
     def write(self) -> None:
-        """Write the latest events to the journal, and then send the messages that follow from them.
-
-        The node waits for the disk.
+        """Write pending events to the journal, wait for the disk, then send their messages.
 
         Raises:
             ClusterError: the disk is full or fails.
@@ -408,10 +398,7 @@ def _is_proof_of_decision(entry: JournalEntry) -> bool:
 
 
 def _batches_in(entry: JournalEntry) -> dict[int, tuple[BatchPart, ...]]:
-    """Return the requests of the batch in a journal entry, with the batch's digest as the key.
-
-    The result is empty if the entry does not name a batch.
-    """
+    """Return ``{digest: requests}`` for the batch in a journal entry; empty if it names none."""
     match entry:
         case ClassifiedEntry(parts) | MessageEntry(frame=MessageFrame(parts=parts)) if parts:
             return {batch_digest(parts): parts}

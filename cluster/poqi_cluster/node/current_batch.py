@@ -1,4 +1,4 @@
-"""The batch that the nodes are deciding, and what one node still needs before it can vote on it.
+"""The batch being decided, and what a node needs before voting on it.
 
 The leader chooses and announces the batch.  If the leader fails, the next leader can announce
 another batch.
@@ -22,8 +22,7 @@ class _BatchInProgress:
     Attributes:
         parts: the requests of the batch; empty until the node knows the batch.
         digest: the hash of the batch (:func:`.batch_digest`).
-        followed_ballot: the latest ballot (attempt to decide) in which the node has accepted the
-            batch that the leader announced; -1 if there is none.
+        followed_ballot: the latest ballot whose leader's batch the node has adopted; -1 if none.
         began: the time at which the node got its first batch since the last decision.
     """
 
@@ -49,7 +48,7 @@ class CurrentBatch:
         self.end()
 
     def resume(self) -> None:
-        """Go on, after a restart, with the batch on which the node has voted already."""
+        """Resume, after a restart, the batch on which the node has already voted."""
         said = self._core.state.prediction
         if isinstance(said, Batch):
             self._current = _BatchInProgress(self._core.batches[said.digest], said.digest)
@@ -75,7 +74,7 @@ class CurrentBatch:
         return self._current.began
 
     def follow(self, leader: int) -> None:
-        """Accept the batch that the ``leader`` of this ballot has announced, if there is one."""
+        """Adopt the batch that this ballot's ``leader`` has announced, if any."""
         announced, state = self.announced.get(leader), self._core.state
         if announced is None or announced.sample != state.sample:
             return
@@ -84,7 +83,7 @@ class CurrentBatch:
             self.begin(announced.parts)
 
     def begin(self, parts: tuple[BatchPart, ...]) -> None:
-        """Take these requests as the current batch, on which the node will vote."""
+        """Make the requests ``parts`` the current batch, on which the node will vote."""
         if not parts:
             return
         current = self._current
@@ -95,7 +94,7 @@ class CurrentBatch:
         self.lacks_inputs = bool(self.request_model())
 
     def request_model(self) -> list[bytes]:
-        """Ask the model about the batch; return the names of the requests that this node lacks."""
+        """Queue the batch for the model; return the names of the requests that this node lacks."""
         return self._requests.release(self.names)
 
     @property
@@ -105,10 +104,9 @@ class CurrentBatch:
         return isinstance(said, Batch) and said.digest == self._current.digest
 
     def vote(self) -> bool:
-        """Vote on the batch if the model has labels for it; return whether the node has voted.
+        """Vote on the batch if the model has labelled it; return whether a vote was cast.
 
-        If it is too late to wait for the model, the node votes now, and abstains on inputs without
-        a label.
+        If ``must_vote`` is set, the node votes at once, and abstains on inputs without a label.
         """
         if not self.parts or self.has_voted:
             return False

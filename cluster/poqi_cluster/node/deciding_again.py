@@ -1,4 +1,4 @@
-"""Limits how often nodes decide a request again because models had no answer."""
+"""Limit how often a request is decided again because models had no answer."""
 
 import time
 
@@ -6,13 +6,12 @@ from poqi_cluster.models.model_queue import ModelQueue, Request
 from poqi_cluster.requests import RequestPool
 
 _MOST_TRIES, _MOST_TRIES_IN_PARTS = 3, 5
-"""Largest number of times that nodes decide a request again because models had no answer.  The
-second number is for requests with inputs that make models hang or crash.  Models get such requests
-in small parts."""
+"""Maximum number of retries of a request that models did not answer.  The second limit applies to
+requests that make models hang or crash, and are therefore split into parts."""
 
 
 def decide_again(requests: RequestPool, name: bytes, inputs: int, *, answered: bool) -> bool:
-    """Let the nodes decide a request again; return False if they have tried often enough.
+    """Schedule a request to be decided again; return False if it must not be retried.
 
     Args:
         requests: the requests that the node knows.
@@ -26,7 +25,7 @@ def decide_again(requests: RequestPool, name: bytes, inputs: int, *, answered: b
     if not _may_try(request, requests.model_queue, answered):
         return False
     request.tries += request.labels is not None
-    if request.in_parts:  # Other models may take long, too.
+    if request.in_parts:  # Back off: the peers' models may need long for it too.
         request.not_before = time.monotonic() + 2**request.tries / 2
     elif not request.needs_no_model:
         request.labels = None

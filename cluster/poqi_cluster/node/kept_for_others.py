@@ -1,4 +1,4 @@
-"""Keeps requests and proofs of decisions for nodes that were away, up to a memory limit."""
+"""Keep requests and proofs of decisions for lagging peers, up to a memory limit."""
 
 from collections import deque
 
@@ -9,20 +9,19 @@ from poqi_cluster.models.model_queue import Request
 from poqi_cluster.network.message_format import inputs_frame
 
 _MOST, _OVERHEAD = 1 << 26, 350
-"""Largest size in bytes of all requests and proofs in :class:`KeptForOthers`; and the size that
-Python adds to each of them."""
+"""Memory limit in bytes of :class:`KeptForOthers`, and Python's overhead in bytes per entry."""
 
 
 class KeptForOthers:
-    """Requests and proofs of decisions, which a node keeps for other nodes that were away.
+    """Cache of requests and proofs of decisions, from which lagging peers catch up.
 
-    If they take too much memory, the oldest are dropped first.
+    The oldest entries are evicted at the memory limit.
 
     Attributes:
-        proofs: for each decided batch, the proof of the decision, and the number of the first input
-            after the batch.  The key is the number of the first input in the batch.
-        needed_from: the number of the first input for which proofs are never dropped, because other
-            nodes need them to catch up.
+        proofs: first input number of a decided batch -> (proof, first input number of the next
+            batch).
+        needed_from: the input number from which proofs are never evicted, as no checkpoint covers
+            them yet.
     """
 
     def __init__(self) -> None:
@@ -30,10 +29,9 @@ class KeptForOthers:
         self.needed_from = 0
         self._requests: dict[bytes, bytes | Request] = {}
         """Requests by their hash, most of them encoded to save memory."""
-        # A dict finds its first key only slowly after many keys were deleted.
+        # A separate deque, because finding a dict's first key is slow after many deletions.
         self._in_order = deque[bytes | int]()
-        """Keys of all requests and proofs that are kept, the oldest first: the name of a request,
-        or the number of the first input that a proof is about."""
+        """Keys of all entries, oldest first: a request's hash, or a proof's first input number."""
         self.bytes = 0
         """Size in bytes of all requests and proofs that the node keeps."""
 
@@ -62,7 +60,7 @@ class KeptForOthers:
         return Request(frame, read_inputs(inputs_frame(frame)), source, client)
 
     def _add(self, key: bytes | int) -> None:
-        """Count a new request or proof, and drop the oldest if all take too much memory."""
+        """Account for a new entry, and evict the oldest entries while over the memory limit."""
         self._in_order.append(key)
         self.bytes += self._size(key)
         for _ in range(len(self._in_order)):

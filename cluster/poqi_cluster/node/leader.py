@@ -1,4 +1,4 @@
-"""The leader: which requests it puts into a batch, and which votes it awaits before its proposal.
+"""The leader: which requests it batches, and which votes it awaits before proposing.
 
 A ballot is one attempt to decide a batch.  Its leader chooses the batch, collects the signed
 predictions of all nodes, and proposes them as the *evidence* from which the labels are computed.
@@ -19,7 +19,7 @@ from poqi_core.node.state import has_begun
 
 
 class Leadership:
-    """What a node does as the leader of a ballot."""
+    """A node's part in leading ballots: choosing batches, proposing, and changing the leader."""
 
     def __init__(
         self,
@@ -40,18 +40,16 @@ class Leadership:
         return self._core.config.leader(state.sample, state.ballots.ballot)
 
     def absent(self) -> set[int]:
-        """Return the nodes for which this node does not wait, because they are away or slow.
+        """Return the disconnected or slow peers, which this node does not wait for.
 
-        Up to f nodes may be faulty, and the others can decide without them.  If more than f nodes
-        are away or slow, this node must wait for them, so the set is empty.
+        The set is empty if there are more than f, since no decision is possible without them.
         """
         return self._speed.absent(self._connected())
 
     def choose_batch(self) -> BatchFrame | None:
-        """Choose the next batch.
+        """Choose the next batch as the leader, or adopt the leader's batch as a follower.
 
-        The leader returns the batch to announce.  Every other node accepts the leader's batch, and
-        returns None.
+        Returns the frame to announce if this node leads and has a new batch, and otherwise None.
         """
         leader, batch = self.leader(), self._batch
         if leader != self._number:
@@ -71,10 +69,10 @@ class Leadership:
         return is_full or self._pause.all_are_waiting(len(self._requests))
 
     def close_collection(self) -> bool:
-        """Propose the signed predictions as evidence, if this node leads and has got all of them.
+        """Propose the collected predictions as evidence, if this node leads and has them all.
 
-        Returns False if another node leads, or if the prediction of a connected node is still
-        missing.
+        Absent peers (:meth:`absent`) are not waited for.  Returns whether the collection was
+        closed.
         """
         state = self._core.state
         log = state.ballots
@@ -88,21 +86,18 @@ class Leadership:
         return self._core.process(TimerEntry(collection=True))
 
     def propose_without_some(self) -> None:
-        """Propose evidence from the signed predictions so far, although some are missing.
-
-        Nodes whose predictions are missing count as slow from now on.
-        """
+        """Propose the predictions collected so far as evidence, and mark missing peers as slow."""
         heard = {signed.node for signed in self._core.state.ballots.collected}
         everybody = set(range(self._core.config.nodes))
         self._speed.slow |= everybody - heard - {self._number}
         self._core.process(TimerEntry(collection=True))
 
     def leave_ballot(self) -> bool:
-        """Begin the next ballot, as this one takes too long.
+        """Move to the next ballot after a timeout.
 
-        Returns False if too few nodes have begun the current ballot.  The node then stays in it.
+        Returns False, and stays in the current ballot, if too few nodes have entered it.
         """
-        # Otherwise the node would be ahead of the others for good.
+        # A node that left a ballot before the others entered it would stay ahead of them forever.
         if not has_begun(self._core.config, self._core.state.ballots):
             return False
         self._speed.slow |= {self.leader()} - {self._number}

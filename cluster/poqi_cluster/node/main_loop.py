@@ -1,13 +1,12 @@
-"""Main loop of a node: what it does with each message, each request and each decision.
+"""Main loop of a node: handling each message, request and decision.
 
 1. The leader announces which requests the nodes decide next, as a batch (:class:`.BatchFrame`).
 2. Every node lets its model classify them, and votes with the labels (:mod:`.core_and_journal`).
 3. Once the nodes have agreed, each signs the labels for clients (:mod:`.answers_for_clients`).
 
-:mod:`.leader` chooses batches, :mod:`.timeouts` says what the node does after it has waited too
-long, :mod:`.missed_decisions` knows what it or others have missed, and :mod:`.sending_inputs` sends
-inputs to other nodes.  Mistakes here can make a cluster slow, but never wrong: the protocol was
-checked with every order of events, and with timeouts at any time.
+:mod:`.leader` chooses batches, :mod:`.timeouts` handles timeouts, :mod:`.missed_decisions` handles
+catching up, and :mod:`.sending_inputs` forwards inputs.  Bugs here can cost liveness but not
+safety: the protocol was checked with every order of events, and with timeouts at any time.
 """
 
 import asyncio
@@ -80,13 +79,13 @@ LOG = logging.getLogger("poqi.cluster")
 
 
 class ClusterNode:
-    """Node of a cluster.  After each change of members, a new object replaces this one."""
+    """Node of a cluster.  After each membership change, a new object replaces this one."""
 
     def __init__(self, folder: NodeFolder, model: ModelProcess) -> None:
         """Restore a node from the journal in its ``folder``; :meth:`run` starts the node.
 
         Raises:
-            ClusterError: the folder cannot be used, or the node runs already.
+            ClusterError: the folder cannot be used, or the node is already running.
         """
         self.folder = folder
         self.number = folder.number
@@ -100,8 +99,8 @@ class ClusterNode:
         self._is_scheduled = False
         """True if a call of :meth:`_run_steps` is scheduled already."""
         self._result: asyncio.Future[Sequence[EpochLink]] | None = None
-        """Result of :meth:`run`: the proof that members have changed, or an error.  None before the
-        node runs."""
+        """Future result of :meth:`run`: the proof of a membership change, or an error.  None until
+        the node runs."""
         kept = KeptForOthers()
         self._requests = RequestPool(model, self._wake, kept)
         self._answers = ClientAnswers(folder, self._requests)
@@ -146,7 +145,7 @@ class ClusterNode:
         self._core.recover()
         if (
             self._core.change_decision is None
-        ):  # If members have changed, others may need its last answer.
+        ):  # After a membership change, peers may still need the last answer.
             self._answers.expire_soon()
         self._batch.resume()
 
@@ -157,7 +156,7 @@ class ClusterNode:
 
     @property
     def state(self) -> NodeState:
-        """The state of the protocol at this node."""
+        """The protocol state at this node."""
         return self._core.state
 
     async def run(self, ready: Callable[[], None] = lambda: None) -> Sequence[EpochLink]:
@@ -166,7 +165,7 @@ class ClusterNode:
         ``ready`` is called as soon as the node accepts connections.
 
         Returns:
-            A proof of the change of members.
+            A proof of the membership change.
 
         Raises:
             ClusterError: the port or the disk cannot be used.
@@ -187,24 +186,24 @@ class ClusterNode:
             self._timers.stop()
             try:
                 await self.connections.close()
-            finally:  # Closing connections can be cancelled.
+            finally:  # Close the journal even if the line above is cancelled.
                 self._core.close()
 
     def _note_end(self, classifying: asyncio.Task[None]) -> None:
-        """Stop the node with an error if its task for the model has failed."""
+        """Stop the node with an error if the model's task has ended unexpectedly."""
         if not classifying.cancelled() and self._result is not None and not self._result.done():
             self._result.set_exception(classifying.exception() or RuntimeError("it has ended"))
 
     # What the node does next
 
     def _wake(self) -> None:
-        """Call :meth:`_run_steps` soon, as something has happened."""
+        """Schedule a call of :meth:`_run_steps`, unless one is pending."""
         if not self._is_scheduled:
             self._is_scheduled = True
             asyncio.get_running_loop().call_soon(self._run_steps)
 
     def _run_steps(self) -> None:
-        """Handle all that has happened, such as messages of nodes and answers of the model."""
+        """Take all possible steps, write the journal, send messages, and update the timers."""
         self._is_scheduled = False
         if self._result is None or self._result.done():
             return
@@ -255,7 +254,7 @@ class ClusterNode:
     # Calls for clients and operators
 
     def classify(self, inputs: Inputs, client: str = "") -> asyncio.Future[Certificate]:
-        """Let the nodes label ``inputs``, and return the certificate that the client will get.
+        """Submit ``inputs`` for labelling, and return a future of the client's certificate.
 
         Clients that send the same inputs share one future, so none of them may cancel it.  If a
         client gives up, call :meth:`give_up`.
@@ -275,10 +274,10 @@ class ClusterNode:
         return certificate
 
     async def propose(self, change: bytes) -> None:
-        """Let the nodes decide a change of members, if enough of them run.
+        """Submit a membership change for decision, if enough nodes are running.
 
         Raises:
-            TooFewError: too few nodes run to decide the change, or to go on after it.
+            TooFewError: too few nodes are running to decide the change, or to continue after it.
             ClusterError: the change does not fit the cluster, or too few operators approve it.
             BusyError: too many requests are already waiting.
         """
@@ -286,12 +285,12 @@ class ClusterNode:
         after = approved_cluster(before, change)
         if (
             change_request(change)[0] not in self._core.changes
-        ):  # Otherwise the nodes are deciding it.
+        ):  # Skip the check if the change is already being decided.
             await check_enough(self._running, before, after)
         self.change(change)
 
     def _running(self) -> set[int]:
-        """Return the numbers of all running nodes that can decide a change of members."""
+        """Return this node and the connected peers that support membership changes, by number."""
         others = self.connections.connected
         return {
             self.number,
@@ -299,7 +298,7 @@ class ClusterNode:
         }
 
     def change(self, change: bytes) -> None:
-        """Let the nodes decide a change of members, without checking that enough of them run.
+        """Submit a membership change for decision, without checking that enough nodes are running.
 
         ``change`` is a :class:`.MemberChange` as JSON.
 
@@ -314,13 +313,13 @@ class ClusterNode:
         self._wake()
 
     def _change(self, name: bytes, data: bytes, source: int) -> Request:
-        """Return a request to decide a change of members, with the vote of this node."""
+        """Return a request to decide a membership change, with the vote of this node."""
         frame = inputs_frame(data)
         labels = self._changes.vote(name, frame.data)
         return Request(data, read_inputs(frame), source, labels=labels, needs_no_model=True)
 
     def continue_from(self, before: "ClusterNode") -> None:
-        """Take over the waiting clients and the counters after a change of members."""
+        """Take over the waiting clients and the counters after a membership change."""
         self.connections.reconnects_until = before.connections.reconnects_until
         self._after_decision.continue_from(before._after_decision)
         self._requests.model_queue.note_earlier(before._requests.model_queue)
@@ -347,7 +346,7 @@ class ClusterNode:
             self.connections.send(peer, data, at_once)
 
     def _send_written(self, recipients: Collection[int], data: bytes) -> None:
-        """Send a message as soon as all events so far are on the disk."""
+        """Send a message as soon as all events so far are on disk."""
         self._core.after_flush.append(partial(self._send, recipients, data))
         self._wake()
 
@@ -370,15 +369,15 @@ class ClusterNode:
         self._wake()
 
     async def change_model(self, model: ModelProcess) -> None:
-        """Use another ``model`` from now on.
+        """Switch to another ``model``.
 
-        Its process should be running already.  Otherwise clients wait until the model is loaded.
+        Start its process beforehand, or clients will wait while it loads.
         """
         self._answers.expire_soon()
         await self._requests.model_queue.change_model(model)
 
     def links_since(self, epoch: int) -> Sequence[EpochLink]:
-        """Return the proof of each change of members that happened after ``epoch`` began."""
+        """Return the proof of each membership change that happened after ``epoch`` began."""
         return self._epochs.since(epoch)
 
     def _missed_changes(self, epoch: int) -> bytes:
@@ -442,10 +441,7 @@ class ClusterNode:
                 self.end_epoch(read_proofs(frame, self.folder.cluster))
 
     def _store_inputs(self, sender: int, data: bytes, client: str = "") -> None:
-        """Store inputs that another node has sent.
-
-        If the nodes have decided about these inputs already, the other node gets the answer.
-        """
+        """Store inputs forwarded by a peer, or reply with the cached answer if there is one."""
         name, frame = hashed(data), inputs_frame(data)
         self.old_clients.note_forwarded(client, name)
         given, is_needed = self._answers.remembered(name), name in self._batch.names
@@ -470,10 +466,7 @@ class ClusterNode:
             self._wake()
 
     def _handle_state(self, sender: int, frame: StateFrame) -> None:
-        """Record a state of the protocol that is ahead of this node's.
-
-        Once f+1 nodes have sent the same state, this node continues from it.
-        """
+        """Record a peer's checkpoint, and jump to it once f+1 peers have sent the same one."""
         if self._missed.handle_state(sender, frame):
             LOG.info("continues with sample %d, which f+1 other nodes have reached", frame.sample)
             self._batch.end()

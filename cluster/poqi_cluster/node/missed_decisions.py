@@ -1,7 +1,7 @@
-"""Sends missed decisions to nodes that were away; ``timeouts.py`` says how often they ask.
+"""Catch up on missed decisions; ``timeouts.py`` says how often a node asks.
 
-A node that was away asks the others for these decisions, and gets proofs of them.  Until it has
-caught up, it keeps messages about later batches.
+A lagging node asks its peers for proofs of the decisions that it has missed.  Until it has caught
+up, it buffers messages about later batches.
 """
 
 from collections import defaultdict, deque
@@ -21,11 +21,11 @@ from poqi_cluster.storage.journal_entries import MessageEntry
 from poqi_core.messages.message_types import BallotChange
 
 _MOST_EARLY = 64
-"""Largest number of messages from each node that can wait because they have come too early."""
+"""Maximum number of early messages buffered per peer."""
 
 
 class MissedDecisions:
-    """Decisions that this node or other nodes have missed, and messages that have come too early.
+    """Catch-up logic for this node and its peers, with a buffer for early messages.
 
     Attributes:
         must_ask: True if other nodes seem to be ahead, so this node must ask them for decisions.
@@ -37,24 +37,20 @@ class MissedDecisions:
         """Create the object for one node.  ``refuse`` is called for each invalid message."""
         self._core, self._connections, self._refuse = core, connections, refuse
         self._early: dict[int, deque[MessageFrame]] = defaultdict(lambda: deque(maxlen=_MOST_EARLY))
-        """Messages that this node cannot handle yet, by the number of the sender.  For example,
-        they can be about a later batch."""
+        """Sender -> buffered messages that cannot be handled yet, such as for a later batch."""
         self._retried_at: object = None
-        """Sample and ballot of the node when it last tried to handle the messages in ``_early``."""
+        """Sample and ballot at which the messages in ``_early`` were last retried."""
         self._sent_states: dict[int, StateFrame] = {}
-        """Latest state of the protocol that this node has received, by the number of the sender.  A
-        node sends its state if it no longer has the proofs of decisions that this node has
-        missed."""
+        """Sender -> its latest checkpoint.  A peer sends one if it no longer has the proofs that
+        this node needs."""
         self._missing_from: dict[int, int] = {}
-        """For each node that has asked for decisions, the number of the first input that it
-        needs."""
+        """Lagging peer -> number of the first input whose decision it needs."""
         self.must_ask = False
 
     def handle(self, sender: int, frame: MessageFrame) -> bool:
-        """Handle a message of the protocol; return whether it had an effect.
+        """Handle a protocol message; return whether it had an effect.
 
-        If the message has come too early, for example about a later batch, it is stored, and
-        handled again later.
+        A message that arrives too early, such as for a later batch, is buffered and retried.
 
         Raises:
             WireError: no honest node sends such a message.
@@ -110,13 +106,13 @@ class MissedDecisions:
         self._missing_from.clear()
 
     def handle_state(self, sender: int, frame: StateFrame) -> bool:
-        """Record a state of the protocol that another node has sent, if it is ahead of this node's.
+        """Record a peer's checkpoint, if it is ahead of this node's state.
 
-        Once f+1 nodes have sent the same state, this node continues from it.  At least one of these
-        nodes is honest.
+        Once f+1 peers have sent the same checkpoint, one of them is honest, so this node jumps to
+        it.
 
         Returns:
-            True if this node now continues from the new state.
+            True if this node has jumped to the checkpoint.
         """
         if frame.sample <= self._core.state.sample:
             return False

@@ -1,8 +1,8 @@
-"""Finds out after a restart whether a journal is an old copy; until then, the node signs nothing.
+"""Detect after a restart whether the journal is an old copy, before signing anything.
 
-The other nodes tell the node which of its signatures they have.  If the journal lacks one of them,
-the node could contradict its earlier signature, so it must stop.  The node signs nothing until
-enough other nodes have told it.
+The peers report the latest signatures that they have seen from this node.  If the journal lacks
+one, the node could contradict that signature, so it must stop.  It signs nothing until enough peers
+have reported.
 """
 
 from collections import defaultdict
@@ -21,18 +21,18 @@ from poqi_core.messages.message_types import EVIDENCE_MESSAGES
 from poqi_core.messages.quoted_signatures import Statement
 
 _STATEMENTS = {kind.__name__ for kind in EVIDENCE_MESSAGES if issubclass(kind, Statement)}
-"""Types of messages of which a node remembers the latest signature."""
+"""Names of the message types for which a node remembers each peer's latest signature."""
 
 
 class JournalCheck:
-    """Check whether the journal of a restarted node is an old copy."""
+    """Detector of an outdated journal: an old copy that lacks some of the node's signatures."""
 
     def __init__(self, core: CoreAndJournal, connections: Connections) -> None:
         self._core, self._connections = core, connections
         self._signatures: dict[int, dict[str, SignedStatement]] = defaultdict(dict)
-        """Latest signatures of each other node, by the type of the signed message."""
+        """Peer number -> message type -> that peer's latest signature."""
         self._answered: set[int] = set()
-        """Nodes that have said which signatures of this node they have."""
+        """Peers that have reported which of this node's signatures they have seen."""
         self._is_outdated = False
 
     def note(self, sender: int, frame: MessageFrame) -> None:
@@ -44,9 +44,9 @@ class JournalCheck:
             known[frame.kind] = self._core.wire.signature_of_sender(frame)
 
     def connect(self, peer: int) -> None:
-        """Send a newly connected node the latest signatures that this node has received from it.
+        """Send a newly connected peer the latest signatures seen from it.
 
-        The other node can then notice that its journal is an old copy.
+        The peer uses them to detect whether its journal is an old copy.
         """
         if self._connections.understands(peer, THIRD_FORMAT):
             frame = KnownSignaturesFrame(tuple(self._signatures[peer].values()))
@@ -55,16 +55,12 @@ class JournalCheck:
             self._count_answer(peer)
 
     def compare(self, peer: int, frame: KnownSignaturesFrame) -> None:
-        """Note whether the journal lacks a signature of this node that the node ``peer`` has."""
+        """Check the journal against the signatures of this node that ``peer`` reports."""
         self._is_outdated |= any(map(self._core.lacks_signature, frame.statements))
         self._count_answer(peer)
 
     def _count_answer(self, peer: int) -> None:
-        """Stop waiting for the node ``peer`` to report on this node's signatures.
-
-        A report says which of these signatures ``peer`` has received.  Once enough nodes have
-        reported, this node may sign again.
-        """
+        """Count ``peer`` as having reported; once enough peers have, this node may sign again."""
         self._answered.add(peer)
         if len(self._answered) >= self._core.config.quorum - 1:
             self._core.checks_journal = False

@@ -1,10 +1,9 @@
-"""Sends clients' inputs, and lists of waiting requests, to all other nodes.
+"""Forward clients' inputs and lists of waiting requests to all peers.
 
-A client sends its request to one node, which passes the inputs on to the other nodes.  From time to
-time (:mod:`.timeouts`), this node also sends them a list of all requests for which its clients
-still wait.  The other nodes drop requests of this node that are not in the list, ask for inputs
-that they lack, and send answers that they have.  A long request is decided only after enough nodes
-have received it, so that shorter requests need not wait for it.
+A client sends its request to one node, which forwards the inputs to its peers.  Periodically
+(:mod:`.timeouts`), the node also lists the requests that its clients still wait for.  The peers
+then drop its unlisted requests, fetch inputs that they lack, and send answers that they have.  A
+long request is held until enough peers have received it, so that it does not delay short ones.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator
@@ -25,14 +24,14 @@ from poqi_cluster.requests import RequestPool
 
 
 class InputSender:
-    """Sender of the inputs that a node passes on to the other nodes.
+    """Forwarder of clients' inputs from one node to its peers.
 
     Attributes:
         unsent: short requests that clients have just sent.  They are soon passed on together.
-        relayed: names of the requests in a batch that this node has begun without the leader.
-            Other nodes may lack these requests, so this node announces them.
-        must_update: True if a client has stopped waiting, so that this node must tell the other
-            nodes for which requests its clients still wait.
+        relayed: names of the requests in a batch begun without the leader.  They are announced
+            because peers may lack them.
+        must_update: True if a client has given up, so the peers need a new list of waiting
+            requests.
     """
 
     def __init__(
@@ -56,15 +55,15 @@ class InputSender:
         self.relayed: list[bytes] = []
         self.must_update = False
         self._arriving: dict[int, frozenset[bytes]] = {}
-        """Names of the requests whose inputs are still on their way to this node, by the number of
-        the sender."""
+        """Sender -> names of the requests whose inputs it is still sending to this node."""
 
     # Requests of this node's clients
 
     def send_request(self, name: bytes, forwarded: ForwardedFrame, is_new: bool) -> None:
-        """Send the inputs of a request that a client has just sent.
+        """Forward a client's request to the peers.
 
-        If the other nodes know the request already, they only learn that one more client waits.
+        A short request is queued for :meth:`send_short`.  A long one is announced at once, and its
+        inputs are sent only if it ``is_new``.
         """
         if len(forwarded.inputs) <= PIECE:
             self.unsent.append(forwarded)
@@ -85,10 +84,7 @@ class InputSender:
         self.unsent.clear()
 
     def announce(self, *peers: int) -> None:
-        """Tell other nodes which requests of this node's clients still have no answer.
-
-        The message goes to the nodes ``peers``, or to all other nodes by default.
-        """
+        """Tell ``peers`` (by default all) which requests this node's clients still wait for."""
         self.send_short()
         self.must_update = False
         awaited = dict.fromkeys([*self._answers.awaited(), *self.relayed])
@@ -105,7 +101,7 @@ class InputSender:
         return self._requests.is_held(name) or self._connections.is_sending(peer, name)
 
     def connect(self, peer: int) -> None:
-        """Tell a newly connected node which requests of this node's clients have no answer yet."""
+        """Tell a newly connected peer which requests this node's clients still wait for."""
         # The other node may lack the inputs of long requests.
         self._send_inputs(filter(self._requests.is_held, self._answers.awaited()), [peer])
         self.announce(peer)
@@ -120,7 +116,7 @@ class InputSender:
                 self._connections.send_long(peer, name, self._inputs(name, peer))
 
     def _inputs(self, name: bytes, peer: int) -> Iterator[bytes]:
-        """Yield the message with the inputs of a request, or nothing if the request is unknown."""
+        """Yield the frame with a request's inputs, if known; then record that ``peer`` has it."""
         for forwarded in self._requests.frames([name]):
             knows = self._connections.understands(peer, THIRD_FORMAT)
             yield packed(forwarded) if knows else forwarded.inputs
@@ -133,10 +129,10 @@ class InputSender:
     def update_awaited(
         self, peer: int, frame: AwaitedFrame, in_progress: Collection[bytes]
     ) -> Iterable[AnswerFrame]:
-        """Handle another node's list of unanswered requests, and return the answers known here.
+        """Handle a peer's list of waiting requests, and return the cached answers to them.
 
-        Requests from the node ``peer`` that are not in its list are dropped, except those in
-        ``in_progress``, which the nodes are deciding.
+        Its unlisted requests are dropped, except those being decided (``in_progress``).  Missing
+        inputs are fetched.
         """
         self._arriving[peer] = frozenset(frame.coming)
         self.drop_requests(peer, (*frame.ready, *frame.coming, *in_progress))

@@ -1,7 +1,7 @@
-"""Keeps a node running when its settings, its model or the members of its cluster change.
+"""Keep a node running across changes of its settings, model or cluster members.
 
-After each change of members, another :class:`.ClusterNode` takes over.  The model goes on, and
-clients notice nothing.  The service also reloads the node's settings, and logs the node's problems.
+After each membership change, a new :class:`.ClusterNode` takes over.  The model keeps running, and
+clients notice nothing.  The service also reloads the node's settings and logs its problems.
 """
 
 import asyncio
@@ -29,10 +29,7 @@ LOG = logging.getLogger("poqi.cluster")
 
 
 class Service:
-    """Node that runs as a service.
-
-    After each change of members, :attr:`node` is another object.
-    """
+    """Long-running node, whose :attr:`node` object is replaced at each membership change."""
 
     def __init__(self, folder: Path, model: ModelProcess, listen: str = "") -> None:
         """Prepare a node; :meth:`run` starts it.
@@ -41,7 +38,7 @@ class Service:
         address in ``node.toml``.
 
         Raises:
-            ClusterError: the folder cannot be used, or the node runs already.
+            ClusterError: the folder cannot be used, or the node is already running.
         """
         self._path, self._model, self._listen = folder, model, listen
         self._reloading = asyncio.Lock()
@@ -71,7 +68,7 @@ class Service:
     async def run(self, ready: Callable[[], None] = lambda: None) -> None:
         """Run the node until it leaves the cluster.
 
-        ``ready`` is called at the start, and after each change of members.
+        ``ready`` is called at the start, and after each membership change.
 
         Raises:
             ClusterError: the model, the port or the disk cannot be used.
@@ -143,7 +140,7 @@ class Service:
                 LOG.warning("%s", line)
 
     async def _learn(self) -> None:
-        """Ask other nodes whether the members have changed, while too few nodes are connected."""
+        """Poll the peers for missed membership changes whenever too few of them are connected."""
         while True:
             await asyncio.sleep(ASK_EVERY)
             if self.node.connections.taking_part < self.node.config.nodes_needed:
@@ -152,13 +149,14 @@ class Service:
                     self.node.end_epoch(links)
 
     def _keep_address(self, before: NodeFolder) -> None:
-        """Write the node's listening address into ``node.toml``, if ``cluster.toml`` has lost it.
+        """Move a locally edited listening address from the old ``cluster.toml`` to ``node.toml``.
 
-        In earlier releases, operators wrote this address into the node's copy of ``cluster.toml``.
-        Every change of members replaces this file.
+        With earlier releases, operators set this address in the node's copy of ``cluster.toml``,
+        which every membership change overwrites.  ``before`` is the folder as read before the
+        change.
 
         Raises:
-            ClusterError: a file has errors, or cannot be written.
+            ClusterError: a file is invalid, or cannot be written.
         """
         known, own = read_node(self._path).member, before.member
         if before.listen or (known.address, known.http) == (own.address, own.http):

@@ -1,4 +1,4 @@
-"""How long a node waits for votes, its model, the leader or inputs, and what it then does or asks.
+"""Timeouts for votes, the model, the leader and inputs, and what a node then does or asks.
 
 For example, a node votes without its model if the model takes too long, and asks the leader for
 inputs that have not arrived.  No timeout can lead to a wrong answer: the protocol was checked with
@@ -22,35 +22,31 @@ from poqi_cluster.requests import RequestPool
 from poqi_core.node.state import has_begun
 
 _LEAST_PATIENCE, _MOST_PATIENCE, _LATEST_BALLOT = 0.3, 60.0, 6
-"""Shortest and longest time in seconds for an attempt to decide a batch; and the number of failed
-attempts after which the time no longer doubles."""
+"""Minimum and maximum ballot timeout in seconds, and the ballot number at which the timeout stops
+doubling."""
 
 _COLLECTION = 1 / 3
-"""Share of a ballot's time limit for which the leader waits for the votes of all nodes."""
+"""Fraction of the ballot timeout for which the leader waits for all nodes' votes."""
 
 _WAIT_FOR_INPUTS = 0.02
-"""Seconds for which a node waits for inputs that the leader has announced, before it asks for
-them."""
+"""Seconds to wait for the inputs of an announced batch before fetching them from the leader."""
 
 _ASK_FOR_DECISIONS_AFTER = 0.1
-"""Seconds that a node waits before it asks the other nodes for missed decisions, and before it asks
-again."""
+"""Seconds to wait before asking peers for missed decisions, and between retries."""
 
 _ASK_FOR_PROOF_AFTER = 0.3
-"""Seconds that a node waits after the decision to change members.  Then it asks the other nodes for
-missing signatures."""
+"""Seconds after a decided membership change before asking peers for their missing signatures."""
 
 _LIST_EVERY = 5.0
-"""Longest time in seconds between two lists of requests.  In such a list, a node tells the other
-nodes for which requests its clients wait."""
+"""Maximum seconds between a node's announcements of the requests that its clients wait for."""
 
 
 def patience(usual: float, ballot: int, model: float) -> float:
-    """Return how many seconds an attempt to decide a batch may take.
+    """Return the timeout of a ballot in seconds, which doubles with each failed ballot.
 
     Args:
         usual: how many seconds a decision usually takes.
-        ballot: how many attempts have failed already.
+        ballot: how many ballots have failed already.
         model: how many seconds the model needs for the batch.
     """
     seconds = max(_LEAST_PATIENCE, 4 * max(usual, model))
@@ -58,28 +54,28 @@ def patience(usual: float, ballot: int, model: float) -> float:
 
 
 class DelayedAction(NamedTuple):
-    """Something that a node does after some time, if nothing else happens before."""
+    """Timer specification: call ``action`` after ``seconds``, unless cancelled first."""
 
     action: Callable[[], object]
     waits_for: object
-    """What the node waits for.  If this value changes, the timer starts again."""
+    """Key for what the node is waiting for; the timer restarts when it changes."""
     seconds: float
 
 
 class DelayedActions:
-    """Timers of a node, one for each function to call."""
+    """Running timers of a node, at most one per action."""
 
     def __init__(self, look: Callable[[], object], wake: Callable[[], object]) -> None:
-        """Create the object; no timer runs yet.
+        """Start with no timers.
 
-        When a timer runs out, ``look`` is called first, to handle messages that have just arrived.
-        If the timer's function is still needed afterwards, it is called, followed by ``wake``.
+        When a timer expires, ``look`` is called first, to handle messages that have just arrived.
+        If that does not cancel the timer, its action is called, and then ``wake``.
         """
         self._look, self._wake = look, wake
         self._running: dict[Callable[[], object], tuple[object, asyncio.TimerHandle]] = {}
 
     def run(self, needed: Iterable[DelayedAction]) -> None:
-        """Start each ``needed`` timer unless it runs, and stop timers that are not needed."""
+        """Start the ``needed`` timers that are not running yet, and cancel all others."""
         wanted = {timer.action: timer for timer in needed}
         for action, (waits_for, handle) in list(self._running.items()):
             if action not in wanted or wanted[action].waits_for != waits_for:
@@ -106,10 +102,9 @@ class DelayedActions:
 
 @dataclass(eq=False)
 class Timeouts:
-    """Timeouts of a node: what it does if nothing else happens for some time.
+    """Timeout rules of a node: which timers it needs, and what it does when they expire.
 
-    ``wake`` lets the node look again at what it can do.  ``count_failed`` is called after each
-    failed attempt to decide a batch.
+    ``wake`` schedules the node's main loop.  ``count_failed`` is called after each failed ballot.
     """
 
     number: int
@@ -126,7 +121,7 @@ class Timeouts:
     count_failed: Callable[[], object]
 
     def needed(self) -> Iterator[DelayedAction]:
-        """Yield what the node will do after some time if nothing else happens before."""
+        """Yield the timers that should be running in the node's current state."""
         core, sender, leadership, batch = self.core, self.sender, self.leadership, self.batch
         if core.change_decision:
             yield DelayedAction(sender.announce, core.change_decision, _ASK_FOR_PROOF_AFTER)
@@ -177,8 +172,8 @@ class Timeouts:
     def _leave_ballot(self) -> None:
         """Stop waiting for the leader, and begin the next ballot.
 
-        If too few nodes have begun the current ballot, this node stays in it, and sends its latest
-        messages to all nodes again.
+        If too few nodes have entered the current ballot, this node stays in it and resends its
+        latest messages.
         """
         if self.leadership.leave_ballot():
             self.count_failed()

@@ -1,4 +1,4 @@
-"""Which batches of a leader the other nodes refuse, such as an empty or a too large one."""
+"""Validate a leader's batch, refusing one that is empty or too large."""
 
 from collections.abc import Sequence
 
@@ -9,10 +9,10 @@ from poqi_cluster.network.message_format import HASH_BYTES, BatchPart, WireError
 
 
 def batch_digest(parts: Sequence[BatchPart]) -> int:
-    """Return a hash of the requests in a batch, by which messages name the batch.
+    """Validate a batch, and return the hash by which protocol messages identify it.
 
     Raises:
-        WireError: the batch is empty or too large, or contains a request twice or without inputs.
+        WireError: the batch is empty or too large, or contains a duplicate or empty request.
     """
     names = {part.request for part in parts if len(part.request) == HASH_BYTES and part.inputs > 0}
     inputs = sum(part.inputs for part in parts)
