@@ -1,4 +1,4 @@
-"""Writes files that have either the old or the new content after a power failure."""
+"""Atomic file writes, which leave the old or new content after a power failure."""
 
 import errno
 import fcntl
@@ -8,7 +8,7 @@ from tempfile import mkstemp
 
 
 def flush_file(descriptor: int) -> None:
-    """Wait until everything that was written to a file is on the disk.
+    """Block until everything written to a file is on disk.
 
     Raises:
         OSError: the disk fails.
@@ -24,9 +24,7 @@ def flush_file(descriptor: int) -> None:
 
 
 def flush_folder(folder: Path) -> None:
-    """Wait until the names of all files in a folder are on the disk.
-
-    Call this after a file was created or renamed.
+    """Sync a folder's entries to disk; call this after creating or renaming a file.
 
     Raises:
         OSError: the disk fails.
@@ -35,21 +33,21 @@ def flush_folder(folder: Path) -> None:
     try:
         os.fsync(descriptor)
     except OSError as error:
-        if error.errno not in (errno.EINVAL, errno.ENOTSUP):  # Some file systems cannot do that.
+        if error.errno not in (errno.EINVAL, errno.ENOTSUP):  # Not every file system syncs folders.
             raise
     finally:
         os.close(descriptor)
 
 
 def write_file(path: Path, text: str, *, private: bool = False) -> None:
-    """Replace the content of a file.  After a crash it has the old or the new content.
+    """Replace a file atomically, so that a crash leaves either the old or the new content.
 
     If ``private`` is True, only the owner may read it.
 
     Raises:
         OSError: the disk is full or fails, or the folder cannot be written.
     """
-    # Another process may write the same file, so each uses a name of its own first.
+    # Another process may write the same file, so the temporary name must be unique.
     descriptor, name = mkstemp(dir=path.parent, prefix=f"{path.name}.")
     following = Path(name)
     try:

@@ -1,16 +1,12 @@
-"""The format number in ``cluster.toml`` and other files, by which old releases refuse new files.
-
-A release of PoQI refuses a file with a higher number than it knows, because it would misread the
-file.
-"""
+"""Format numbers in ``cluster.toml`` and other files, by which old releases refuse new files."""
 
 from collections.abc import Mapping
 
 from poqi_core.version import why_unreadable
 
 FORMAT = 1
-"""Newest format of ``cluster.toml``, ``node.toml``, ``clients.toml``, ``epochs.json`` and
-certificates.
+"""Format number of ``cluster.toml``, ``node.toml``, ``clients.toml``, ``epochs.json`` and
+certificates; see also :data:`FORMAT_OF_NUMBERS`.
 
 A file without a number has format 1.  Later releases can add fields to a format.
 """

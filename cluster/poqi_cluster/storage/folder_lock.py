@@ -1,4 +1,4 @@
-"""Refuses to start a node that runs already, by a lock on its folder."""
+"""Lock a node's folder, so that a running node cannot be started twice."""
 
 import fcntl
 import os
@@ -13,15 +13,15 @@ LOCK = "lock"
 """Name of the locked file, which contains the process ID of the node."""
 
 _MOMENT = 0.5
-"""Seconds for which a node that starts waits for the lock.  Commands hold the lock for a moment
-when they check whether the node runs."""
+"""Seconds for which a starting node waits for the lock, which commands hold briefly to check
+whether the node is running."""
 
 
 def lock_folder(folder: Path) -> TextIO:
     """Lock the folder of a node until the returned file is closed.
 
     Raises:
-        RunsError: the node runs already.
+        RunsError: the node is already running.
         ClusterError: the folder cannot be written.
     """
     ends = monotonic() + _MOMENT
@@ -55,7 +55,7 @@ def is_running(folder: Path) -> bool:
 
 
 def _locks(file: TextIO) -> bool:
-    """Lock a file, and return True; return False if another process has locked it."""
+    """Try to lock a file without blocking; return False if another process holds the lock."""
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:

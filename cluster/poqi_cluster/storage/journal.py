@@ -1,24 +1,24 @@
-"""Journal of a node: the files with every event, and how long a file gets before the next begins.
+"""A node's journal (write-ahead log) of events, and the size at which it is rotated.
 
-Each event is on the disk before the node sends the messages that follow from the event.  After a
-crash the node repeats the events, comes to the same state, and signs the same messages.  So the
-node never contradicts itself.  A node that cannot write to its journal must stop.
+Each event is on disk before the node sends the resulting messages.  After a crash, the node replays
+the events, reaches the same state, and signs the same messages, so it never contradicts itself.  A
+node that cannot write its journal must stop.
 
-From time to time, the node also writes the state of the protocol.  At its next start it repeats
-only the events after such a state.  When the file has become long, the next state begins a new
-file.  The previous file is kept, so that people can look at what happened.
+Periodically the node also writes a checkpoint of the protocol state, from which replay starts.
+Once the file is large, the next checkpoint begins a new file.  The previous file is kept for
+inspection.
 
-A new version of PoQI may answer the same events with other messages.  Then a node that repeats its
-events no longer finds out what it has signed.  So the journal also names a ballot in which the node
-has signed nothing (:class:`.UnsignedBallotEntry`), and the node goes on in this ballot.
+A new release may respond to the same events with different messages, so replay no longer shows what
+the node has signed.  For this case the journal also records a ballot in which the node has signed
+nothing (:class:`.UnsignedBallotEntry`), and the node continues there.
 
-The first entry of a file names its format and the version of PoQI (:class:`.WriterEntry`).  After
-each change of members a new file begins.  The formats are:
+The first entry of a file names its format and the PoQI release (:class:`.WriterEntry`).  Each
+membership change begins a new file.  The formats are:
 
-1  of PoQI 0.1, without a :class:`.WriterEntry`
-2  does not count changes of members
-3  the usual format
-4  after an upgrade that changed the protocol; PoQI 0.2 cannot read this format
+- 1: PoQI 0.1, without a :class:`.WriterEntry`
+- 2: without the epoch
+- 3: the usual format
+- 4: after an upgrade that changed the protocol; PoQI 0.2 cannot read it
 """
 
 from collections.abc import Iterator, Sequence
@@ -60,17 +60,17 @@ WRITER = WriterEntry(_USUAL_FORMAT, __version__, BEHAVIOUR)
 
 
 class Journal:
-    """Journal of a node, open for writing.
+    """A node's journal (write-ahead log), open for writing.
 
-    After a crash, the file contains either all entries that one call has written, or none of them.
+    Appends are atomic: after a crash, the file contains all entries of a call or none.
     """
 
     def __init__(self, folder: NodeFolder) -> None:
-        """Open the journal in the folder of a node, and cut off a last entry that is incomplete.
+        """Open the journal in a node's folder, and truncate an incomplete last entry.
 
         Raises:
-            ClusterError: the journal is lost, damaged or cannot be written, or the node runs
-                already.
+            ClusterError: the journal is lost, damaged or cannot be written, or the node is already
+                running.
         """
         self.path = folder.path / JOURNAL
         self._writer = structs.replace(WRITER, epoch=folder.cluster.epoch)
@@ -104,7 +104,7 @@ class Journal:
         """Return whether the members have changed since the journal was written.
 
         Raises:
-            ClusterError: the journal knows more changes of members than ``cluster.toml``.
+            ClusterError: the journal is from a later epoch than ``cluster.toml``.
         """
         epoch = _epoch_of(self.path)
         if epoch > self._writer.epoch:
@@ -115,10 +115,9 @@ class Journal:
         return epoch < self._writer.epoch
 
     def note_writer(self, signs_from: int) -> None:
-        """Write to the journal which version of PoQI runs the node.
+        """Record in the journal which PoQI release runs the node.
 
-        The entry also has ``signs_from``, the number of the first input about which the node signs
-        anything.
+        ``signs_from`` is recorded too: the number of the first input about which the node may sign.
 
         Raises:
             ClusterError: the disk is full or fails.
@@ -128,9 +127,9 @@ class Journal:
             self.append([self._writer])
 
     def note_unsigned_ballot(self, ballot: UnsignedBallotEntry) -> None:
-        """Write that the node has begun a new ballot after an upgrade that changed the protocol.
+        """Record that the node has entered a new ballot after an upgrade changed the protocol.
 
-        When the node starts again, it begins in this ballot, and repeats only the events after it.
+        On its next start, the node begins in this ballot and replays only later events.
 
         Raises:
             ClusterError: the disk is full or fails.
@@ -141,9 +140,9 @@ class Journal:
     def append(
         self, written: Sequence[AnyEntry], ballot: UnsignedBallotEntry | None = None
     ) -> None:
-        """Write entries to the journal.  Call :meth:`flush` to wait for the disk.
+        """Append entries to the journal; call :meth:`flush` to wait for the disk.
 
-        If the file is long and a state is among the entries, the state begins a new file.
+        If the file is over its size limit, a checkpoint among the entries begins a new file.
 
         Raises:
             ClusterError: the disk is full or fails.
@@ -172,7 +171,7 @@ class Journal:
         self._unsigned = ballot or self._unsigned
 
     def flush(self) -> None:
-        """Wait until all entries are on the disk.
+        """Wait until all entries are on disk.
 
         Raises:
             ClusterError: the disk fails.
@@ -230,7 +229,7 @@ def all_entries(path: Path) -> Iterator[AnyEntry]:
 
 
 def entries(path: Path) -> Iterator[JournalEntry]:
-    """Yield the events and states in a journal, without the entries that describe the file itself.
+    """Yield the events and checkpoints in a journal, skipping the file's own metadata entries.
 
     Raises:
         ClusterError: the journal is damaged, or was written by a later release.
@@ -241,21 +240,21 @@ def entries(path: Path) -> Iterator[JournalEntry]:
 
 
 def _files(folder: Path) -> tuple[Path, ...]:
-    """Return the journal files since the last change of members, the latest file first."""
+    """Return the journal files since the last membership change, the latest file first."""
     latest, earlier = folder / JOURNAL, folder / EARLIER_JOURNAL
     return (latest, earlier) if _epoch_of(latest) == _epoch_of(earlier) else (latest,)
 
 
 def _epoch_of(path: Path) -> int:
-    """Return how many changes of members there were before a journal file was begun."""
+    """Return the epoch in which a journal file was begun."""
     first = next(all_entries(path), None)
     return first.epoch if isinstance(first, WriterEntry) else 0
 
 
 def whole_journal(folder: Path) -> list[JournalEntry]:
-    """Return all events and states that a node's folder has since the last change of members.
+    """Return all events and checkpoints of the current epoch in a node's journal files.
 
-    The node may run and write meanwhile.
+    The node may keep writing meanwhile.
 
     Raises:
         ClusterError: a file is damaged, or was written by a later release.
@@ -297,7 +296,7 @@ def has_run(folder: Path) -> bool:
 
 
 def outdated_release(folder: NodeFolder) -> str | None:
-    """Return the release that wrote a node's journal, if the journal has an old format."""
+    """Return the release that wrote a node's journal, if its format is old; else None."""
     if has_run(folder.path):
         writer = latest_writer(folder.path / JOURNAL)
         return writer.release if writer.format < _USUAL_FORMAT else None

@@ -1,7 +1,7 @@
-"""Checksums in a journal, which show whether the disk has damaged the file.
+"""Journal checksums, which detect a file damaged by the disk.
 
 A journal consists of blocks, each with a length, a checksum, and entries written together.  An
-incomplete last block is not damage, because a crash or a power failure can leave one.
+incomplete last block does not count as damage, because a crash or power failure can leave one.
 """
 
 import re
@@ -16,21 +16,21 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.storage.journal_entries import AnyEntry, FlushedEntry
 
 _LENGTH = 4
-"""Size in bytes of the length at the beginning of a block, and of the checksum after it."""
+"""Size in bytes of each of a block's two header fields: length and checksum."""
 
 _GAP = bytes(64)
-"""Row of zeros that no block contains.  A power failure can leave such a row in place of lost
+"""Run of zeros that no valid block contains, but that a power failure can leave in place of lost
 data."""
 
 _BEGINNING = re.compile(rb"(?=(?:[\x91-\x9f]|\xdc..)[\x91-\x9f][\x06\x65-\x69])", re.DOTALL)
-"""Pattern of the first bytes of the entries in a block.  Other data can match by chance."""
+"""Pattern for finding the start of a block's entries after damage; it can also match by chance."""
 
 _ENCODER = msgpack.Encoder()
 _DECODER: msgpack.Decoder[list[AnyEntry]] = msgpack.Decoder(list[AnyEntry])
 
 
 def block_of(entries: Sequence[AnyEntry]) -> bytes:
-    """Return the bytes of a block, in which a node writes these entries to its journal."""
+    """Encode entries as one journal block: length, checksum and content."""
     block = _ENCODER.encode(entries)
     return len(block).to_bytes(_LENGTH, "big") + _checksum(block) + block
 
@@ -89,10 +89,10 @@ def _block(data: bytes, offset: int) -> bytes | None:
 
 
 def _is_damaged(data: bytes, offset: int) -> bool:
-    """Return whether the disk has damaged a journal file at byte ``offset``.
+    """Return whether the invalid block at byte ``offset`` is due to disk damage.
 
-    All blocks before this byte are complete, but the next one is not.  The result is False if a
-    crash has only cut off the end of the file.
+    All earlier blocks are valid.  The result is False for a torn write, where a crash has only cut
+    off the end of the file.
     """
     begins = offset + 2 * _LENGTH
     ends = begins + int.from_bytes(data[offset : offset + _LENGTH], "big")
@@ -102,9 +102,9 @@ def _is_damaged(data: bytes, offset: int) -> bool:
 
 
 def _was_flushed(data: bytes, offset: int) -> bool:
-    """Return whether a later block shows that the byte at ``offset`` was safely on the disk.
+    """Return whether a later block shows that the byte at ``offset`` was safely on disk.
 
-    Each block says how much of the file was on the disk when the block was written.
+    Each block records how much of the file had been flushed before it was written.
     """
     for found in _BEGINNING.finditer(data, offset + 2 * _LENGTH + 1):
         block = _block(data, found.start() - 2 * _LENGTH)
@@ -113,5 +113,5 @@ def _was_flushed(data: bytes, offset: int) -> bool:
                 last = _DECODER.decode(block)[-1]
                 if isinstance(last, FlushedEntry) and last.bytes <= offset:
                     continue
-            return True  # Release 0.1 did not write the number.
+            return True  # Also for PoQI 0.1 blocks, which do not record the flushed size.
     return False

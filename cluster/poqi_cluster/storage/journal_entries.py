@@ -1,4 +1,4 @@
-"""What a node notes in its journal about each event, such as a vote, a message or a timeout.
+"""Journal entries: what a node records about a vote, a message or a timeout.
 
 A *ballot* is one attempt of the nodes to decide a batch of inputs.
 """
@@ -19,12 +19,12 @@ from poqi_core.protocols.running_timers import collection_timer, time_out
 
 
 class MessageEntry(Struct, array_like=True, frozen=True, tag=101):
-    """Message of the protocol that has arrived from the node ``sender``."""
+    """Protocol message received from the node ``sender``."""
 
     sender: int
     frame: MessageFrame
     answer_checksum: int | None = None
-    """Checksum of the messages that the node has sent in response to the message in this entry."""
+    """Checksum of the messages sent in response, to detect a replay that diverges."""
 
 
 class ClassifiedEntry(Struct, array_like=True, frozen=True, tag=102):
@@ -34,14 +34,14 @@ class ClassifiedEntry(Struct, array_like=True, frozen=True, tag=102):
     labels: tuple[int, ...]
     answer_checksum: int | None = None
     changes: tuple[bytes, ...] = ()
-    """Changes of members that the node votes to accept."""
+    """Membership changes that the node votes to accept."""
 
 
 class TimerEntry(Struct, array_like=True, frozen=True, tag=103):
-    """Timeout of a node.
+    """Expiry of one of the node's timers.
 
-    If ``collection`` is True, the node was the leader, and has stopped waiting for more votes.
-    Otherwise the node has stopped waiting for the leader.
+    If ``collection`` is True, the node stopped waiting for more votes as the leader.  Otherwise it
+    stopped waiting for the leader.
     """
 
     collection: bool
@@ -49,7 +49,7 @@ class TimerEntry(Struct, array_like=True, frozen=True, tag=103):
 
 
 class WriterEntry(Struct, array_like=True, frozen=True, tag=104):
-    """Version of PoQI that has written the entries after this one."""
+    """Header naming the PoQI release that wrote the entries after it."""
 
     format: int = 1
     release: str = "0.1.0"
@@ -63,37 +63,36 @@ class WriterEntry(Struct, array_like=True, frozen=True, tag=104):
 class UnsignedBallotEntry(Struct, array_like=True, frozen=True, tag=106):
     """First ballot in which the node has signed nothing.
 
-    After an upgrade that has changed the protocol, the node continues in this ballot, because it
-    has no signatures there that it could contradict.
+    After an upgrade that changes the protocol, the node continues in this ballot, where it cannot
+    contradict itself.
     """
 
     state: StateFrame
-    """State of the protocol before the batch."""
+    """Protocol state before the batch."""
     number: int = 0
     """Number of the ballot; -1 if the members have changed, and the node signs nothing more."""
     lock: MessageFrame | None = None
-    """Message that tells the other nodes what this node committed last."""
+    """Signed ballot change that carries the node's lock; None if it has no lock."""
 
 
 class FlushedEntry(Struct, array_like=True, frozen=True, tag=105):
-    """Last entry of each block, the unit in which a node writes entries to its journal.
+    """Trailer of each journal block (a group of entries written together).
 
-    The entry helps to find damage by the disk.  It also names a ballot in which the node can
-    continue after an upgrade.
+    The trailer helps to detect disk damage, and names the ballot in which the node can continue
+    after an upgrade.
     """
 
     bytes: int
-    """How many bytes of the journal file were safely on the disk when this entry was written."""
+    """How many bytes of the journal file were safely on disk when this entry was written."""
     unsigned_ballot: UnsignedBallotEntry | bool = False
-    """First ballot in which the node has signed nothing.  True means the same ballot as in the
-    previous :class:`FlushedEntry`.  False means that an old version of PoQI, which did not note the
-    ballot, wrote the entry."""
+    """First ballot in which the node has signed nothing.  True means unchanged since the previous
+    :class:`FlushedEntry`; False means not recorded, as by old releases."""
 
 
 JournalEntry: TypeAlias = (
     StateFrame | UnsignedBallotEntry | MessageEntry | ClassifiedEntry | TimerEntry
 )
-"""Event at a node, or a state of the protocol from which the node continues."""
+"""Event at a node, or a checkpoint from which the node can resume."""
 
 AnyEntry: TypeAlias = JournalEntry | WriterEntry | FlushedEntry
 
@@ -104,14 +103,13 @@ def event_of(
     config: Config,
     state: NodeState,
 ) -> Event:
-    """Return the event of the protocol that an entry records.
+    """Return the protocol event that an entry records.
 
-    ``state`` is the state of the protocol at the node before the event.
+    ``state`` is the protocol state at the node before the event.
 
     Raises:
         WireError: the entry has a message that no honest node sends.
-        UnknownEvidenceError: the entry has a message about signed predictions that the node has
-            not received yet.
+        UnknownEvidenceError: the message refers to evidence that has not arrived yet.
     """
     match entry:
         case MessageEntry(sender, frame):
@@ -125,7 +123,7 @@ def event_of(
 
 
 def state_in(ballot: UnsignedBallotEntry, wire: WireFormat, config: Config, node: int) -> NodeState:
-    """Return the state of the protocol at a node that has just begun a ballot.
+    """Return the protocol state of ``node`` just after it enters ``ballot``.
 
     Raises:
         WireError: this release of PoQI cannot read the lock of the node.

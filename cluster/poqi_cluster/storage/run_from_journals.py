@@ -1,12 +1,11 @@
-"""Combines the journals of all nodes into one run of the latest decisions, for ``poqi show``.
+"""Merge all nodes' journals into one run of the latest decisions, for ``poqi show``.
 
-Every property of the protocol is checked on the run, and signatures show who has lied.  If a node
-has sent something that its own journal does not explain, the node counts as faulty: somebody else
-has its key, or has started an old copy of its folder.
+Every protocol property is checked on the run, and signatures show who has lied.  A node counts as
+faulty if it sent something that its own journal does not explain: somebody else has its key, or has
+started an old copy of its folder.
 
-The nodes may run while their journals are read, and journals may be copied at different times.
-Then the journal of a receiver can have a message that the sender's journal does not have yet.  The
-run ends before such a message.
+Journals may be read or copied at different times, so a receiver's journal can contain a message
+that the sender's does not yet.  The run ends before such a message.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -45,23 +44,22 @@ from poqi_traces.text.lists_in_words import briefly, node_names
 from poqi_traces.trace import Trace
 
 SHOWN = 3
-"""Number of latest decisions that the trace of a cluster shows if no property is violated."""
+"""Number of recent decisions that a cluster's trace shows if no property is violated."""
 
 _COMMITTED = (EvidenceCommit.__name__, DecisionProof.__name__)
-"""Names of the types of messages about evidence that a node has committed."""
+"""Names of the message types that show which evidence a node has committed."""
 
 Value = TypeVar("Value")
 
 
 @dataclass(frozen=True)
 class _NodeHistory:
-    """What has happened at a node, according to its journal.
+    """History of one node, reconstructed from its journal.
 
     Attributes:
-        batch_starts: where each batch begins: the index of its first event in ``events``, and
-            the state of the protocol before this event.  The key is the number of the first input
-            in the batch.
-        labels: the label of each decided input, by the number of the input; -1 if it got no label.
+        batch_starts: first input number of a batch -> (index of its first event in ``events``,
+            protocol state before that event).
+        labels: input number -> decided label, or -1 if the input got none.
     """
 
     events: tuple[Event, ...]
@@ -70,15 +68,15 @@ class _NodeHistory:
 
 
 class _WithEvidence(Struct):
-    """Message of which only the evidence is decoded."""
+    """Schema for decoding only the evidence of a message, as raw JSON."""
 
     evidence: Raw
 
 
 def _recent(journals: Mapping[int, Sequence[JournalEntry]]) -> dict[int, Sequence[JournalEntry]]:
-    """Return the latest entries of each journal, enough to show the latest decisions.
+    """Return the tail of each journal, long enough to show the latest decisions.
 
-    If nodes contradict each other, the entries begin before the contradiction.
+    If nodes have committed conflicting evidence, the tails begin before the conflict.
     """
     committed: dict[int, bytes] = {}
     doubtful = set()
@@ -100,7 +98,7 @@ def _recent(journals: Mapping[int, Sequence[JournalEntry]]) -> dict[int, Sequenc
     }
     common = set.intersection(*map(set, noted.values())) if noted else set()
     before = sorted(sample for sample in common if not doubtful or sample <= min(doubtful))
-    # There may be no decision yet after the last state that all journals have.
+    # Start at the second-to-last common checkpoint: there may be no decision after the last one.
     return {
         node: journal[noted[node][before[-2]] :] if len(before) > 1 else journal
         for node, journal in journals.items()
@@ -141,8 +139,8 @@ def _history_of(
 def trace_of(folder: Path) -> Trace:
     """Return a trace of the latest decisions of a cluster, from the journals of its nodes.
 
-    The trace begins after the last change of members.  If a property of the protocol is violated,
-    the trace ends there.  ``folder`` has the folders of the nodes.  A node without a folder or
+    The trace begins after the last membership change.  If a property of the protocol is violated,
+    the trace ends there.  ``folder`` contains the folders of the nodes.  A node without a folder or
     journal counts as faulty.
 
     Raises:
@@ -161,7 +159,7 @@ def trace_of(folder: Path) -> Trace:
             journals[node.number] = found
     histories = {}
     for number, journal in _recent(journals).items():
-        with suppress(WireError):  # No node writes invalid messages.
+        with suppress(WireError):  # Only a faulty node journals invalid messages; skip it.
             histories[number] = _history_of(cluster, number, journal)
     while histories:
         try:
@@ -201,7 +199,7 @@ def decisions_in_words(trace: Trace, cluster: ClusterDescription) -> str:
 
 
 class _UnexplainedError(Exception):
-    """Contradiction between a message and the journal of the node that sent the message."""
+    """Error for a received message that contradicts its sender's journal."""
 
     def __init__(self, sender: int) -> None:
         super().__init__(sender)
@@ -240,7 +238,7 @@ def _trace(cluster: ClusterDescription, histories: Mapping[int, _NodeHistory]) -
 def _merged(
     cluster: ClusterDescription, histories: Mapping[int, _NodeHistory], first: int
 ) -> tuple[Run, int, str | None]:
-    """Combine the events of all nodes into one run, which begins with the vote on input ``first``.
+    """Interleave the events of all nodes into one run, starting at the vote on input ``first``.
 
     The run ends when a property is violated.
 
@@ -252,7 +250,7 @@ def _merged(
         _UnexplainedError: a message contradicts the journal of its sender.
     """
     config = cluster.config
-    # The run counts its inputs almost from 0.  A multiple of the number of nodes keeps the leaders.
+    # Renumber inputs to start near 0.  Shifting by a multiple of N keeps the rotation of leaders.
     offset = first - first % config.nodes
     waiting = {
         node: [
@@ -295,11 +293,10 @@ def _latest(execution: Execution) -> int:
 
 
 def _drop_later_events(execution: Execution, waiting: Mapping[int, list[Event]]) -> bool:
-    """Drop events that depend on a message which is missing from the journal of its sender.
+    """Drop events that depend on a message sent after its sender's journal was copied.
 
-    ``waiting`` has the remaining events of each node.  If the next event of a node is such a
-    message, all remaining events of this node are dropped.  The sender can have sent the message
-    after its journal was copied.
+    ``waiting`` maps each node to its remaining events.  If a node's next event is a message from a
+    sender with no events left, all of that node's remaining events are dropped.
 
     Returns:
         Whether any events were dropped.
@@ -323,7 +320,7 @@ def _drop_later_events(execution: Execution, waiting: Mapping[int, list[Event]])
 
 
 def _can_have_sent(execution: Execution, sender: int, message: Message) -> bool:
-    """Return whether a message contradicts nothing that its sender has signed."""
+    """Return whether a message is consistent with everything that its sender has signed."""
     state, (_, sample, ballot) = execution.states[sender], _slot(message)
     if message in execution.signed[sender] or sample > state.sample:
         return True
@@ -332,17 +329,14 @@ def _can_have_sent(execution: Execution, sender: int, message: Message) -> bool:
 
 
 def _slot(message: Message) -> tuple[type[Message], int, int | None]:
-    """Return the type, input and ballot of a message.
-
-    An honest node never signs two different messages for which all three are equal.
-    """
+    """Return ``(type, sample, ballot)``; an honest node signs at most one message per such slot."""
     return type(message), getattr(message, "sample", -1), getattr(message, "ballot", None)
 
 
 def _predicted(
     events: Mapping[int, Sequence[Event]], honest: Sequence[int]
 ) -> tuple[dict[int, Label], ...]:
-    """Return the label that each node predicted for each input; -1 if it predicted none."""
+    """Return, for each input, a mapping from honest node to predicted label (-1 for none)."""
     said: dict[int, dict[int, Label]] = {}
     for node, own in events.items():
         for event in own:
@@ -356,7 +350,7 @@ def _predicted(
 
 
 def _renumbered(value: Value, offset: int) -> Value:
-    """Return ``value`` after subtracting ``offset`` from the numbers of all inputs in it."""
+    """Return a copy of ``value`` with ``offset`` subtracted from all input numbers in it."""
     if isinstance(value, tuple) and not hasattr(value, "_fields"):
         return cast("Value", tuple(_renumbered(item, offset) for item in value))
     if not is_dataclass(value) or isinstance(value, type):

@@ -1,6 +1,6 @@
-"""Reads and writes TOML files, such as ``cluster.toml``, with the comments in them.
+"""Read and write TOML files such as ``cluster.toml``; rewriting drops comments.
 
-Fields that this release does not know stay in a file when it is written again.
+Fields that this release does not know are preserved when a file is rewritten.
 """
 
 import json
@@ -48,7 +48,7 @@ def _value(value: object) -> str:
 def toml_table(
     content: Struct, before: Mapping[str, object] = MappingProxyType({}), format: int = FORMAT
 ) -> dict[str, object]:
-    """Return the fields of a TOML file for an object.
+    """Convert ``content`` to a TOML table, with the ``format`` number.
 
     ``before`` is the old content of the file, whose unknown fields are kept.
     """
@@ -56,7 +56,7 @@ def toml_table(
 
 
 def toml_text(content: Struct, before: Mapping[str, object] = MappingProxyType({})) -> str:
-    """Return an object as TOML, with the unknown fields of ``before``, the old file."""
+    """Format ``content`` as TOML, preserving unknown fields from the old content ``before``."""
     return "\n".join(toml_lines(toml_table(content, before))) + "\n"
 
 
@@ -73,7 +73,7 @@ def read_table(file: Path, kind: type[TomlTable], newest: int = FORMAT) -> TomlT
     """Read a TOML file as an object of the type ``kind``.
 
     Raises:
-        ClusterError: the file cannot be read, has errors, or has a later format than ``newest``.
+        ClusterError: the file cannot be read, is invalid, or has a later format than ``newest``.
     """
     try:
         table = tomllib.loads(read_text(file))
@@ -84,7 +84,7 @@ def read_table(file: Path, kind: type[TomlTable], newest: int = FORMAT) -> TomlT
 
 
 def read_text(path: Path) -> str:
-    """Return the content of a text file without spaces and empty lines at its ends.
+    """Return the content of a text file, stripped of surrounding whitespace.
 
     Raises:
         ClusterError: the file cannot be read.
