@@ -1,6 +1,6 @@
-"""Real nodes, which run on several machines and agree on labels for the inputs of clients.
+"""Real nodes on several machines, which agree on labels for clients' inputs.
 
-Each node has a model of its own, and runs the protocol with the same code that the model checker
-has checked (:func:`poqi_core.step.step`).  Before a node sends a message, it writes to its journal
-what caused the message.  So a node that was killed continues where it was.
+Each node has its own model, and runs the same protocol code as the model checker
+(:func:`poqi_core.step.step`).  A node records each event in its journal (a write-ahead log) before
+sending the resulting messages, so it can resume after a crash.
 """

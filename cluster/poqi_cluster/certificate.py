@@ -1,7 +1,7 @@
-"""Certificate of an answer: which bytes nodes sign, and how many signatures prove the labels.
+"""Certificates of answers: which bytes nodes sign, and how many signatures prove the labels.
 
-Each node signs the labels of several requests together, as a *batch*.  A certificate has the labels
-of one request, and hashes in place of the other requests in the batch.
+Each node signs the labels of several requests together, as a batch.  A certificate contains the
+labels of one request, and only hashes of the others in the batch.
 """
 
 import json
@@ -23,15 +23,15 @@ from poqi_cluster.storage.file_formats import FORMAT, check_format
 from poqi_core.version import __version__
 
 TIES = hashed(b"ties")
-"""Name under which the list of tied votes in a batch is signed.
+"""Pseudo request name under which a batch's list of tied votes is signed.
 
-A node signs one hash for each request of a batch, made of the request's name and its labels.  The
-list of tied votes is signed like one more request, with this name.
+A node signs one hash per request, computed from the request's name and labels.  The list of ties is
+signed as if it were one more request.
 """
 
 
 class CertificateError(Exception):
-    """Refusal of a certificate that does not prove its labels; the message says why."""
+    """Error for a certificate that does not prove its labels; the message says why."""
 
 
 def result_hash(request: bytes, labels: Sequence[int | None]) -> bytes:
@@ -44,7 +44,7 @@ def result_hash(request: bytes, labels: Sequence[int | None]) -> bytes:
 
 
 def answer_bytes(cluster: ClusterDescription, sample: int, results: Sequence[bytes]) -> bytes:
-    """Return the bytes that a node signs after the decision about a batch.
+    """Return the bytes that a node signs once a batch is decided.
 
     Args:
         cluster: the cluster with its members at the time of the decision.
@@ -56,7 +56,7 @@ def answer_bytes(cluster: ClusterDescription, sample: int, results: Sequence[byt
 
 @lru_cache(maxsize=64)
 def has_signed(key: bytes, signed: bytes, signature: bytes) -> bool:
-    """Return whether the node with the public ``key`` has signed the bytes ``signed``."""
+    """Return whether ``signature`` is valid for the bytes ``signed`` and the public ``key``."""
     try:
         VerifyKey(key).verify(signed, signature)
     except (BadSignatureError, ValueError):
@@ -72,16 +72,14 @@ class Certificate:
         labels: the label of each input; None if the nodes have decided that it gets none.
         sample: the number of the first input of the batch.  The nodes number all inputs from 0.
         place: the position of this request in ``results``.
-        results: for each request of the batch, the hash of the request with its labels,
-            hexadecimal.
-        signatures: the signature of each node, hexadecimal, by the number of the node.
+        results: the :func:`result_hash` of each request in the batch, in hex.
+        signatures: node number -> signature in hex.
         format: the format number of this document (:data:`.FORMAT`).
-        epoch: how often the members of the cluster had changed before the decision.
+        epoch: the number of membership changes before the decision.
         ties: for each input, True if the vote was tied, so the same models could give another label
             next time; None if the nodes run a release that does not report ties.
-        ties_in_batch: the ties of all requests of the batch, as the nodes signed them.  Each tie is
-            two numbers in this list: the position of a request, and that of an input in the
-            request.
+        ties_in_batch: all ties in the batch, as signed: a flat list of pairs (position of the
+            request in the batch, position of the input in the request).
     """
 
     labels: tuple[int | None, ...]
@@ -129,9 +127,9 @@ class Certificate:
 def verify(
     cluster: ClusterDescription, document: object, inputs: object
 ) -> tuple[Certificate, tuple[int, ...]]:
-    """Check a certificate, and return it with the numbers of the nodes that signed it.
+    """Verify a certificate, and return it with the numbers of the nodes that signed it.
 
-    There must be more signatures than nodes that may be faulty, so at least one signer is honest.
+    At least f+1 signatures are required, so that one signer is honest.
 
     Args:
         cluster: the cluster with its members in the epoch of the certificate.
@@ -156,10 +154,7 @@ def verify(
 
 
 def certificate_text(document: Mapping[str, object]) -> str:
-    """Return the content of the file in which a client saves a certificate.
-
-    ``document`` is the answer of the node, a JSON object with the certificate.
-    """
+    """Return the text of a certificate file for ``document``, a node's JSON response."""
     own = {"created": "Created by PoQI", "poqi": __version__}
     others = {name: value for name, value in document.items() if name not in own}
     return json.dumps(own | others) + "\n"
@@ -185,11 +180,11 @@ def read_certificate(path: Path) -> object:
 
 
 def signers(cluster: ClusterDescription, certificate: Certificate) -> tuple[int, ...]:
-    """Return the numbers of the nodes that signed a certificate, after a check of their signatures.
+    """Verify the signatures of a certificate, and return the numbers of the signing nodes.
 
     Raises:
-        CertificateError: so few nodes signed it that all of them may be faulty, or a signature is
-            wrong.
+        CertificateError: fewer than f+1 nodes signed it, a signature is invalid, or it belongs to
+            another epoch.
     """
     if certificate.epoch != cluster.epoch:
         raise CertificateError(

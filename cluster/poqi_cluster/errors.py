@@ -1,4 +1,4 @@
-"""Errors about clusters, for example if a node has left, already runs, or is not accepted yet."""
+"""Cluster errors, such as a node that has left, is already running, or is not yet accepted."""
 
 
 class ClusterError(Exception):
@@ -6,12 +6,12 @@ class ClusterError(Exception):
 
 
 class LeftError(ClusterError):
-    """Refusal to run a node that has left the cluster."""
+    """Error for a node that has left the cluster and can no longer run."""
 
 
 class RunsError(ClusterError):
-    """Refusal to use the folder of a node while the node runs."""
+    """Error for a node folder that is in use by a running node."""
 
 
 class NotYetError(ClusterError):
-    """Refusal to run a new node as long as the other nodes do not know its keys."""
+    """Error for a new node whose keys the cluster has not accepted yet."""

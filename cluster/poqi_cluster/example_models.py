@@ -1,4 +1,4 @@
-"""Example models that recognize digits, and pictures of digits, for trying out a cluster.
+"""Example digit classifiers and pictures of digits, for trying out a cluster.
 
 ``cluster/train_example_models.py`` trains the models.  They classify 96 to 98 % of new images
 correctly.  They accept images of at least 8 by 8 pixels, grey or coloured, with white digits on
@@ -16,7 +16,7 @@ from poqi_cluster.inputs import Inputs
 _SIDE = 8
 _CLASSES = 10
 _WITH_OPACITY = 4
-"""Number of channels of an image with red, green, blue and opacity."""
+"""Number of channels of an RGBA image."""
 
 
 @cache
@@ -31,14 +31,14 @@ def _weights(name: str) -> NDArray[np.float64]:
 
 
 def images() -> list[tuple[int, NDArray[np.uint8]]]:
-    """Return test images, shape (8, 8), each with its digit."""
+    """Return the test images as ``(digit, pixels)`` pairs; ``pixels`` has shape (8, 8)."""
     pixels = _arrays()["images"].astype(np.uint8) * np.uint8(15)
     return list(zip(_arrays()["digits"].tolist(), pixels, strict=True))
 
 
 def write_images(folder: Path) -> None:
     """Write a picture of each digit into a new folder, for users to try out a new cluster."""
-    from PIL import Image  # Nodes do not need it.
+    from PIL import Image  # Lazy import: nodes do not need Pillow.
 
     folder.mkdir()
     for digit, pixels in images()[:_CLASSES]:
@@ -103,8 +103,7 @@ def kernel(inputs: Inputs) -> NDArray[np.float64]:
 
 
 MODELS = (regression, network, prototypes, kernel)
-"""Example models for the nodes of a new cluster, if the user names no models.  Node 0 gets the
-first model, and so on."""
+"""Default models of a new cluster, assigned to the nodes in turn."""
 
 NAMES = tuple(f"{__name__}:{model.__name__}" for model in MODELS)
 """Name of each example model, as it is written in ``node.toml``."""

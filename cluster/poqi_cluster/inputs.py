@@ -1,8 +1,8 @@
-"""Inputs of clients: arrays of numbers or JSON values, and limits on their number and size.
+"""Client inputs (arrays, pictures, JSON values), and limits on their number and bytes.
 
-The first axis of an array counts the inputs.  JSON values, such as texts and records, are stored as
-text, always with sorted keys, without spaces, and without a decimal point in whole numbers.  So
-equal inputs have the same hash at every node.
+The first axis of an array indexes the inputs.  JSON values, such as texts and records, are stored
+as canonical JSON: sorted keys, no spaces, and no decimal point in whole numbers.  Equal inputs
+therefore have the same hash at every node.
 """
 
 import json
@@ -24,35 +24,34 @@ Inputs: TypeAlias = (
     | NDArray[np.float64]
     | NDArray[np.object_]
 )
-"""Array whose first axis counts the inputs.  Its elements are numbers, or the JSON text of each
-input."""
+"""Array of inputs along the first axis; its elements are numbers, or one JSON text per input."""
 
 MOST_INPUTS = 4096
-"""Largest number of inputs in a request, and in a batch of requests that nodes decide together."""
+"""Maximum number of inputs in a request, and in a batch of requests that nodes decide together."""
 
 MOST_BYTES = 1 << 24
-"""Largest size in bytes of a request, with all its inputs together."""
+"""Maximum total size in bytes of the inputs in one request."""
 
 _NUMBERS = re.compile("[<>|=]?[biuf][1248]")
-"""Pattern of the number types that inputs can have, as NumPy names them."""
+"""Pattern of the NumPy dtype strings that numeric inputs may have."""
 
 _JSON = "=u1"
-"""Type that a message names if its inputs are JSON texts, one on each line.  NumPy uses other names
-for its types."""
+"""Pseudo dtype that marks the data of an :class:`.InputsFrame` as JSON texts, one per line.  NumPy
+never writes a dtype this way, so it cannot clash with real arrays."""
 
-# Nodes of PoQI 0.1 take the texts for an array of numbers.  None of their models accepts so many
-# axes, so these nodes give no label instead of a wrong one.
+# PoQI 0.1 nodes mistake JSON texts for a numeric array.  These dummy axes make their models fail,
+# so they abstain instead of giving a wrong label.
 _AXES = (1, 1, 1, 1, 1)
 
 _LEAST_ROUNDED = 1 << 53
-"""Smallest whole number whose successor has no exact floating-point representation."""
+"""Magnitude from which a float can no longer represent every integer exactly."""
 
 
 def inputs_of(values: object) -> Inputs:
     """Convert an array, or a list of JSON values, to inputs.
 
     Raises:
-        ValueError: there are no inputs, or too many, or one is not a JSON value.
+        ValueError: the inputs are empty, too many or too large, or one is not a JSON value.
     """
     inputs = _numbers(values)
     if inputs is None:
@@ -134,9 +133,9 @@ def values_of(inputs: Inputs) -> Inputs | list[object]:
 
 
 def request_of(inputs: object) -> tuple[bytes, bytes]:
-    """Return the name of a request with these inputs, and the message that carries them.
+    """Encode inputs as a request; return ``(name, frame)``.
 
-    The message goes to other nodes, and the name is its hash.
+    ``frame`` is the packed :class:`.InputsFrame`, and ``name`` is its hash.
 
     Raises:
         ValueError: the inputs are not valid (:func:`inputs_of`).
@@ -153,10 +152,10 @@ def request_of(inputs: object) -> tuple[bytes, bytes]:
 
 
 def read_inputs(frame: InputsFrame) -> Inputs:
-    """Return the inputs that a message carries.
+    """Decode the inputs in a frame.
 
     Raises:
-        WireError: the message has no valid inputs.
+        WireError: the frame contains no valid inputs.
     """
     if frame.kind == _JSON:
         inputs: Inputs = _array(frame.data.rstrip(b" ").split(b"\n"))
@@ -176,10 +175,10 @@ def read_inputs(frame: InputsFrame) -> Inputs:
 
 
 def as_sent(inputs: Inputs) -> Iterator[Inputs]:
-    """Yield the inputs, and the same numbers in all other types in which they may have been sent.
+    """Yield the inputs, then lossless casts to the other dtypes in which they may have been sent.
 
-    A certificate has a hash of the inputs, which also depends on the type of the numbers.  The type
-    can differ if the inputs were sent as JSON, or as 16-bit pictures by an earlier release.
+    The hash in a certificate depends on the dtype, which can differ if the inputs were sent as
+    JSON, or as 16-bit pictures by an earlier release.
     """
     yield inputs
     for kind in ("<i8", "<f8", *(("<i4", ">u2") if inputs.dtype == np.uint16 else ())):

@@ -1,6 +1,6 @@
-"""Lets a language model behind an API be the model of a node: it chooses a class for each text.
+"""Classify texts with a language model behind an OpenAI-compatible API.
 
-The API is that of OpenAI, which Ollama, vLLM, llama.cpp and many others support.
+Ollama, vLLM, llama.cpp and many others support this API.
 """
 
 import json
@@ -19,27 +19,27 @@ from urllib.request import Request, urlopen
 from msgspec import Struct, convert
 
 MODEL_SECONDS = "POQI_MODEL_SECONDS"
-"""Environment variable with the seconds that a node gives its model for one call."""
+"""Environment variable through which a node passes its model's timeout per call, in seconds."""
 
 _SECONDS, _SHARE = 25.0, 0.8
-"""Default time limit in seconds for one call of a node's model, and the share of the limit that all
-questions to the language model may take together."""
+"""Default timeout in seconds for one model call, and the fraction of it that may be spent on API
+requests."""
 
 _AT_ONCE = 8
 """Number of questions that are sent in parallel."""
 
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.5, 8.0
-"""First and longest pause in seconds before a question is sent again.  Each pause is twice as long
-as the one before, unless the API asks for a certain pause."""
+"""Initial and maximum delay in seconds of the exponential backoff between retries.  A
+``Retry-After`` header overrides the delay."""
 
 _ASKED_AGAIN = (408, 429, 500, 502, 503, 504, 529)
-"""HTTP statuses after which a question is sent again, since the API is busy or fails."""
+"""HTTP statuses on which a request is retried."""
 
 _AROUND_A_WORD = " \t\r\n.,:;!*_`\"'()[]"
-"""Characters that a model may write around the name of a class."""
+"""Whitespace and punctuation to strip from a model's answer."""
 
 _THOUGHTS = "</think>"
-"""Text at the end of the reasoning that some models write before their answer."""
+"""Tag that ends the reasoning which some models write before their answer."""
 
 
 class _Part(Struct):
@@ -72,20 +72,19 @@ def choose(
     *,
     seconds: float | None = None,
 ) -> list[str | None]:
-    """Let a language model answer each question with the name of a class.
+    """Ask a language model to answer each question with the name of a class.
 
-    The answer is None if the model says anything else, refuses to answer, or takes too long.
-    Questions are sent again if the API is busy, and without a temperature if the model does not
-    support one.
+    An answer is None if the model says anything else, refuses, or times out.  Requests are retried
+    if the API is busy, or if it rejects the ``temperature`` parameter, which is then left out.
 
     Arguments:
         questions: a question for each input, including the text to classify.
-        classes: the names of the classes; answers can have them in upper or lower case.
+        classes: the names of the classes; answers are matched case-insensitively.
         api: the address, such as ``http://localhost:11434/v1/chat/completions``.
         model: the name of the model at the API.
         key: the API key, which is sent as ``Authorization: Bearer``; None if the API needs none.
-        seconds: the time limit for all questions together; by default most of the time that the
-            node gives its model.
+        seconds: the timeout for all questions together; by default 80 % of the node's model
+            timeout.
 
     Raises:
         LanguageModelError: no question was answered, as the API refuses them or cannot be reached.
@@ -103,7 +102,7 @@ def choose(
 
 
 def _word(answer: str) -> str:
-    """Return an answer in lower case, without the reasoning before it and punctuation around it."""
+    """Normalize an answer: strip leading reasoning and surrounding punctuation, and casefold."""
     return answer.rpartition(_THOUGHTS)[2].strip(_AROUND_A_WORD).casefold()
 
 
@@ -120,7 +119,7 @@ class _Chat:
     def answer(self, question: str) -> str | LanguageModelError:
         """Send a question, and return the answer or the error.
 
-        If the API is busy or cannot be reached, the question is sent again until the time is up.
+        If the API is busy or cannot be reached, the request is retried until the deadline.
         """
         pause = _FIRST_PAUSE
         while True:
@@ -165,7 +164,7 @@ class _Chat:
 
 
 def _retry_after(header: str, otherwise: float) -> float:
-    """Return the seconds that a ``Retry-After`` header asks for; it can also name a date."""
+    """Parse a ``Retry-After`` header (seconds or a date) into seconds; ``otherwise`` if invalid."""
     with suppress(ValueError):
         return max(0.0, float(header))
     with suppress(ValueError):

@@ -1,6 +1,6 @@
-"""Requests that wait for a decision at a node, and how much may wait from one client.
+"""Requests awaiting a decision at a node, and how much one client may queue.
 
-A request has one or several inputs.  The name of the request is a hash of its inputs.
+A request contains one or more inputs, and its *name* is their hash.
 """
 
 from collections import Counter
@@ -15,12 +15,12 @@ from poqi_cluster.node.kept_for_others import KeptForOthers
 from poqi_core.messages.prediction import ABSTAINS
 
 _MOST_BYTES, _LEAST_BYTES = 1 << 26, 1 << 13
-"""Largest total size in bytes of the waiting requests that one node has got from its clients.  A
-request that is smaller than the second number counts as if it had this size."""
+"""Maximum total size in bytes of the waiting requests from one node's clients, and the minimum size
+charged per request."""
 
 
 class BusyError(Exception):
-    """Error for a request that is refused, because too many other requests are already waiting."""
+    """Error for a request that is refused because too many others are already waiting."""
 
 
 class RequestPool:
@@ -39,13 +39,13 @@ class RequestPool:
         """
         self._waiting: dict[bytes, Request] = {}
         self._held: dict[bytes, Request] = {}
-        """Requests above 64 KiB, which must reach enough other nodes before they are decided."""
+        """Requests above 64 KiB, held back from decision until enough peers have received them."""
         self._kept = kept or KeptForOthers()
         self._bytes = Counter[ClientId | int]()
-        """Bytes that waiting requests take: one total for each client, and one for each node that
-        has got requests from clients."""
+        """Bytes of waiting requests, totalled per client (key: ``ClientId``) and per source node
+        (key: node number)."""
         self._inputs = Counter[str]()
-        """Number of waiting inputs by the name of the client, at all nodes together."""
+        """Client name -> number of its waiting inputs, summed over all nodes."""
         self.model_queue = ModelQueue(model, self._waiting, answered)
 
     def __len__(self) -> int:
@@ -58,7 +58,7 @@ class RequestPool:
 
     @property
     def undecided(self) -> int:
-        """The number of requests that wait, whether they can be decided now or not."""
+        """The number of undecided requests, including those held back until peers receive them."""
         return len(self._waiting) + len(self._held)
 
     def __contains__(self, name: object) -> bool:
@@ -78,7 +78,7 @@ class RequestPool:
         """
         if name in self._waiting or name in self._held:
             return False
-        # A client may use as much as is still free, and so at most half of the whole size.
+        # A client's total may not exceed the free space, so it gets about half the limit at most.
         free = _MOST_BYTES - self._bytes[request.source]
         if self._bytes[request.client_id] + _size(request) > free:
             raise BusyError("too many requests of this client wait already; try again later")
@@ -108,10 +108,7 @@ class RequestPool:
         return name in self._held
 
     def arrived(self, name: bytes, peer: int, needed: int) -> bool:
-        """Record that the node number ``peer`` has received a request.
-
-        A long request can be decided once enough other nodes have received it.  ``needed`` is the
-        number of these nodes.
+        """Record that ``peer`` has received a request; release it once ``needed`` peers have.
 
         Returns:
             True if the request is long and can be decided now.
@@ -124,7 +121,7 @@ class RequestPool:
         return name in self._waiting and len(self._waiting[name].frame) > PIECE
 
     def release(self, names: Iterable[bytes]) -> list[bytes]:
-        """Let the nodes decide the named requests; return the names of unknown requests."""
+        """Make the named requests eligible for decision; return the names that are unknown."""
         lacking = []
         for name in names:
             if name not in self._waiting:
@@ -138,7 +135,7 @@ class RequestPool:
         return lacking
 
     def drop_unwanted(self, source: int, wanted: Container[bytes]) -> None:
-        """Take requests from the node ``source`` out of the queue, except the ``wanted`` ones."""
+        """Drop the requests that came from node ``source``, except the ``wanted`` ones."""
         for requests in self._waiting, self._held:
             for name, request in list(requests.items()):
                 if request.source == source and name not in wanted:
@@ -155,15 +152,12 @@ class RequestPool:
         return self._kept.request(name) or self._waiting.get(name) or self._held.get(name)
 
     def frames(self, names: Iterable[bytes]) -> list[ForwardedFrame]:
-        """Return a message to other nodes for each named request that this node knows."""
+        """Return a frame for forwarding each of the named requests, skipping unknown ones."""
         found = map(self.find, names)
         return [ForwardedFrame(one.client, one.frame) for one in found if one is not None]
 
     def in_order(self) -> list[tuple[bytes, Request]]:
-        """Return the requests that can be decided, in the order of the queue.
-
-        Each request comes with its name, a hash of its inputs.
-        """
+        """Return ``(name, request)`` for the requests that can be decided, in queue order."""
         return in_order(self._waiting)
 
     def sources(self, parts: Iterable[BatchPart]) -> list[int]:
@@ -172,11 +166,10 @@ class RequestPool:
         return [request.source for request in known if request is not None]
 
     def labels(self, parts: Sequence[BatchPart], *, must_vote: bool) -> Labels | None:
-        """Return the model's labels for a batch; None if the node should wait for more answers.
+        """Return the model's labels for a batch, or None if the node should wait for the model.
 
-        If ``must_vote`` is True, there is no time to wait, and the result is never None.  Inputs
-        that have no answer yet get the label -1, which does not count as a vote.  If the leader has
-        announced a wrong number of inputs for a request, all inputs of the request get this label.
+        With ``must_vote``, the result is never None: unanswered inputs get -1 (abstain).  So do all
+        inputs of a request for which the leader has announced the wrong number of inputs.
         """
         found: Labels = ()
         for part in parts:
@@ -195,10 +188,9 @@ class RequestPool:
         return self._waiting.get(name)
 
     def decide(self, name: bytes, inputs: int) -> bool:
-        """Record the decision about a request; return False if the nodes must decide it again.
+        """Mark a request as decided; return False if it must be decided again.
 
-        ``inputs`` is the number of inputs that the leader has announced for the request.  If this
-        number is wrong, the request must be decided again.
+        That happens if ``inputs``, the number of inputs that the leader announced, is wrong.
         """
         request = self._waiting.get(name)
         if request is None:
@@ -210,7 +202,7 @@ class RequestPool:
         return True
 
     async def classify(self) -> None:
-        """Let the model answer waiting requests until the task is cancelled."""
+        """Feed waiting requests to the model until the task is cancelled."""
         await self.model_queue.run()
 
 
