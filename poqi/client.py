@@ -1,12 +1,13 @@
-"""Python client of a cluster: it asks nodes for labels, checks proofs, and learns of new members.
+"""Python client of a cluster: request labels, verify proofs, and follow membership changes.
 
     from poqi.client import Cluster
 
     answer = Cluster("lab").classify(images)
     print(answer.labels, answer.nodes)
 
-The first axis of the array ``images`` has the pictures.  The client need not trust any single node:
-it checks that enough nodes have signed the labels.  If a node is slow, the client asks another one.
+The first axis of the array ``images`` indexes the pictures.  The client need not trust any single
+node: it checks that enough nodes have signed the labels.  If a node is slow, the client asks
+another one.
 """
 
 from collections.abc import Mapping, Sequence
@@ -35,7 +36,7 @@ from poqi_cluster.members.valid_changes import MemberChange, next_cluster
 from poqi_cluster.monitoring.metrics import NodeStatus
 
 _CHECK_EVERY = 0.1
-"""Seconds between two checks whether a change of members has taken effect."""
+"""Seconds between checks of whether a membership change has taken effect."""
 
 
 @dataclass(frozen=True)
@@ -43,8 +44,7 @@ class Answer:
     """Labels on which the nodes of a cluster agree, with the proof.
 
     Attributes:
-        labels: the number of each input's label; None if the nodes agree that the input has no
-            label.
+        labels: the label (class number) of each input; None if the nodes agree that it has none.
         names: the name of each input's label.
         nodes: the nodes that signed the answer; at least one of them is honest.
         certificate: the proof.  Anybody can check it later without asking the cluster.
@@ -66,18 +66,18 @@ class Answer:
 
 
 class Cluster:
-    """Client of a cluster.  It must be used by one thread only, so create one for each thread."""
+    """Client of a cluster.  It is not thread-safe, so create one per thread."""
 
     def __init__(
         self, folder: str | Path, token: str | None = None, *, seconds: float = 30.0
     ) -> None:
-        """Read from a folder which nodes the cluster has, and the token for asking them.
+        """Read the cluster's members and the client token from a folder.
 
         Args:
             folder: the folder that ``poqi cluster create`` made, the folder of a node in it, or the
                 file ``cluster.toml``.
             token: the secret that nodes require of clients.  By default it is read from the folder.
-            seconds: the time after which a node that does not answer is given up.
+            seconds: the timeout for a node's response.
 
         Raises:
             ClusterError: the folder or file cannot be read.
@@ -94,13 +94,13 @@ class Cluster:
     def classify(self, inputs: object) -> Answer:
         """Ask the cluster for the label of each input.
 
-        If the client has sent too many requests, this method waits until it may ask again.
-        ``inputs`` is an array whose first axis has the inputs; or a list of pictures opened with
-        Pillow, or of JSON values such as texts.
+        ``inputs`` is an array whose first axis indexes the inputs, a list of Pillow images, or a
+        list of JSON values such as texts.  If the client is over its rate limit, the call waits and
+        retries.
 
         Raises:
-            ClusterError: no node gave an answer with a valid proof.  The message has the reason of
-                each node.
+            ClusterError: the inputs are invalid or too large, or no node gave an answer with a
+                valid proof.  The message lists each node's reason.
             UnreachableError: no node can be reached.
         """
         try:
@@ -144,15 +144,15 @@ class Cluster:
         )
 
     def _is_later(self, said: Mapping[str, object]) -> bool:
-        """Return whether an answer shows that the members have changed since the last request."""
+        """Return whether a node's response comes from a later epoch than this client knows."""
         epoch = said.get("epoch")
         return isinstance(epoch, int) and epoch > self.description.epoch
 
     def _read_again(self) -> bool:
-        """Read the folder again, and return whether an operator has put a new cluster there.
+        """Reread the folder; return True if it describes a newer cluster, which is then adopted.
 
-        If too many nodes were lost, an operator makes a new cluster from the remaining nodes.  They
-        cannot prove that the new cluster continues the old one, so the client trusts the folder.
+        After ``poqi cluster recover``, the nodes cannot prove that the new cluster continues the
+        old one, so the client trusts the folder.
         """
         with suppress(ClusterError):
             found = read_cluster(self._path)
@@ -208,13 +208,13 @@ class Cluster:
         return latest
 
     def change_members(self, change: MemberChange, seconds: float = 30.0) -> bool:
-        """Let the nodes decide a change of members, and return whether it took effect in time.
+        """Submit a membership change, and return whether it took effect within ``seconds``.
 
-        ``change`` needs the approvals of enough operators.  ``seconds`` is the time to wait for the
-        decision.
+        ``change`` needs the approvals of a quorum of operators.
 
         Raises:
-            ClusterError: the nodes refuse the change or have decided another one, or too few run.
+            ClusterError: the nodes refuse the change or have decided another one, or too few are
+                running.
         """
         before = self.description
         wait_for_enough(self.status, before, next_cluster(before, change), self._token)

@@ -1,4 +1,4 @@
-"""Add, remove or replace nodes of a cluster, or give them new keys."""
+"""Add, remove or replace nodes of a cluster, or rotate their keys."""
 
 from collections.abc import Mapping
 from contextlib import nullcontext
@@ -17,11 +17,11 @@ from poqi_cluster.storage.folder_lock import lock_folder
 from poqi_core.protocols.thresholds import most_faults
 
 _STOP_FIRST = "stop it first, or give it new keys with poqi cluster rotate while it runs"
-"""Advice if the node to replace still runs."""
+"""Advice shown if the node to be replaced is still running."""
 
 
 class ChangedNode(NamedTuple):
-    """Node that an operator has added or replaced, or that gets new keys."""
+    """Result of adding or replacing a node, or of rotating its keys."""
 
     number: int
     folder: Path
@@ -34,7 +34,7 @@ class ChangedNode(NamedTuple):
 
 
 class RemovedNode(NamedTuple):
-    """Node that an operator has removed."""
+    """Result of removing a node."""
 
     number: int
     members: int
@@ -44,11 +44,11 @@ class RemovedNode(NamedTuple):
     todo: str
     """What the operator must do next; "" if the cluster has accepted the change."""
     renumbered: Mapping[int, Path]
-    """Folders of the nodes whose number has changed, by their new number."""
+    """New node number -> folder, for the nodes whose number has changed."""
 
 
 def add(folder: Path, host: str | None, model: str | None, faults: int | None) -> ChangedNode:
-    """Create the folder of a new node, and let the cluster accept the node.
+    """Create the folder of a new node, and ask the cluster to accept the node.
 
     Args:
         folder: the folder of the cluster.
@@ -76,17 +76,17 @@ def add(folder: Path, host: str | None, model: str | None, faults: int | None) -
 
 
 def remove(folder: Path, name: str, faults: int | None, *, is_sure: bool) -> RemovedNode:
-    """Let the cluster decide that a node leaves.
+    """Ask the cluster to remove a node.
 
     Args:
         folder: the folder of the cluster.
         name: the number of the node, or the name of its folder.
         faults: the number of lying nodes to tolerate; None for as many as possible.
-        is_sure: True if the operator means the node that has this number now, even if another node
-            had the number before.
+        is_sure: True to skip the check for a number that renumbering has made ambiguous
+            (``--yes``).
 
     Raises:
-        LeftError: the node has left already.
+        LeftError: the node has already left.
         CommandError: an argument is wrong, or the operator may mean another node.
         ClusterError: the nodes refuse the change, or a folder cannot be moved.
     """
@@ -123,7 +123,7 @@ def _has_just_left(operator: Operator, number: int) -> bool:
 
 
 def replace(folder: Path, name: str, host: str | None, model: str | None) -> ChangedNode:
-    """Create the folder of a new node, and let the cluster accept it in place of an old one.
+    """Create the folder of a new node, and ask the cluster to accept it in place of an old one.
 
     Args:
         folder: the folder of the cluster.
@@ -156,7 +156,7 @@ def replace(folder: Path, name: str, host: str | None, model: str | None) -> Cha
 
 
 def rotate(folder: Path, name: str) -> ChangedNode:
-    """Create new keys for a running node, and let the cluster accept them.
+    """Create new keys for a running node, and ask the cluster to accept them.
 
     ``name`` is the number of the node, or the name of its folder.
 
@@ -179,7 +179,10 @@ def rotate(folder: Path, name: str) -> ChangedNode:
 
 
 def _exchange(operator: Operator, before: Member, after: Member) -> str:
-    """Let the cluster put a member in place of another one; return what the operator must do."""
+    """Ask the cluster to replace the member ``before`` with ``after``.
+
+    Returns what the operator must do next; "" if the cluster has accepted the change.
+    """
     members = [after if member == before else member for member in operator.cluster.members]
     return operator.change(members, operator.cluster.faults)
 

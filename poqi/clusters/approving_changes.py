@@ -1,4 +1,4 @@
-"""Let other operators approve a change of members, which they get as a file."""
+"""Approve a membership change that operators pass around as a file."""
 
 from pathlib import Path
 
@@ -18,11 +18,11 @@ from poqi_cluster.members.valid_changes import (
 )
 
 CHANGE_FILE = "change.json"
-"""Name of the file with a change that other operators must approve, in the folder of a cluster."""
+"""Name of the file, in the cluster's folder, with a change that awaits operators' approval."""
 
 
 def write_change(file: Path, change: MemberChange) -> None:
-    """Write a change of members to a file, for other operators to approve.
+    """Write a membership change to a file, for other operators to approve.
 
     Raises:
         ClusterError: the file cannot be written.
@@ -34,7 +34,7 @@ def write_change(file: Path, change: MemberChange) -> None:
 
 
 class ProposedChange:
-    """Change of members that another operator has proposed.
+    """Membership change that another operator has proposed.
 
     Attributes:
         before: the cluster with its current members.
@@ -48,7 +48,7 @@ class ProposedChange:
 
         Raises:
             CommandError: the file cannot be read.
-            ClusterError: a file has errors, or another change came first.
+            ClusterError: a file is invalid, or another change came first.
         """
         self._file, self._own = file, read_node(folder)
         try:

@@ -1,4 +1,4 @@
-"""Let the nodes decide a change of members, and write the new members into all folders.
+"""Submit a membership change, and write the new members into all folders.
 
 If a command is interrupted, the next one for the same cluster brings all folders up to date.
 """
@@ -35,16 +35,16 @@ from poqi_cluster.members.valid_changes import MemberChange, propose_change, rea
 from poqi_cluster.storage.folder_lock import is_running, lock_folder
 
 _TAKING_KEYS = 5.0
-"""Longest time in seconds that a command waits for a running node to use its new keys."""
+"""Timeout in seconds for a running node to switch to its new keys."""
 
 
 class Operator:
-    """Operator of a cluster, who has the folders of some or all nodes on this machine.
+    """Operator's handle on a cluster, with the node folders that are on this machine.
 
     Attributes:
         folder: the folder of the cluster.
-        joined: the folders of nodes that the cluster has accepted late, by the number of the node.
-            The command that added these nodes had already ended.
+        joined: node number -> folder, for nodes that were accepted only after the command that
+            added them had ended.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -68,8 +68,8 @@ class Operator:
             self._client.follow()
         paths = (file.parent for file in sorted(folder.glob(f"*/{NODE_FILE}")))
         self._running = {path for path in paths if is_running(path)}
-        """Folders of the nodes that run on this machine.  Commands leave these folders as they are,
-        because running nodes keep them up to date."""
+        """Folders of the nodes running on this machine.  Commands do not modify them, because
+        running nodes update their own folders."""
         self.joined = self._finish_earlier_changes()
 
     @property
@@ -83,7 +83,7 @@ class Operator:
         return [number for number, status in found if not isinstance(status, str)]
 
     def member(self, number: int) -> Member:
-        """Return the node with a number.
+        """Return the member with the given node ``number``.
 
         Raises:
             CommandError: there is no such node.
@@ -96,17 +96,15 @@ class Operator:
         return members[number]
 
     def nodes(self) -> dict[int, NodeFolder]:
-        """Return the folders of nodes on this machine by number, without damaged ones."""
+        """Return node number -> folder for the members on this machine, except damaged ones."""
         return node_folders(self.folder, self.cluster)
 
     def new_nodes(self) -> dict[Path, NewNode]:
-        """Return the nodes on this machine that were never members of the cluster, by folder."""
+        """Return folder -> node for the nodes on this machine that have never been members."""
         return new_node_folders(self.folder, self.cluster)
 
     def number_of(self, name: str) -> int:
-        """Return the number of a node.
-
-        ``name`` is the number, or the name of the node's folder.
+        """Resolve ``name``, a node's number or the name of its folder, to the node's number.
 
         Raises:
             CommandError: there is no such node.
@@ -127,7 +125,7 @@ class Operator:
         )
 
     def change(self, members: Sequence[Member], faults: int) -> str:
-        """Let the cluster change its members.  All nodes on this machine approve the change.
+        """Propose ``members`` as the new members, with approvals from all nodes on this machine.
 
         ``faults`` is the number of lying nodes that the cluster tolerates afterwards.
 
@@ -136,8 +134,8 @@ class Operator:
 
         Raises:
             CommandError: there would be too few members to tolerate so many lying nodes.
-            ClusterError: the nodes refuse the change; or too few run to decide it, or to decide
-                anything afterwards.
+            ClusterError: the nodes refuse the change; or too few are running to decide it, or to
+                decide anything afterwards.
         """
         try:
             change = propose_change(self.cluster, members, faults)
@@ -205,7 +203,7 @@ class Operator:
             raise ClusterError(f"cannot write {path}: {error.strerror}") from None
 
     def use_next_keys(self, path: Path) -> None:
-        """Let a node use its new keys.  If the node runs, only wait until it uses them by itself.
+        """Switch a stopped node to its new keys, or wait for a running node to do so itself.
 
         Raises:
             ClusterError: a file in its folder is damaged, or cannot be written.
@@ -219,12 +217,10 @@ class Operator:
             sleep(0.1)
 
     def _finish_earlier_changes(self) -> dict[int, Path]:
-        """Write the current members into the folders of nodes that the cluster has accepted lately.
-
-        The command that added these nodes ended before the cluster accepted them.
+        """Finish key rotations and joins that earlier commands left incomplete.
 
         Returns:
-            The folders of these nodes, by number.
+            Node number -> folder, for the nodes that have joined.
         """
         found = {}
         for file in sorted(self.folder.glob(f"*/{NODE_FILE}")):
@@ -240,7 +236,7 @@ class Operator:
 
 
 def _proposed_before(file: Path) -> MemberChange | None:
-    """Read the change that still needs approvals of other operators; None if there is none."""
+    """Read the pending change that awaits other operators' approval; None if there is none."""
     try:
         return read_change(file.read_bytes())
     except (OSError, ClusterError):

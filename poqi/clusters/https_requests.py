@@ -1,4 +1,4 @@
-"""Send a client's requests to nodes: when to ask another one, and the errors if nodes fail."""
+"""Send a client's requests to nodes: when to try another one, and errors if nodes fail."""
 
 import asyncio
 import math
@@ -26,19 +26,19 @@ from poqi_cluster.network.tls import client_context
 from poqi_core.version import __version__
 
 _PATIENCE, _TIMES_SLOWER = 1.0, 4.0
-"""How long a client waits for a node before it also asks the next one: at least this many seconds,
-and at least this many times the usual response time."""
+"""Hedging delay, after which a client also asks the next node: at least ``_PATIENCE`` seconds, and
+at least ``_TIMES_SLOWER`` times the usual response time."""
 
 Document: TypeAlias = Mapping[str, object]
 """JSON object that a node has sent."""
 
 
 class UnreachableError(ClusterError):
-    """No node can be reached, or none answers in time.  It can help to try again later."""
+    """Error raised if no node can be reached or answers in time.  Retrying later may help."""
 
 
 class RateError(UnreachableError):
-    """The client has sent too many requests to a node, and must wait for ``seconds``."""
+    """Error raised if the client has exceeded a node's rate limit, and must wait ``seconds``."""
 
     def __init__(self, message: str, seconds: float) -> None:
         super().__init__(message)
@@ -46,13 +46,12 @@ class RateError(UnreachableError):
 
 
 class NodeRequests:
-    """Requests of one client to the nodes of a cluster, over connections that stay open."""
+    """Sender of one client's requests to the nodes of a cluster, over persistent connections."""
 
     def __init__(self, cluster: ClusterDescription, token: str, seconds: float) -> None:
         """Prepare for requests.
 
-        ``token`` is the secret that nodes require of clients.  ``seconds`` is the time after which
-        a node that does not answer is given up.
+        ``token`` is the client's bearer token.  ``seconds`` is the timeout for a node's response.
         """
         self._cluster, self._token, self._seconds = cluster, token, seconds
         self._context = client_context(cluster)
@@ -61,7 +60,7 @@ class NodeRequests:
         """Moving average of the seconds that a response takes."""
 
     def change_members(self, cluster: ClusterDescription) -> None:
-        """Follow a change of members, and keep the connections to nodes that stay."""
+        """Switch to the members of ``cluster``, keeping the connections to nodes that stay."""
         before = self._cluster.members
         kept = {
             number: self._connections.pop(before.index(member))
@@ -94,13 +93,13 @@ class NodeRequests:
             method: the HTTP method, such as ``GET``.
             path: the path of the URL.
             body: the body of the request.
-            at_once: True to ask all nodes at the same time.  By default one node is asked.  The
-                next node is asked when the caller wants another answer, or if the first node is
-                slow.
-            enough: the number of answers after which slow nodes get only a little more time.
+            at_once: True to ask all nodes at the same time.  By default, the next node is asked
+                only when the caller wants another answer or the previous node is slow.
+            enough: the number of answers after which the timeout for the remaining nodes is cut
+                short.
 
         Yields:
-            The number of a node, and the JSON object that it sent, or the error.
+            ``(node number, JSON object or error)``.
         """
         waiting, running = deque(nodes), dict[int, tuple[_Connection, float]]()
         answers = SimpleQueue[tuple[int, Document | ClusterError]]()
@@ -161,7 +160,7 @@ class NodeRequests:
 
 
 class _Connection(HTTPSConnection):
-    """Encrypted connection to a node.  If the node's name has several addresses, all are tried."""
+    """HTTPS connection to a node, which tries every address of the node's host name."""
 
     def __init__(self, address: str, seconds: float, context: ssl.SSLContext) -> None:
         host, port = host_and_port(address)
@@ -169,7 +168,7 @@ class _Connection(HTTPSConnection):
         self._tls, self._seconds = context, seconds
 
     def connect(self) -> None:
-        """Open the connection, and check that the right node answers.
+        """Connect to the first address that presents the TLS certificate of a cluster member.
 
         Raises:
             OSError: the node answers at none of its addresses.
@@ -195,9 +194,9 @@ class _Connection(HTTPSConnection):
 def _response(
     send: Callable[[], HTTPResponse], connection: _Connection, address: str
 ) -> Document | ClusterError:
-    """Send a request, and return the JSON object in the answer, or the error.
+    """Send a request, and return the response's JSON object or the error.
 
-    The connection may be open already.  ``address`` is the address of the node, for error messages.
+    A stale persistent connection is reopened once.  ``address`` is used in error messages.
     """
     is_new = connection.sock is None
     try:

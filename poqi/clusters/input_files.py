@@ -1,7 +1,10 @@
-"""Read files with inputs for a cluster: pictures, arrays, texts or JSON.
+"""Read input files (pictures, arrays, texts, JSON); refuse a picture that is too large.
 
-Pictures are read as people see them: upright, and in real colours.  A picture with transparent
+Pictures are read as a viewer shows them: upright and in real colours.  A picture with transparent
 parts is refused, because its colours depend on the background.
+
+A picture file is refused here, before decoding, if it has more pixels than :data:`.MOST_BYTES`.
+:func:`.inputs_of` then applies the same limit to the decoded bytes.
 """
 
 import json
@@ -21,29 +24,26 @@ if TYPE_CHECKING:
     from PIL.Image import Image as Picture
 
 _AS_THEY_ARE = ("L", "LA", "RGB", "RGBA", "I", "I;16", "I;16B", "I;16L", "I;16N", "F")
-"""Colour modes of the package Pillow in which pixels stay as they are.  All others become grey or
-RGB."""
+"""Pillow colour modes that need no conversion.  All others become grey or RGB."""
 
 _OF_16_BITS = ("PNG", "PPM")
-"""Picture formats that store a grey pixel in at most 16 bits.  The package Pillow may return 32
-bits for such a pixel."""
+"""Picture formats with at most 16 bits per grey pixel, which Pillow may return as 32 bits."""
 
 _TRANSPARENT = ("LA", "PA", "La", "RGBA", "RGBa")
 
 _WITH_A_COVER = ("MPO", "PSD")
-"""Picture formats with several pictures in a file.  Only the first one is read, because other
-programs show only this one."""
+"""Multi-frame picture formats of which only the first frame is read, as in most viewers."""
 
 
 def load_inputs(path: str | Path) -> Inputs:
     """Read the inputs in a file.
 
     Args:
-        path: a picture; an array whose first axis has the inputs (``.npy``); a text on each line
-            (``.txt``); a JSON value on each line (``.jsonl``); or a JSON list (``.json``).
+        path: a picture; an array whose first axis indexes the inputs (``.npy``); a text on each
+            line (``.txt``); a JSON value on each line (``.jsonl``); or a JSON list (``.json``).
 
     Raises:
-        ClusterError: the file cannot be read, or has no inputs.
+        ClusterError: the file cannot be read, or its inputs are missing, invalid or too large.
     """
     path = Path(path)
     try:
@@ -95,7 +95,7 @@ def _document(path: Path) -> object:
 
 
 def _picture(path: Path) -> Inputs:
-    """Read a picture file, and return an array of inputs with only this picture."""
+    """Read a picture file as a batch of one input."""
     return _pixels(path)[None]
 
 
@@ -106,8 +106,7 @@ _READERS: dict[str, Callable[[Path], object]] = {
     ".jsonl": _values,
     ".ndjson": _values,
 }
-"""Function that reads each type of file, by the file name extension.  Files with other extensions
-are read as pictures."""
+"""File extension -> reader function.  Files with other extensions are read as pictures."""
 
 
 def _pixels(path: Path) -> Inputs:
@@ -139,7 +138,7 @@ def _pixels(path: Path) -> Inputs:
 
 
 def with_pixels(inputs: object) -> object:
-    """Convert pictures that were opened with the package Pillow to arrays of pixels.
+    """Convert any Pillow images among ``inputs`` to arrays of pixels.
 
     Raises:
         ValueError: a picture has transparent parts, so its colours depend on the background.
@@ -162,7 +161,7 @@ def _pixels_of(image: "Picture") -> Inputs:
 
 
 def _as_seen(image: "Picture") -> "Picture":
-    """Convert a picture to the colours that people see: grey, or red, green and blue.
+    """Convert a picture to the colours that a viewer shows, resolving a palette or CMYK to RGB.
 
     Raises:
         ValueError: parts of the picture are transparent, so its colours depend on the background.

@@ -1,4 +1,4 @@
-"""Choose the machine, ports, model and keys of a new node in a cluster, and create its folder."""
+"""Choose a new node's machine, ports, model and keys, and create its folder."""
 
 import shutil
 from pathlib import Path
@@ -39,13 +39,13 @@ def only_host(cluster: ClusterDescription) -> str:
 
 
 def model_of(operator: Operator, number: int) -> str:
-    """Return the model that a node runs.
+    """Return the model of node ``number``, or infer it if the node has no folder here.
 
-    If the folder of the node is lost, the node is assumed to have the same model as the other
-    nodes.
+    The inferred model is the one that all other nodes share.  If they run different example models,
+    it is the least used of those.
 
     Raises:
-        CommandError: the other nodes have different models.
+        CommandError: the model cannot be inferred.
     """
     nodes = operator.nodes()
     new = {_number(operator, node): node.file.model for node in operator.new_nodes().values()}
@@ -86,7 +86,7 @@ def create_node(operator: Operator, number: int, host: str, model: str) -> tuple
             return path, node.member
     try:
         new = _new_node(operator, number, host, model)
-    except ClusterError as error:  # A wrong host is refused before folders move.
+    except ClusterError as error:  # Refuse an invalid host before any folder is moved.
         raise CommandError(str(error)) from None
     for path in waiting:
         with lock_folder(path):

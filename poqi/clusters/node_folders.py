@@ -1,4 +1,4 @@
-"""Folders of nodes on this machine: which can be started, and where those of removed nodes go."""
+"""Node folders on this machine: which can be started, and where removed ones go."""
 
 from collections.abc import Mapping
 from contextlib import suppress
@@ -14,21 +14,20 @@ from poqi_cluster.members.node_folder import NODE_FILE, NodeFolder, read_node
 from poqi_cluster.storage.folder_lock import is_running, lock_folder
 
 NEW = ".new"
-"""Ending of the folder name of a new node that will replace an old one.  When the old node is gone,
-the new folder gets the name without this ending."""
+"""Suffix of the folder of a replacement node, dropped once the old node is gone."""
 
 _REMOVED = "replaced"
 """Name of the folder to which the folders of removed nodes are moved, so that no command starts
 them."""
 
 _STOPPING = 5.0
-"""Seconds that a command waits until a removed node has stopped."""
+"""Timeout in seconds for a removed node to stop."""
 
 
 def node_folders(folder: Path, cluster: ClusterDescription) -> dict[int, NodeFolder]:
-    """Return the folders of nodes on this machine by number, without damaged ones.
+    """Return node number -> folder for the members on this machine, except damaged ones.
 
-    ``folder`` is the folder of the cluster, which has the folders of nodes.
+    ``folder`` is the cluster's folder.
     """
     found = {}
     for file in sorted(folder.glob(f"*/{NODE_FILE}")):
@@ -41,9 +40,9 @@ def node_folders(folder: Path, cluster: ClusterDescription) -> dict[int, NodeFol
 
 
 def new_node_folders(folder: Path, cluster: ClusterDescription) -> dict[Path, NewNode]:
-    """Return the nodes on this machine that were never members of the cluster, by folder.
+    """Return folder -> node for the nodes on this machine that have never been members.
 
-    ``folder`` is the folder of the cluster, which has the folders of nodes.
+    ``folder`` is the cluster's folder.
     """
     found = {}
     for file in sorted(folder.glob(f"*/{NODE_FILE}")):
@@ -68,10 +67,10 @@ def folder_of(number: int, folder: Path, nodes: Mapping[int, NodeFolder]) -> Pat
 
 
 def check_number(number: int, nodes: Mapping[int, NodeFolder]) -> None:
-    """Refuse a number that can mean two nodes: one by its number, one by the name of its folder.
+    """Refuse an ambiguous node number, such as 2 if the folder ``node2`` now holds node 1.
 
     Raises:
-        CommandError: the number can mean two nodes.
+        CommandError: the number is ambiguous.
     """
     for other, node in nodes.items():
         if other != number and node.path.name == f"node{number}":
@@ -92,7 +91,7 @@ def folders_to_start(folder: Path) -> list[Path]:
 
 
 def how_to_start(folder: Path) -> str:
-    """Return a line with the command that starts a node; "" if the node runs already."""
+    """Return a line with the command that starts a node; "" if the node is already running."""
     return "" if is_running(folder) else f"start it: poqi cluster start {folder}\n"
 
 

@@ -1,4 +1,4 @@
-"""Make a new cluster from the remaining nodes of a cluster that can no longer decide.
+"""Recover from a lost quorum: make a new cluster from the remaining nodes.
 
 Nothing can prove that the new cluster continues the old one, so the operator has to tell all
 clients.
@@ -36,15 +36,15 @@ from poqi_core.protocols.thresholds import most_faults
 
 
 class Recovered(NamedTuple):
-    """New cluster that was made from the remaining nodes of an old one."""
+    """Result of a recovery: the new cluster, and the folders of its nodes."""
 
     cluster: ClusterDescription
     sample: int
     """Number of the sample that the new cluster decides next."""
     stay: Mapping[int, Path]
-    """Folders of the nodes that keep their keys, by number."""
+    """Node number -> folder, for the nodes that keep their keys."""
     new: Mapping[int, Path]
-    """Folders of the nodes that take the places of lost ones, by number."""
+    """Node number -> folder, for the nodes that replace lost ones."""
 
 
 def recover(folder: Path, model: str | None, without: Collection[int]) -> Recovered:
@@ -53,12 +53,12 @@ def recover(folder: Path, model: str | None, without: Collection[int]) -> Recove
     If this function is interrupted, it can be called again.
 
     Args:
-        folder: the folder of the cluster, which has the folders of the remaining nodes.
+        folder: the folder of the cluster, which contains the folders of the remaining nodes.
         model: the model of nodes that replace lost ones; None for that of the other nodes.
         without: the numbers of lost nodes that are not replaced.
 
     Raises:
-        CommandError: enough nodes remain for the old cluster to go on; or nodes still run; or a
+        CommandError: enough nodes remain for the old cluster to continue; or nodes still run; or a
             number in ``without`` is wrong.
         ClusterError: a folder cannot be read or written.
     """
@@ -99,7 +99,7 @@ def recover(folder: Path, model: str | None, without: Collection[int]) -> Recove
 
 
 def _last_state(folder: NodeFolder) -> StateFrame:
-    """Return the state of the protocol in which a stopped node began its last batch.
+    """Return the protocol state in which a stopped node began its last batch.
 
     Raises:
         RunsError: the node runs.
@@ -120,8 +120,8 @@ def _new_epochs(
 ) -> Epochs:
     """Return the ``epochs.json`` of a new cluster that replaces a cluster with too few nodes.
 
-    ``state`` is the state of the protocol in which the new cluster begins.  ``epochs`` is the
-    ``epochs.json`` of the old cluster, with which its certificates can be checked.
+    ``state`` is the protocol state in which the new cluster begins.  ``epochs`` is the old
+    cluster's ``epochs.json``, kept so that old certificates can be verified.
     """
     # All signatures cover the identity, so a node that still runs in the old cluster cannot sign
     # anything for the new one.
@@ -159,7 +159,7 @@ def _share_latest(folder: Path) -> None:
 def _check_that_a_quorum_is_lost(operator: Operator, left: Collection[int]) -> None:
     """Refuse to make a new cluster while the old one can still decide.
 
-    ``left`` has the numbers of the remaining nodes, whose folders have a journal.
+    ``left`` contains the numbers of the remaining nodes, whose folders have a journal.
 
     Raises:
         CommandError: enough nodes remain, or a node still runs elsewhere.

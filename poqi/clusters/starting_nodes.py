@@ -1,6 +1,6 @@
-"""Start nodes, share processor cores among them, and end them on Ctrl-C or a closed terminal.
+"""Start nodes, share processor cores among them, and stop on Ctrl-C or a closed terminal.
 
-The signal SIGHUP makes a node read its settings again.
+SIGHUP makes a node reload its settings.
 """
 
 import asyncio
@@ -41,14 +41,14 @@ LOG = logging.getLogger("poqi.cluster")
 """Log of the node."""
 
 _CHECK_EVERY = 0.2
-"""Seconds between two checks whether the started nodes still run."""
+"""Seconds between checks that the started nodes are still running."""
 
 
 class StartOptions(NamedTuple):
     """Settings with which nodes are started."""
 
     model_seconds: float
-    """Time limit in seconds for one call of a model."""
+    """Timeout in seconds for one call of a model."""
     listen: str
     """Address at which the node listens; "" for the address in its settings."""
     log_in_json: bool
@@ -60,7 +60,7 @@ def start(folder: Path, options: StartOptions) -> Exit:
     ``folder`` is the folder of the node or of the cluster.
 
     Raises:
-        CommandError: the folder or the address cannot be used, or the nodes run already.
+        CommandError: the folder or the address cannot be used, or the nodes are already running.
     """
     port = _port_of(options.listen)
     if (folder / NODE_FILE).is_file():
@@ -115,7 +115,7 @@ def update_members(folder: Path) -> None:
 
 def _run_node(folder: Path, options: StartOptions) -> Exit:
     """Run a node in this process until it is stopped."""
-    import uvloop  # Imported late: on Windows, which lacks it, earlier imports fail with advice.
+    import uvloop  # Lazy import: on Windows, an earlier import must fail first, with advice.
 
     allow_connections()
     log = NodeLog(in_json=options.log_in_json)
@@ -141,10 +141,10 @@ def _run_node(folder: Path, options: StartOptions) -> Exit:
 
 
 def _own_folder(folder: Path, listen: str) -> tuple[NodeFolder, bool]:
-    """Read the folder of a node.
+    """Update and read a node's folder.
 
     Returns:
-        The folder, and whether the cluster has yet to accept the node.
+        ``(folder, joins)``; ``joins`` is True if the cluster has not accepted the node yet.
     """
     try:
         update_members(folder)
@@ -167,8 +167,8 @@ async def _run_until_signal(
 ) -> None:
     """Run a node until a signal stops it.
 
-    ``begin`` creates the node.  If the node is new, ``wait`` first waits until the cluster accepts
-    it; otherwise ``wait`` is None.
+    ``begin`` creates the node.  ``wait``, given only for a new node, first waits until the cluster
+    accepts it.
     """
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
     assert task is not None
@@ -184,7 +184,7 @@ async def _run_until_signal(
 
     loop.add_signal_handler(signal.SIGHUP, reload)
     for wish in (signal.SIGINT, signal.SIGTERM):
-        # If Ctrl-C is pressed twice, the node must still end in good order.
+        # If Ctrl-C is pressed twice, cancel only once, so that the shutdown stays clean.
         loop.add_signal_handler(wish, lambda: task.cancelling() or task.cancel())
     with suppress(asyncio.CancelledError):
         if wait is not None:
@@ -219,9 +219,9 @@ async def _serve(service: Service, log: NodeLog) -> None:
 
 
 def _run_all(nodes: list[Path], options: StartOptions) -> Exit:
-    """Run each node in a process of its own, and return when all have ended.
+    """Run each node in its own subprocess, and return when all have exited.
 
-    The nodes end if this process ends.
+    SIGINT and SIGTERM stop all nodes, and SIGHUP is passed on to them.
     """
     values = {
         "--model-seconds": str(options.model_seconds),

@@ -1,4 +1,4 @@
-"""How long commands wait until nodes have loaded models, or can be reached to change members."""
+"""How long commands wait for nodes to load models, or to be reachable for a membership change."""
 
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -15,13 +15,13 @@ from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_cluster.network.listening_address import host_and_port
 
 LOADING = 60.0
-"""Default number of seconds for which a request is repeated while nodes load their models."""
+"""Default number of seconds for which a request is retried while nodes load their models."""
 
 _CONNECTING = 6.0
-"""Seconds that nodes have to connect with each other after a start or a change of members."""
+"""Seconds allowed for nodes to connect to each other after a start or a membership change."""
 
 _CHECK_EVERY = 0.5
-"""Seconds between two requests to nodes that do not answer yet."""
+"""Seconds between retries while nodes do not answer."""
 
 _PATIENCE = 3.0
 """Seconds after which a new node that does not answer counts as not running."""
@@ -33,7 +33,7 @@ Returned = TypeVar("Returned")
 def wait_for_answer(
     ask: Callable[[], Returned], seconds: float, waits: Callable[[], object]
 ) -> Returned:
-    """Ask the nodes for something, again and again as long as none can be reached.
+    """Call ``ask``, retrying for as long as no node can be reached.
 
     Args:
         ask: asks the nodes, and returns their answer.
@@ -62,15 +62,15 @@ def wait_for_enough(
     after: ClusterDescription,
     token: str,
 ) -> None:
-    """Wait until enough nodes run to decide a change of members, and to decide anything afterwards.
+    """Wait until enough nodes are running to decide a membership change and continue after it.
 
     ``status`` returns the status of each node, or the reason why it did not answer.  ``token`` is
-    the secret that nodes require of clients.
+    the client's bearer token.
 
     Raises:
         TooFewAfterwardsError: too few nodes would run after the change.  The message says what to
             do.
-        ClusterError: too few nodes run to decide the change.  The message says what to do.
+        ClusterError: too few nodes are running to decide the change.  The message says what to do.
     """
     ends = monotonic() + _CONNECTING
     while True:
@@ -84,10 +84,10 @@ def wait_for_enough(
 
 
 def able_to_decide(found: Sequence[NodeStatus | str], faults: int) -> set[int]:
-    """Return the running nodes that can vote on a change of members.  Nodes of PoQI 0.1 cannot.
+    """Return the running nodes that can vote on a membership change (PoQI 0.1 nodes cannot).
 
-    ``found`` has the status of each node, or the reason why it did not answer.  ``faults`` is the
-    number of nodes whose status may be a lie.
+    ``found`` contains the status of each node, or the reason why it did not answer.  ``faults`` is
+    the number of nodes whose status may be a lie.
     """
     return _running(found, faults) - {one.node for one in _answering(found) if one.epoch is None}
 
@@ -98,7 +98,7 @@ def _problem(
     after: ClusterDescription,
     token: str,
 ) -> ClusterError | None:
-    """Return the reason why too few nodes run for a change of members; None if enough run."""
+    """Return an error if too few nodes are running for a membership change, else None."""
     if problem := too_few_to_decide(able_to_decide(found, before.faults), before):
         return problem
     waiting = {one.next_key for one in _answering(found)}
@@ -115,9 +115,10 @@ def _answering(found: Sequence[NodeStatus | str]) -> list[NodeStatus]:
 
 
 def _running(found: Sequence[NodeStatus | str], faults: int) -> set[int]:
-    """Return the nodes that run, including those that answer only other nodes and not this client.
+    """Return the nodes that are running and connected, judging by the statuses ``found``.
 
-    ``faults`` is the number of nodes whose status may be a lie.
+    A node counts if it reports a connected peer, or if more than ``faults`` nodes report a
+    connection to it, so that at least one report is honest.
     """
     answering = _answering(found)
     if len(found) == 1:
