@@ -1,19 +1,19 @@
-"""Check the published protocol one view (one primary's turn) at a time: engine ``composed``.
+"""The ``composed`` engine: check the published protocol one view at a time.
 
-No step in a view depends on a message of another view.  So the engine explores each view by itself,
-and then joins views into runs.  The files build on each other:
+A view is one primary's turn.  No step in a view depends on a message of another view, so the engine
+explores each view separately and then composes the views into runs.  The modules build on each
+other:
 
-- ``one_node_in_a_view.py`` finds out from the protocol's code what one node can do in a view.
-- ``all_nodes_in_a_view.py`` explores a view with all its nodes, and lists how the view can end.  It
-  does not say which node does what, only how many nodes with the same prediction do it.
-- ``numbered_nodes.py`` says which node does what.
-- ``one_sample_search.py`` and ``several_samples_search.py`` join views into runs.
-- ``node_between_views.py`` says what a node carries from one view into the next, if there are
-  several samples, and which differences between two nodes the search can ignore.
+- ``one_node_in_a_view.py`` derives the automaton of one node in one view from the protocol's code.
+- ``all_nodes_in_a_view.py`` explores a view with all its nodes, and lists how the view can end.
+  Nodes with the same prediction are anonymous there, and only counted (symmetry reduction).
+- ``numbered_nodes.py`` assigns node numbers to the anonymous nodes.
+- ``one_sample_search.py`` and ``several_samples_search.py`` compose views into runs.
+- ``node_between_views.py`` tracks what a node carries into the next view in runs with several
+  samples.
 - ``blocked_nodes.py`` finds nodes that never leave a view.
 - ``composed_engine.py`` checks the properties.
-- ``counterexample_from_views.py`` turns the views of a run into a counterexample, event by event.
+- ``counterexample_from_views.py`` expands the views of a run into single events.
 
-Sections 11 to 18 of ``docs/reductions.md`` say why the results are exact, and when this engine can
-be used.
+Sections 11 to 18 of ``docs/reductions.md`` explain when the engine applies and why it is exact.
 """

@@ -1,10 +1,11 @@
-"""Explore one view with all its nodes; those that predict the same label are only counted.
+"""Explore one view with all its nodes, using symmetry among equal predictions.
 
-Honest nodes that predict the same label behave alike in a view, so they form a *group*.  For each
-group, the search only stores how many nodes are in which state.  Three rules keep the search small:
+Honest nodes that predict the same label are interchangeable within a view, and form a *group*.  The
+search stores only how many nodes of each group are in each state (symmetry reduction).  Three more
+rules keep it small:
 
-- If a step rules out no other step, the search takes it at once.
-- If no other node reacts when a node leaves the view, the search puts off this step to the end.
+- A step that rules out no other step is taken immediately.
+- A step that leaves the view is deferred to the end, unless another node reacts to it.
 - Messages of faulty nodes can always arrive, so they are not part of the state.
 """
 
@@ -34,14 +35,13 @@ class MissingPrimary(Enum):
 
 
 class Group(NamedTuple):
-    """Honest nodes that behave alike in a view, so that only their number matters.
+    """The traits shared by honest nodes that are interchangeable within a view.
 
     Attributes:
-        label: the label that the networks of these nodes predict.
-        classified: True if their networks had answered before the view began.
-        remembers_proposal: True if these nodes must remember the label that the primary proposes.
-            A node needs that label later if the sample becomes a conflict sample and another sample
-            follows.
+        label: the label that the nodes predict.
+        classified: True if they classified the sample before the view began.
+        remembers_proposal: True if they must remember the primary's proposed label, which they need
+            if the sample becomes a conflict sample and another sample follows.
     """
 
     label: Label
@@ -50,16 +50,13 @@ class Group(NamedTuple):
 
 
 class Participants(NamedTuple):
-    """The nodes of a view.  Two views with equal participants can end in the same ways.
-
-    Honest nodes that behave alike, such as all that predict label A, form a :class:`Group`.
+    """The nodes of a view, counted by group.  Views with equal participants behave identically.
 
     Attributes:
-        primary: an honest primary as a group of its own, or the reason why no honest primary takes
-            part in the view.
-        groups: the groups of all other honest nodes that have entered the view, with their sizes.
-        byzantine: the number of faulty nodes, without the primary.
-        labels: the number of different labels that faulty nodes can send.
+        primary: the group of the honest primary, or the reason why the view has none.
+        groups: ``(group, size)`` for the honest validators that have entered the view.
+        byzantine: the number of faulty nodes, excluding the primary.
+        labels: the number of distinct labels that faulty nodes can send.
     """
 
     primary: Group | MissingPrimary
@@ -69,24 +66,23 @@ class Participants(NamedTuple):
 
 
 Options: TypeAlias = frozenset[Leave | None]
-"""The ways in which one node can leave a view; None stands for staying in the view for ever."""
+"""The ways in which one node can leave a view; None stands for staying in the view forever."""
 
 State: TypeAlias = tuple[tuple[int, ...], ...]
-"""The state of a view: the states of its honest nodes, in one tuple for the primary and one for
-each group of nodes that behave alike.
+"""The state of a view: one tuple of node states for the primary, and one for each group.
 
-Example: in ``((4,), (2, 2, 7))`` the primary is in state 4.  Of three other nodes, which all
+Example: in ``((4,), (2, 2, 7))`` the primary is in state 4.  Of the three validators, which all
 predict the same label, two are in state 2 and one is in state 7.  The first tuple is empty if no
-honest primary takes part in the view.
+honest primary takes part.
 """
 
 
 class ViewMove(NamedTuple):
-    """A step of one node in a view.
+    """A step of one anonymous node in a view.
 
-    ``group_index`` is 0 for a step of the primary.  The other honest nodes are grouped by the label
-    that they predict, and their groups are numbered from 1.  ``node_state`` is the state of the
-    node before the step, as an index of :attr:`.Role.states`.
+    Attributes:
+        group_index: 0 for the primary; the groups of interchangeable validators count from 1.
+        node_state: the node's state before the step, as an index into :attr:`.Role.states`.
     """
 
     group_index: int
@@ -95,12 +91,12 @@ class ViewMove(NamedTuple):
 
 
 class ViewResult(NamedTuple):
-    """A possible end of a view: the state of its nodes once no more messages are sent in it.
+    """A possible end of a view, after which no more messages are sent in it.
 
     Attributes:
-        options: for each node in ``state``, the ways in which the node can leave the view; a single
-            way if it has left.
-        state: the states of the honest nodes, in the form of :data:`State`.
+        options: for each node in ``state``, its ways to leave the view; just one if it has already
+            left.
+        state: the states of the honest nodes, by group.
     """
 
     options: tuple[tuple[Options, ...], ...]
@@ -108,12 +104,12 @@ class ViewResult(NamedTuple):
 
 
 def _rank(options: Options) -> tuple[int, list[str]]:
-    """Return a sort key for nodes: those with the fewest ways to leave the view come first."""
+    """Return a sort key that puts nodes with the fewest ways to leave the view first."""
     return len(options), sorted(map(repr, options))
 
 
 class _Effect(Enum):
-    """How a step changes what its node can do.  The search treats each kind of step differently."""
+    """How a step changes what its node can do later, which determines how the search treats it."""
 
     GAINS = "the node can do more afterwards: taken at once"
     LOSES = "the node can do less afterwards: never taken"
@@ -122,14 +118,14 @@ class _Effect(Enum):
 
 
 class _GuardedMove(NamedTuple):
-    """A step, with its condition in a form that is quick to test.
+    """A step with its guard precomputed for fast evaluation.
 
     Attributes:
-        sent: the number of the message that must have been sent; None if the step needs no message.
-        at_least: how many nodes must have sent the message.  The node itself counts if it has sent
-            the message.
+        sent: the number of the required message; None if the step needs no message.
+        at_least: the minimum number of validators that must have sent the message, including the
+            node itself if it has.
         forged: True if faulty nodes can send the message.
-        from_primary: True if the primary must have sent the message, too.
+        from_primary: True if the primary must have sent the message too.
     """
 
     move: ViewMove
@@ -141,11 +137,11 @@ class _GuardedMove(NamedTuple):
 
 
 class _Explored(NamedTuple):
-    """The result of a search that begins in one state of a view.
+    """The result of exploring a view from one start state.
 
     Attributes:
-        results: the ways in which the view can end.
-        came_from: for each state, the state before it and the steps between the two.
+        results: the possible ends of the view.
+        came_from: state -> ``(predecessor, steps from the predecessor)``.
     """
 
     results: tuple[ViewResult, ...]
@@ -153,14 +149,13 @@ class _Explored(NamedTuple):
 
 
 class ExploredView:
-    """An explored view, with the ways in which it can end and the steps that lead to each end."""
+    """An explored view: its possible ends, and the steps that lead to each."""
 
     def __init__(self, participants: Participants, roles: tuple[Role | None, ...]) -> None:
         """Explore a view.
 
-        ``roles`` says what the nodes can do.  The first entry is for the primary; it is None if no
-        honest primary takes part in the view.  Each other entry is for a group of nodes that behave
-        alike.
+        ``roles`` contains the automaton of the primary (None if no honest primary takes part), then
+        one for each group of validators.
         """
         self.participants = participants
         self._roles = roles
@@ -189,10 +184,10 @@ class ExploredView:
         self._begin()
 
     def restarted_with(self, participants: Participants) -> "ExploredView":
-        """Return a copy of this view that begins with ``participants``.
+        """Return a copy of this view, explored from the start state of ``participants``.
 
-        ``participants`` must have the same nodes as this view: only :attr:`Group.classified` may
-        differ.  States that were explored already are not explored again.
+        ``participants`` may differ from this view's only in :attr:`Group.classified`.  The copy
+        shares the cache of earlier explorations.
         """
         other = copy(self)
         other.participants = participants
@@ -200,7 +195,7 @@ class ExploredView:
         return other
 
     def _begin(self) -> None:
-        """Find the state in which ``self.participants`` enter the view, and explore from there."""
+        """Compute the start state of ``self.participants``, and explore the view from there."""
         groups = ((self.participants.primary, 1), *self.participants.groups)
         self.start: State = tuple(
             (role.classified if group.classified else 0,) * count
@@ -214,20 +209,20 @@ class ExploredView:
         self.results, self._came_from = self._explored[first]
 
     def leave(self, group_index: int, node_state: int) -> Leave | None:
-        """Return how a node has left the view; None if the node is still there.
+        """Return how a node in ``node_state`` has left the view; None if it has not.
 
-        ``group_index`` is the node's group, as in :class:`ViewMove`; 0 for the primary.
-        ``node_state`` is the state of the node, as an index of :attr:`.Role.states`.
+        ``group_index`` is the node's group (0 for the primary), and ``node_state`` is an index into
+        :attr:`.Role.states`.
         """
         role = self._roles[group_index]
         assert role is not None
         return role.states[node_state].leave
 
     def exits(self, group_index: int, node_state: int, leave: Leave) -> Iterator[RoleEdge]:
-        """Yield the transitions by which a node can leave the view as described by ``leave``.
+        """Yield the transitions from ``node_state`` that leave the view as described by ``leave``.
 
-        ``group_index`` is the node's group, as in :class:`ViewMove`; 0 for the primary.
-        ``node_state`` is the state of the node, as an index of :attr:`.Role.states`.
+        ``group_index`` is the node's group (0 for the primary), and ``node_state`` is an index into
+        :attr:`.Role.states`.
         """
         role = self._roles[group_index]
         assert role is not None
@@ -279,10 +274,10 @@ class ExploredView:
         return _Explored(tuple(reversed(results.values())), came_from)
 
     def enabled(self, state: State, *, byzantine: bool = True) -> Iterator[ViewMove]:
-        """Yield the steps that are possible in ``state``.
+        """Yield the steps that are enabled in ``state``.
 
-        If several nodes predict the same label and are in the same state, their step is yielded
-        once.  If ``byzantine`` is False, faulty nodes send nothing.
+        A step shared by several nodes of a group is yielded once.  If ``byzantine`` is False,
+        faulty nodes send nothing.
         """
         return (guarded.move for guarded in self._enabled_moves(state, byzantine=byzantine))
 
@@ -321,10 +316,7 @@ class ExploredView:
         return tuple(guarded_moves)
 
     def _effect(self, role: Role, node_state: int, edge: RoleEdge) -> _Effect:
-        """Return how a transition changes what a node can do in the view.
-
-        The node can do more, less or something else than before, or it has left the view.
-        """
+        """Classify ``edge`` by how it changes what its node can do later (:class:`_Effect`)."""
         if edge.leave is not None:
             news = role.states[edge.target].sent - role.states[node_state].sent
             return _Effect.CHOOSES if news & self._heeded else _Effect.ENDS
@@ -334,7 +326,7 @@ class ExploredView:
         return _Effect.GAINS if gains else _Effect.CHOOSES
 
     def _enabled_moves(self, state: State, *, byzantine: bool = True) -> Iterator[_GuardedMove]:
-        """Yield the steps that are possible, because enough nodes have sent the needed message.
+        """Yield the steps whose guards hold in ``state``.
 
         If ``byzantine`` is False, faulty nodes send nothing.
         """
@@ -362,9 +354,9 @@ class ExploredView:
     def _take_gaining_moves(
         self, state: State, moves: tuple[ViewMove, ...]
     ) -> tuple[State, tuple[ViewMove, ...]]:
-        """Take all steps after which a node can still do everything that it could do before.
+        """Keep taking steps that rule out no later step, until none is enabled.
 
-        Return the new state, and ``moves`` followed by these steps.
+        Return the resulting state, and ``moves`` extended by the steps taken.
         """
         while True:
             check_budget()
@@ -384,10 +376,7 @@ class ExploredView:
     def _options(
         self, state: State, guarded_moves: list[_GuardedMove]
     ) -> tuple[tuple[Options, ...], ...]:
-        """Return how each node can leave the view if no more messages are sent.
-
-        The nodes are in the same order as in ``state``.
-        """
+        """Return each node's ways to leave the view from ``state`` if no more messages are sent."""
         ends: dict[tuple[int, int], set[Leave | None]] = {}
         for guarded in guarded_moves:
             if guarded.effect is _Effect.ENDS:
@@ -405,13 +394,10 @@ class ExploredView:
 
 
 class ExploredViews:
-    """The explored views of one configuration.  A view is explored when it is first needed."""
+    """A cache of the views of one configuration, each explored on first use."""
 
     def __init__(self, config: Config, labels: int) -> None:
-        """Create an empty collection of explored views.
-
-        ``labels`` is the number of different labels that messages can contain.
-        """
+        """Create an empty cache.  ``labels`` is the number of labels that messages can contain."""
         self._config = config
         self._labels = labels
         self._roles: dict[tuple[Label, bool, bool], Role] = {}
@@ -419,7 +405,7 @@ class ExploredViews:
         self._by_nodes: dict[Participants, ExploredView] = {}
 
     def of(self, participants: Participants) -> ExploredView:
-        """Return the view with these ``participants``, and explore it if it is new."""
+        """Return the view with these ``participants``, exploring it if it is not cached."""
         known = self._known.get(participants)
         if known is None:
             primary = participants.primary
@@ -431,8 +417,8 @@ class ExploredViews:
             groups = (
                 (group._replace(classified=True), many) for group, many in participants.groups
             )
-            # The same nodes have the same states, whichever of their networks have answered before
-            # the view.  Only the first state differs.
+            # Views that differ only in ``classified`` differ only in their start state, so they can
+            # share one set of tables.
             alike = participants._replace(primary=leader, groups=tuple(groups))
             other = self._by_nodes.get(alike)
             known = self._new(participants) if other is None else other.restarted_with(participants)
@@ -446,10 +432,10 @@ class ExploredViews:
         return ExploredView(participants, (leader, *validators))
 
     def role(self, group: Group, *, is_primary: bool) -> Role:
-        """Return what a node of ``group`` can do in a view, as the primary or as a validator.
+        """Return the automaton of a node of ``group``, as the primary or as a validator.
 
         Raises:
-            QuestionError: the engine ``composed`` cannot be used with these readings.
+            QuestionError: the ``composed`` engine cannot be used with these readings.
         """
         key = group.label, group.remembers_proposal, is_primary
         if key not in self._roles:
@@ -463,10 +449,9 @@ class ExploredViews:
         return self._roles[key]
 
     def _tabulated(self, *, is_primary: bool, remembers_proposal: bool) -> Role:
-        """Compute what a node that predicts label 0 can do in a view.
+        """Compute the automaton for prediction 0, from which those for other labels are derived.
 
-        The results for all other labels are made from this one.  ``remembers_proposal`` is True if
-        the node must remember the label that the primary proposes.
+        ``remembers_proposal`` is True if the node must remember the primary's proposed label.
         """
         role = tabulate(
             self._config, self._labels, is_primary=is_primary, remembers_proposal=remembers_proposal

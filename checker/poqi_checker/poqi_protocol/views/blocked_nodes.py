@@ -1,8 +1,8 @@
-"""Find nodes that stay undecided for ever although all messages of honest nodes arrive.
+"""Find nodes that stay undecided forever although all honest messages arrive.
 
-A node can be blocked because other nodes left the view early, and so did not send what the node
-needs.  To find that, the search tries every order of steps, and every set of nodes that can go on
-to the next view.  The search in :mod:`.one_sample_search` skips most orders and most sets.
+A node can be blocked because its peers left the view before sending what it needs.  This search
+therefore tries every order of steps and every set of nodes that can enter the next view, whereas
+:mod:`.one_sample_search` skips most of both.
 """
 
 from collections.abc import Iterator
@@ -24,7 +24,7 @@ from poqi_checker.poqi_protocol.views.one_node_in_a_view import Leave
 
 
 class _End(IntEnum):
-    """The result of a view for one node, once no honest node can do anything more."""
+    """How a view has ended for one node, once no honest node can make progress."""
 
     STUCK = 0
     REJECTED = 1
@@ -32,12 +32,12 @@ class _End(IntEnum):
 
 
 class _StuckState(NamedTuple):
-    """A state of a view in which no honest node can do anything more.
+    """A state of a view in which no honest node can make progress.
 
     Attributes:
-        ends: the result of the view for each node: stuck in the view, primary rejected, or decided.
-            The nodes are in the same order as in ``state``.
-        moves: the steps that lead to this state.
+        ends: for each node in ``state``, whether it is stuck, has rejected the primary or has
+            decided.
+        moves: the steps that lead to the state.
     """
 
     state: State
@@ -51,8 +51,7 @@ class BlockedNodes:
     def __init__(self, explored_views: ExploredViews) -> None:
         self._explored_views = explored_views
         self._known: dict[Participants, Iterator[_StuckState]] = {}
-        """For each view, the states in which no honest node can do anything more.  The keys are the
-        nodes of the views.  A state is computed only when it is needed."""
+        """The participants of a view -> its stuck states, computed lazily."""
 
     def by_silence(self, instance: Instance) -> bool:
         """Return whether some node never leaves the first view if all faulty nodes stay silent."""
@@ -68,11 +67,10 @@ class BlockedNodes:
         )
 
     def blocked(self, instance: Instance) -> Iterator[tuple[Stage, ...]]:
-        """Yield runs in which some nodes never leave a view.  The instance must have one sample.
+        """Yield runs in which some node never leaves a view.  The instance must have one sample.
 
-        Nodes that leave the view go on, and can be blocked in a later view.  Each run blocks at
-        least one node that no earlier run has blocked.  Nodes that predict the same label are
-        interchangeable: if one of them is blocked, all of them count as blocked.
+        Each run blocks at least one node, in any view, that no earlier run blocked.  Nodes with the
+        same prediction are interchangeable, so blocking one counts as blocking them all.
         """
         views, blocked = OneSampleViews(self._explored_views, instance), set[int]()
         level: dict[int, tuple[Stage, ...]] = {sum(1 << node for node in instance.honest): ()}
@@ -109,10 +107,10 @@ class BlockedNodes:
 
 
 def _search_stuck_states(explored: ExploredView) -> Iterator[_StuckState]:
-    """Yield the states of a view in which no honest node can do anything more.
+    """Yield the states of a view in which no honest node can make progress.
 
-    Many states have the same result, such as "of the nodes that predict A, two have decided and one
-    is stuck".  Only one of these states is yielded.
+    Only one state is yielded for each distinct result, such as "of the nodes that predict A, two
+    have decided and one is stuck".
     """
     came_from: dict[State, tuple[State, ViewMove] | None] = {explored.start: None}
     stack = [explored.start]
@@ -140,10 +138,7 @@ def _search_stuck_states(explored: ExploredView) -> Iterator[_StuckState]:
 
 
 def _end(leave: Leave | None) -> _End:
-    """Return the result of a view for one node: stuck in the view, primary rejected, or decided.
-
-    ``leave`` says how the node has left the view; None if it is still there.
-    """
+    """Return how the view ended for a node: decided, rejected, or stuck if ``leave`` is None."""
     if leave is None:
         return _End.STUCK
     return _End.REJECTED if leave.label is None else _End.DECIDED
@@ -152,11 +147,10 @@ def _end(leave: Leave | None) -> _End:
 def _by_who_rejects(
     stuck_state: _StuckState, members: Members
 ) -> Iterator[tuple[int, dict[int, int]]]:
-    """Yield each set of nodes that can have rejected the primary at the end of a view.
+    """Yield each choice of which nodes rejected the primary in ``stuck_state``.
 
-    ``stuck_state`` only says how many of the nodes with the same prediction have rejected the
-    primary.  Each result is a bit mask of nodes that have rejected the primary, and the state of
-    every node as a number.
+    ``stuck_state`` records only how many nodes of each group did.  Each choice is a pair: the bit
+    mask of the rejecting nodes, and a mapping from node number to state index.
     """
     ways: list[list[tuple[int, dict[int, int]]]] = []
     for node_states, ends, nodes in zip(stuck_state.state, stuck_state.ends, members, strict=True):

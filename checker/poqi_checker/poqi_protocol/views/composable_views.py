@@ -1,7 +1,7 @@
-"""Decide which networks, readings and properties the engine ``composed`` can handle.
+"""Which networks, readings and properties the ``composed`` engine supports.
 
-This engine explores each view of the published protocol alone.  Then it builds (*composes*) whole
-runs from the results for single views.
+The engine explores each view of the published protocol separately, and then *composes* the views
+into whole runs.
 """
 
 from collections.abc import Iterator, Mapping
@@ -17,9 +17,9 @@ if TYPE_CHECKING:
 
 
 def obstacle_to_composition(question: "Question") -> str | None:
-    """Return why the engine ``composed`` cannot answer ``question``; None if it can.
+    """Return why the ``composed`` engine cannot answer ``question``; None if it can.
 
-    This function ignores the properties of the question; :func:`is_composable` tests each of them.
+    The question's properties are ignored here; :func:`is_composable` checks those.
     """
     reason, config = unmet_condition(question), question.config
     if reason is None and not (compares_labels(config) and views_are_independent(config)):
@@ -31,10 +31,10 @@ def obstacle_to_composition(question: "Question") -> str | None:
 
 
 def unmet_condition(question: "Question") -> str | None:
-    """Return which option of ``question`` rules out the engine ``composed``; None if none does.
+    """Return a message naming the option that rules out the ``composed`` engine, or None.
 
-    The result is a message for the user.  :func:`obstacle_to_composition` also tests whether
-    somebody has changed the rules of the protocol.
+    Unlike :func:`obstacle_to_composition`, this does not test whether the protocol's code was
+    edited.
     """
     config = question.config
     conditions = [
@@ -76,20 +76,18 @@ _READINGS = {
     "agree_on": ("label", "there are no views to compose"),
     "stop_after_decision": ("yes", "a node stays in the view in which it has decided"),
 }
-"""For some readings: the value that the engine ``composed`` needs, and the problem with other
-values."""
+"""Reading name -> (value that the ``composed`` engine requires, problem with other values)."""
 
 _READINGS_OF_SEVERAL = {
     "reward_when": ("decided", "rewards change before a node leaves a view"),
 }
-"""For readings that matter only with several samples: the value that the engine ``composed`` needs,
-and the problem with other values."""
+"""Reading name -> (required value, problem with other values), if there are several samples."""
 
 
 def _conditions_on_readings(
     question: "Question", readings: Mapping[str, tuple[str, str]]
 ) -> Iterator[tuple[bool, str]]:
-    """Yield for each reading whether its value lets views be composed, and the reason if not."""
+    """Yield ``(is_met, error message)`` for each required value in ``readings``."""
     for name, (needed, otherwise) in readings.items():
         value = question.readings.value(name)
         reason = (
@@ -99,7 +97,7 @@ def _conditions_on_readings(
 
 
 def is_composable(question: "Question", entry: Property) -> bool:
-    """Return whether the engine ``composed`` can check the property ``entry``.
+    """Return whether the ``composed`` engine can check the property ``entry``.
 
     The conditions are:
 
@@ -108,8 +106,8 @@ def is_composable(question: "Question", entry: Property) -> bool:
       for nodes to reject every primary.
     - If the property is about rewards, the reading ``reward_when`` is ``decided``.
     """
-    # Every other property must compare at most two nodes, and stay violated once it is violated (V5
-    # in docs/reductions.md).
+    # The engine assumes that all remaining properties compare at most two nodes and stay violated
+    # once violated (V5 in docs/reductions.md).
     if entry.of_evidence or entry.of_signed is not None:
         return False
     if entry.when_stuck:
@@ -118,7 +116,7 @@ def is_composable(question: "Question", entry: Property) -> bool:
 
 
 def composes(question: "Question", entry: Property) -> bool:
-    """Return whether the engine ``composed`` checks the property ``entry`` of ``question``."""
+    """Return whether the ``composed`` engine is the one selected to check ``entry``."""
     if question.engine == "auto":
         return is_composable(question, entry) and obstacle_to_composition(question) is None
     return question.engine == "composed"

@@ -1,4 +1,4 @@
-"""Run the engine ``composed``: join single views into runs, and check properties of the runs."""
+"""Run the ``composed`` engine: compose views into runs and check their properties."""
 
 from collections.abc import Iterator, Sequence
 from functools import lru_cache, reduce
@@ -29,15 +29,16 @@ if TYPE_CHECKING:
     from poqi_checker.poqi_protocol.views.several_samples_search import SeveralSamplesViews
 
 _SPEND_EVERY = 64
-"""The number of states that are visited between two updates of the budget."""
+"""The number of states visited between two updates of the budget."""
 
 
 class Judged(NamedTuple):
-    """The result of checking a property on what one node or two nodes have done.
+    """The result of checking a property on the records of one or two nodes.
 
     Attributes:
         breaks: True if the nodes violate the property.
-        occurs: True if the nodes have done something to which the property applies.
+        occurs: True if the check was not vacuous: the nodes did something that the property is
+            about.
     """
 
     breaks: bool
@@ -60,10 +61,10 @@ class _Findings:
                 yield entry
 
     def note(self, entry: Property, run: Run) -> None:
-        """Record a run of the asynchronous network that violates ``entry``.
+        """Record an asynchronous run that violates ``entry``.
 
-        If the question is about lock-step rounds, the run is replayed in rounds, and only counts if
-        it violates ``entry`` there, too.
+        If the network is lock-step rounds, the run counts only if its replay in rounds also
+        violates ``entry``.
         """
         self._tries[entry.name] += 1
         found = run if self._network == "asynchronous" else in_rounds(run, entry)
@@ -87,22 +88,21 @@ class _Findings:
 
 
 class ComposedEngine:
-    """The engine ``composed``, which explores one view at a time and joins the views into runs.
+    """The ``composed`` engine, which explores one view at a time and composes the views into runs.
 
-    One object checks all instances with the same configuration.  The same views occur in many of
-    these instances, and are explored only once.
+    All instances with the same configuration share one engine, so a view that occurs in many
+    instances is explored only once.
     """
 
     def __init__(self, config: Config, labels: int) -> None:
         """Create an engine that has not explored any view yet.
 
-        ``labels`` is the number of different labels that messages can contain.
+        ``labels`` is the number of distinct labels that messages can contain.
         """
         self.explored_views = ExploredViews(config, labels)
         self._undecided = BlockedNodes(self.explored_views)
         self._records: dict[tuple[int, Ending], Record] = {}
-        """The record of a node that has finished the sample.  The key is the view in which the run
-        began, and how the node finished."""
+        """``(start view of the run, how a node finished the sample)`` -> the node's record."""
         self._judged: dict[tuple[int, Ending, Ending | None, frozenset[Label], str], Judged] = {}
 
     def explore(
@@ -112,13 +112,11 @@ class ComposedEngine:
         budget: Budget,
         network: str = "asynchronous",
     ) -> SearchResult:
-        """Find out for each property whether a run of ``instance`` violates it.
+        """Search ``instance`` for a counterexample to each property, not always a shortest one.
 
-        The violating runs are not always shortest ones.
-
-        In lock-step rounds, a property holds if it holds in the asynchronous network.  Otherwise
-        the violating runs are replayed in rounds.  If the replays do not violate the property, the
-        result has no entry for it, and another engine must check the property.
+        The search is always asynchronous.  If ``network`` is lock-step rounds, a property without a
+        counterexample holds there too, and counterexamples are replayed in rounds.  If no replay
+        violates the property, it is omitted from the result and another engine must check it.
         """
         if len(instance.predicted) > 1:
             return self._explore_several(instance, properties, budget, network)
@@ -164,16 +162,16 @@ class ComposedEngine:
                 spent = search.states
 
     def _check_ends(self, instance: Instance, entry: Property, found: _Findings) -> None:
-        """Search for runs that violate ``entry`` because a node is undecided at their end."""
+        """Search for complete runs that violate ``entry`` by leaving a node undecided."""
         for run in islice(self._runs_with_undecided_nodes(instance, entry), MOST_REPLAYS):
             found.note(entry, run)
             if found.all_violated([entry]):
                 return
 
     def _runs_with_undecided_nodes(self, instance: Instance, entry: Property) -> Iterator[Run]:
-        """Yield runs that have ended, and that may violate ``entry`` because a node is undecided.
+        """Yield candidate counterexamples to ``entry``: complete runs with an undecided node.
 
-        In the first run, all faulty nodes stay silent.
+        The run in which all faulty nodes stay silent is tried first.
         """
         silent = ExpandedRun(instance, ()).to_the_end()
         if violates(silent, entry):
@@ -189,10 +187,10 @@ class ComposedEngine:
     def _explore_several(
         self, instance: Instance, properties: Sequence[Property], budget: Budget, network: str
     ) -> SearchResult:
-        """Find out for each property whether a run with several samples violates it.
+        """Search an instance with several samples for a counterexample to each property.
 
-        Properties that depend on every view are checked in a search of their own.  For all other
-        properties only the decisions matter, so their search has fewer states.
+        Properties that depend on every view get a separate search.  The others depend only on
+        decisions, so their search has fewer states.
         """
         parts = [
             self._several(instance, group, budget, network)
@@ -212,9 +210,9 @@ class ComposedEngine:
     def _several(
         self, instance: Instance, properties: Sequence[Property], budget: Budget, network: str
     ) -> SearchResult:
-        """Check some properties in a single search over runs with several samples."""
+        """Check ``properties`` together in one search of an instance with several samples."""
         facets = reduce(or_, (entry.facets for entry in properties))
-        # Imported only here, to save time: few questions have several samples.
+        # Lazy import: few questions have several samples.
         from poqi_checker.poqi_protocol.views.several_samples_search import SeveralSamplesViews
 
         views = SeveralSamplesViews(self.explored_views, instance, facets)
@@ -253,7 +251,7 @@ class ComposedEngine:
                 for entry in found.still_searched(properties):
                     if entry.name not in found.could_fail and entry.occurs(two):
                         found.could_fail.add(entry.name)
-                    # A conflict sample of a third node can allow what the two nodes did.
+                    # Confirm on all nodes: a third node's conflict sample can excuse the violation.
                     if entry.violation(two, predicted) and entry.violation(by_node, predicted):
                         run = ExpandedRun(instance, search.stages(situations)).run
                         found.note(entry, shorten(run, entry))
@@ -279,8 +277,8 @@ class ComposedEngine:
         ends = [ending for ending in (pair.first, pair.second) if ending is not None]
         if any((instance.start_view, ending) not in self._records for ending in ends):
             stages = search.stages(pair)
-            # A node that decided in an earlier view is not in the last one.  What it has done was
-            # recorded when the pairs of that view were checked.
+            # A node that decided in an earlier view is absent from the last stage, but its record
+            # was cached when the pairs of that view were checked.
             for ending, (node, _) in zip(
                 reversed(ends), reversed(stages[-1].leaving), strict=False
             ):
@@ -290,12 +288,12 @@ class ComposedEngine:
 
 def engine_for(instance: Instance) -> ComposedEngine:
     """Return the engine for ``instance``; instances with the same configuration share an engine."""
-    # Honest nodes can predict labels that faulty nodes do not use.
+    # Honest nodes can predict labels beyond ``instance.labels``, which only limits faulty nodes.
     named = max(label for pattern in instance.predicted for label in pattern if label is not None)
     return _engine_of(instance.config, max(instance.labels, named + 1))
 
 
 @lru_cache(maxsize=8)
 def _engine_of(config: Config, labels: int) -> ComposedEngine:
-    """Return the engine for a configuration.  The engines that were used last are cached."""
+    """Return the engine for ``config``; the most recently used engines are cached."""
     return ComposedEngine(config, labels)

@@ -1,9 +1,9 @@
-"""Choose who sent each message in a run that was found view by view, and shorten the run.
+"""Expand a view-by-view counterexample into concrete events, and shorten it.
 
-The search over views does not say who sends which message; it only counts messages.
-:class:`ExpandedRun` chooses a sender for each message, a faulty node if possible.  It also runs the
-protocol's code, which would notice an impossible run.  :func:`shorten` then removes events until
-the violation needs every event that is left.  The result need not be a shortest run.
+The search over views only counts messages.  :class:`ExpandedRun` picks a sender for each one,
+preferring faulty nodes, and replays the run on the protocol's code, which detects impossible runs.
+:func:`shorten` then removes events until every remaining one is needed.  The result is not always a
+shortest run.
 """
 
 from collections.abc import Iterable, Iterator
@@ -26,7 +26,7 @@ from poqi_traces.shrink import ReplayedDeliveries, without_needless
 
 
 class ExpandedRun:
-    """A run of the protocol's own code, made from the steps that nodes take in each view.
+    """A concrete run, built by replaying the steps of each view on the protocol's code.
 
     Attributes:
         execution: the states of the nodes at the end of the run so far.
@@ -34,17 +34,16 @@ class ExpandedRun:
     """
 
     def __init__(self, instance: Instance, stages: Iterable[Stage]) -> None:
-        """Run the protocol's code for the steps of each view.
+        """Replay ``stages`` in order.
 
         Raises:
-            DepartureError: a step is impossible, so there is an error in the search that found it.
+            DepartureError: a step is impossible, which indicates a bug in the search.
         """
         self._instance = instance
         self.execution = Execution(instance.run("asynchronous", ()))
         self.deliveries: list[Delivery] = []
         self._counted: dict[tuple[int, MessageContent], set[int]] = {}
-        """For each node and each content of a message, the senders from which the node has received
-        such a message in this view."""
+        """``(receiver, message content)`` -> the senders already counted in the current view."""
         self._view = 0
         for stage in stages:
             self._view = instance.start_view + stage.view_index
@@ -52,7 +51,8 @@ class ExpandedRun:
             for node, edge in _named_moves(stage):
                 self._take(node, edge)
             for node, leave in stage.leaving:
-                # If other nodes react when this node leaves, it has left already, in a step above.
+                # Skip a node that already left in one of the moves above, as it does when peers
+                # react to its leaving.
                 if self.execution.states[node].view == self._view:
                     group_index = group_index_of(node, stage.members)
                     exits = stage.explored.exits(group_index, stage.node_states[node], leave)
@@ -64,7 +64,7 @@ class ExpandedRun:
         return self._instance.run("asynchronous", tuple(self.deliveries))
 
     def to_the_end(self) -> Run:
-        """Continue until no honest node can do anything more; return the whole run."""
+        """Extend the run until no honest node can make progress, and return it."""
         while (delivery := next(self.execution.honest_steps(), None)) is not None:
             self._perform(delivery)
         return self.run
@@ -79,7 +79,7 @@ class ExpandedRun:
             self._perform(Delivery(node, self._event(node, event)))
 
     def _event(self, node: int, event: ViewEvent) -> Event:
-        """Convert ``event`` to an event of the protocol's code; choose a sender for a message."""
+        """Convert ``event`` to a concrete event at ``node``, choosing a sender for a message."""
         if not isinstance(event, MessageArrival):
             sample = self.execution.states[node].sample
             return _own_event(self._instance, node, sample, self._view, event)
@@ -91,10 +91,10 @@ class ExpandedRun:
     def _senders(
         self, node: int, event: MessageArrival, counted: set[int]
     ) -> Iterator[tuple[int, Message]]:
-        """Yield nodes that can send the message of ``event`` to ``node``, each with the message.
+        """Yield ``(sender, message)`` for each node that can supply ``event`` to ``node``.
 
-        Faulty nodes come first.  Nodes in ``counted`` are left out, since ``node`` has counted
-        their messages already.
+        Faulty nodes come first.  Senders in ``counted`` are skipped, since ``node`` has already
+        counted them.
         """
         instance, primary = self._instance, self._instance.config.primary(self._view)
         for sender in chain(instance.byzantine, instance.honest):
@@ -112,7 +112,7 @@ class ExpandedRun:
                         yield sender, message
 
     def _can_receive(self, node: int, edge: RoleEdge) -> bool:
-        """Return whether enough nodes can send ``node`` the messages that a transition needs."""
+        """Return whether ``node`` has enough available senders for the messages of ``edge``."""
         content = edge.guard.content
         used = set() if content is None else set(self._counted.get((node, content), ()))
         for event in edge.events:
@@ -131,7 +131,7 @@ def _own_event(
     view: int,
     event: Sample | TimeOut | CollectionClosed,
 ) -> Event:
-    """Return ``event`` for this ``sample`` and ``view``, with the label that ``node`` predicts."""
+    """Return a concrete copy of ``event``: ``node``'s prediction, or a timer of ``view``."""
     if isinstance(event, Sample):
         label = instance.predicted[sample][node]
         assert label is not None
@@ -170,8 +170,8 @@ def record_of(instance: Instance, stages: Iterable[Stage], node: int) -> Record:
 
 def _named_moves(stage: Stage) -> Iterator[tuple[int, RoleEdge]]:
     """Yield the steps of a view, each with the number of the node that takes it."""
-    # A step in ``stage.moves`` only names the label that its node predicts.  Choose the nodes so
-    # that each of them ends in its state in ``stage.node_states``.
+    # A step in ``stage.moves`` identifies only its node's group.  Assign node numbers so that each
+    # node ends in its state in ``stage.node_states``.
     slots = [list(starts) for starts in stage.explored.start]
     taken: list[tuple[int, int, RoleEdge]] = []
     for group_index, node_state, edge in stage.moves:
@@ -196,14 +196,11 @@ def shorten(run: Run, entry: Property) -> Run:
     assert deliveries is not None
 
     def up_to_violation(fewer: tuple[Delivery, ...]) -> tuple[Delivery, ...] | None:
-        """Run only the events ``fewer``, and return those up to the violation.
-
-        The result is None if these events do not lead to the violation.
-        """
+        """Replay ``fewer``; return its prefix up to the violation, or None if there is none."""
         try:
             check_budget()
         except ExhaustedError:
-            # The time is over, so the shortest run so far is kept.
+            # The budget is exhausted: reject the candidate, which keeps the shortest run so far.
             return None
         return replayed.up_to_violation(fewer)
 

@@ -1,7 +1,7 @@
-"""Compute a lower bound for the length of violating runs, without searching for the runs.
+"""Lower bounds on the length of counterexamples, computed view by view.
 
-The length of a run is its number of events.  The bound is the sum of the least numbers of events
-that the single views need.
+The length of a run is its number of events.  The bound is the sum of the minimum numbers of events
+that each view needs.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -20,15 +20,11 @@ from poqi_core.messages.prediction import Label
 from poqi_core.properties import Property
 
 Leaving: TypeAlias = tuple[Label | None, ...]
-"""The labels that some nodes decide when they leave a view, in ascending order.  None stands for a
-node that rejects the primary."""
+"""How up to two nodes leave a view: their decided labels, sorted; None for a rejection."""
 
 
 def can_be_bounded(question: Question) -> bool:
-    """Return whether the least length of violating runs can be estimated without a search.
-
-    This is possible for questions about one sample in the asynchronous network.
-    """
+    """Return whether lower bounds apply: ``question`` must be asynchronous and have one sample."""
     return question.network == "asynchronous" and question.samples == 1
 
 
@@ -42,9 +38,9 @@ def _ordered(labels: tuple[Label | None, ...]) -> Leaving:
 
 
 def _least(explored: ExploredView) -> Mapping[Leaving, int]:
-    """Return the least number of events until nodes have left a view, for each way to leave it.
+    """Return the minimum number of events for each way in which one or two nodes leave a view.
 
-    Only single nodes and pairs of nodes are considered, since properties compare at most two nodes.
+    Larger sets of nodes are not needed, since properties compare at most two.
     """
     found: dict[Leaving, int] = {(): 0}
     costs = {explored.start: 0}
@@ -67,10 +63,7 @@ def _least(explored: ExploredView) -> Mapping[Leaving, int]:
 
 
 def _left(explored: ExploredView, state: State) -> list[Label | None]:
-    """Return the decision of each node that has left the view.
-
-    The decision is a label, or None if the node rejected the primary.
-    """
+    """Return the decided label of each node that has left the view, or None for a rejection."""
     return [
         leave.label
         for group_index, node_states in enumerate(state)
@@ -80,20 +73,20 @@ def _left(explored: ExploredView, state: State) -> list[Label | None]:
 
 
 class _LeastLengths:
-    """A cache of the least number of events after which nodes can leave each view."""
+    """A cache of the minimum number of events that nodes need to leave each view."""
 
     def __init__(self, engine: ComposedEngine) -> None:
         self._explored_views = engine.explored_views
         self._least: dict[ExploredView, Mapping[Leaving, int]] = {}
 
     def until(self, instance: Instance, pair: EndingPair) -> int:
-        """Return the least number of events until the nodes in ``pair`` finish the sample."""
+        """Return a lower bound on the events needed for the nodes in ``pair`` to finish."""
         views = OneSampleViews(self._explored_views, instance)
         everybody = sum(1 << node for node in instance.honest)
         endings = [ending for ending in (pair.first, pair.second) if ending is not None]
         total = 0
         for view_index in range(pair.view_index + 1):
-            # More nodes never need more events, since additional nodes need not do anything.
+            # Assume that all nodes enter: extra nodes can stay idle, so the bound remains valid.
             explored, _ = views.explored(view_index, everybody)
             if explored not in self._least:
                 self._least[explored] = _least(explored)
@@ -112,10 +105,10 @@ def _lengths_of(engine: ComposedEngine) -> _LeastLengths:
 
 
 def _violating(instance: Instance, entry: Property) -> Iterator[tuple[int, int]]:
-    """Yield the index of a view, and a number of events, for each way to violate ``entry``.
+    """Yield ``(view index, length bound)`` for each way to violate the safety property ``entry``.
 
-    The violation happens in this view, after at least this number of events.  ``entry`` must not be
-    a property about the end of runs, such as termination.
+    The violation occurs in that view, after at least that many events.  Properties about the end of
+    runs, such as termination, are not supported.
     """
     engine = engine_for(instance)
     search = OneSampleSearch(engine.explored_views, instance)
@@ -126,7 +119,7 @@ def _violating(instance: Instance, entry: Property) -> Iterator[tuple[int, int]]
 
 
 def _first_view(instance: Instance) -> Participants:
-    """Return how many nodes of each kind are in the first view, such as nodes that predict A."""
+    """Return the nodes of the first view, counted by group."""
     everybody = sum(1 << node for node in instance.honest)
     explored, _ = OneSampleViews(engine_for(instance).explored_views, instance).explored(
         0, everybody
@@ -135,25 +128,25 @@ def _first_view(instance: Instance) -> Participants:
 
 
 def least_length(instances: Iterable[Instance], entry: Property) -> int:
-    """Return a lower bound for the number of events after which ``entry`` is violated.
+    """Return a lower bound on the length of a counterexample to ``entry`` in ``instances``.
 
-    One of the instances must violate ``entry``.  Properties about the end of runs, such as
-    termination, are not allowed.
+    At least one instance must violate ``entry``.  Properties about the end of runs, such as
+    termination, are not supported.
     """
     return min(length for instance in instances for _, length in _violating(instance, entry))
 
 
 def with_shortest_runs(instances: Iterable[Instance], entry: Property, most: int) -> list[Instance]:
-    """Return instances in which ``entry`` can be violated after at most ``most`` events.
+    """Return the instances that may violate ``entry`` within ``most`` events.
 
-    An instance can be left out if another one has the same violating runs with other nodes.
+    An instance can be omitted if an earlier one has the same counterexamples up to renaming nodes.
     """
     found: list[Instance] = []
     first_views: set[Participants] = set()
     for instance in instances:
         ends = {view_index for view_index, length in _violating(instance, entry) if length <= most}
-        # If the violation is in the first view, only the number of nodes of each kind matters
-        # there.  So one of several instances with the same numbers is enough.
+        # A violation in the first view depends only on the group sizes, so one instance with these
+        # sizes is enough.
         if ends and (max(ends) > 0 or _first_view(instance) not in first_views):
             found.append(instance)
             first_views.add(_first_view(instance))

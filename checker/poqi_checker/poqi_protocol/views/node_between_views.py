@@ -1,16 +1,14 @@
-"""What a node carries from one view into the next, and which of its states the search merges.
+"""What a node carries into the next view, and which states are merged.
 
-A node carries its sample, its rewards, the labels that primaries have proposed to it, and its
-conflict samples: those for which it has rejected every primary.  Other nodes can only notice on
-which sample the node works.  So the search merges states of the node that differ only in rewards,
-conflict samples and proposed labels.  Merged states form one :class:`Situation`.  They are
-separated again when the node does something that is possible in only some of them.  This is the
-subset construction for automata.  The search skips a situation if the node can do at least as much
-in another one.
+A node carries its current sample, its rewards, the labels proposed to it, and its conflict samples
+(those for which it rejected every primary).  Its peers can observe only the current sample, so
+states that differ in the rest are merged into one :class:`Situation`.  They are split again when
+the node does something that only some of them allow, as in the subset construction for automata.  A
+situation is pruned if another one *covers* it, that is, lets the node do at least as much.
 
-Example: node 0 is faulty and the primary of view 0.  It proposes B or C to node 1, which predicts A
-and rejects either label.  Afterwards node 1 is in one of two states, which differ in the label that
-it has heard.  Both states belong to the same situation, in which node 1 enters view 1.
+Example: node 0, the faulty primary of view 0, proposes B or C to node 1, which predicts A and
+rejects either label.  Node 1 is then in one of two states, which differ only in the label proposed.
+Both belong to the same situation, in which node 1 enters view 1.
 """
 
 from collections import defaultdict
@@ -42,19 +40,19 @@ _PROGRESS_WEIGHT = 1000
 
 @dataclass(frozen=True, eq=False)
 class Situation:
-    """The situation of a node between two views: its possible states, and what it has done.
+    """A node between two views: the set of states that it may be in, and its record.
 
-    Equal situations are the same object.
+    Situations are interned, so they compare by identity.
 
     Attributes:
-        states: the numbers of the states in which the node can be; empty if the node has stopped.
-        record: what the node has done so far, as far as the properties need it.
-        watched: True if the properties are checked on this node.  For other nodes, ``record`` has
+        states: the numbers of the possible states; empty if the node has stopped.
+        record: the parts of the node's record that the properties need.
+        watched: True if the properties are checked on this node.  Otherwise ``record`` contains
             only the conflict samples.
-        group: the nodes that behave like this node in the next view; None if the node has stopped.
-        shown: a number for the record, which is the same for equal records.
-        rank: a sort key.  If situation A allows everything that situation B allows, the key of A is
-            at least as high as the key of B.
+        group: the node's group of interchangeable nodes in the next view; None if it has stopped.
+        shown: the number of ``record``; equal records have the same number.
+        rank: a sort key.  A situation that allows everything another one does ranks at least as
+            high.
     """
 
     states: frozenset[int]
@@ -66,16 +64,15 @@ class Situation:
 
 
 Situations: TypeAlias = tuple[Situation, ...]
-"""The situation of each honest node between two views, by ascending number of the node."""
+"""The situation of each honest node between two views, in order of node number."""
 
 
 class _WayOut(NamedTuple):
-    """How a node gets out of a view, and its state afterwards.
+    """One node's path through a view.
 
     Attributes:
         state: the number of the node's state after the view; None if the node then stops.
-        steps: for each event from the beginning of the view until the node has left it: the outputs
-            and the state after the event.
+        steps: ``(outputs, next state)`` for each event until the node leaves the view.
     """
 
     state: int | None
@@ -83,13 +80,10 @@ class _WayOut(NamedTuple):
 
 
 class SituationTable:
-    """A cache of what nodes can carry from one view into the next (a :class:`Situation`)."""
+    """A cache of node states between views (:class:`Situation`), and of their successors."""
 
     def __init__(self, explored_views: ExploredViews, instance: Instance, facets: Facet) -> None:
-        """Create an empty table of situations.
-
-        ``facets`` has the parts of the nodes' records that the properties need.
-        """
+        """Create an empty table that keeps only the given ``facets`` of each node's record."""
         self._explored_views = explored_views
         self._instance = instance
         self._facets = facets
@@ -110,10 +104,9 @@ class SituationTable:
         return self._situation((self._states.number(state),), Record(), watched)
 
     def after_view(self, situation: Situation, options: Options) -> tuple[Situation, ...]:
-        """Return the situations in which a node can be after a view.
+        """Return the successors of ``situation``, given the node's ``options`` to leave the view.
 
-        If no property is checked on the node, a situation is left out when the node can do at least
-        as much in another one.
+        For a node that is not watched, a successor is omitted if another one :meth:`covers` it.
         """
         key = situation, options
         if key not in self._next:
@@ -123,18 +116,17 @@ class SituationTable:
     def explain(
         self, before: Situation, options: Options, after: Situation, state: int | None
     ) -> tuple[int, Leave | None]:
-        """Find out how a node got through a view.
+        """Trace one node backwards through a view, to reconstruct a run.
 
         Args:
-            before: the states in which the node can have been before the view.
-            options: the ways in which the node can leave the view.
-            after: the states in which the node can be after the view.
-            state: the number of the state in ``after`` in which the node is; None if the node has
-                stopped.
+            before: the node's situation before the view.
+            options: its ways to leave the view.
+            after: its situation after the view.
+            state: the number of its actual state in ``after``; None if it has stopped.
 
         Returns:
-            The number of the state in which the node entered the view, and how the node left the
-            view; None if the node never left.
+            ``(entered, leave)``: the number of the state in which the node entered the view, and
+            how it left (None if it never did).
         """
         for entered, leave, left in self._ways_through(before, options):
             if left.state == state and self._record_after(before, left) == after.record:
@@ -142,9 +134,9 @@ class SituationTable:
         return min(before.states), None
 
     def covers(self, one: Situation, other: Situation) -> bool:
-        """Return whether the search can skip the situation ``other`` if it explores ``one``.
+        """Return whether ``one`` allows all that ``other`` does, so that ``other`` can be pruned.
 
-        :attr:`Situation.watched` must be False in both.
+        Both must be situations of a node that is not watched.
         """
         key = one, other
         if key not in self._covered:
@@ -152,14 +144,15 @@ class SituationTable:
         return self._covered[key]
 
     def _can_do_as_much(self, one: Situation, other: Situation) -> bool:
-        """Return whether a node can do in ``one`` everything that it can do in ``other``."""
+        """Return whether situation ``one`` allows everything that ``other`` does (not cached)."""
         if not set(one.record.conflicts) <= set(other.record.conflicts):
             return False
         if not one.states or not other.states:
             return not other.states
         here, there = (self._states.values[min(each.states)] for each in (one, other))
-        # A node whose sample began later has more views left for it.  That is only an advantage in
-        # the last sample: in the others, a node without views left goes on to the next sample.
+        # A node that began its sample later has more views left for it.  This is an advantage only
+        # in the last sample: in earlier ones, running out of views moves the node to the next
+        # sample.
         longer = self._instance.config.is_last(here.sample) and here.opened > there.opened
         return (
             here.sample == there.sample
@@ -168,7 +161,7 @@ class SituationTable:
         )
 
     def _situation(self, states: Collection[int], record: Record, watched: bool) -> Situation:
-        """Create a :class:`Situation`; return the same object again for the same arguments."""
+        """Return the interned :class:`Situation` for these arguments, creating it if necessary."""
         key = frozenset(states), record, watched
         if key not in self._known:
             group, rank = None, -len(record.conflicts)
@@ -184,10 +177,7 @@ class SituationTable:
         return self._known[key]
 
     def _reachable(self, situation: Situation, options: Options) -> Iterable[Situation]:
-        """Yield the situations in which a node can be after a view.
-
-        States of the node that other nodes cannot tell apart are merged into one situation.
-        """
+        """Compute the successors of ``situation``, merging states that peers cannot tell apart."""
         merged: dict[tuple[NodeState | None, Record], set[int]] = {}
         for _, _, left in self._ways_through(situation, options):
             record = self._record_after(situation, left)
@@ -197,7 +187,7 @@ class SituationTable:
             states = merged.setdefault((visible, record), set())
             states.update(() if left.state is None else (left.state,))
         found = [
-            # One state is enough for a node that is not watched, as nobody asks what it has done.
+            # No property is checked on an unwatched node, so one representative state is enough.
             self._situation(
                 states if situation.watched else sorted(states)[:1], record, situation.watched
             )
@@ -213,15 +203,13 @@ class SituationTable:
     def _ways_through(
         self, situation: Situation, options: Options
     ) -> Iterator[tuple[int, Leave, _WayOut]]:
-        """Yield each way in which a node can get through a view.
-
-        Each result begins with the number of the state in which the node enters the view.
-        """
+        """Yield ``(start state number, how it leaves, path)`` for each way through a view."""
         group = situation.group
         assert group is not None
         leaves = [leave for leave in options if leave is not None]
         if not group.remembers_proposal:
-            # A node can do at least as much if its own network has answered.
+            # Having classified the sample never restricts a node, so keep only that variant if both
+            # exist.
             leaves = [
                 leave
                 for leave in leaves
@@ -249,10 +237,7 @@ class SituationTable:
         return self._ways_out[key]
 
     def _events_out(self, state: NodeState, group: Group, leave: Leave) -> Iterator[Event]:
-        """Yield events with which a node leaves a view as described by ``leave``.
-
-        ``state`` is the state in which the node enters this view.
-        """
+        """Yield concrete events that make a node in ``state`` leave its view as in ``leave``."""
         config, node, view = self._instance.config, state.node, state.view
         primary = config.primary(view)
         role = self._explored_views.role(group, is_primary=primary == node)
@@ -278,10 +263,10 @@ class SituationTable:
 
 
 def _events_to_leave(role: Role, start: int, leave: Leave) -> tuple[ViewEvent, ...]:
-    """Return events after which a node has left a view as described by ``leave``.
+    """Find events that make the automaton ``role`` leave the view as described by ``leave``.
 
-    The node begins in the state number ``start`` of ``role``.  All messages are assumed to
-    arrive.
+    The path begins in state ``start``.  Guards are ignored: every message is assumed to be
+    available.
     """
     paths: dict[int, tuple[ViewEvent, ...]] = {start: ()}
     queue = [start]
@@ -297,7 +282,7 @@ def _events_to_leave(role: Role, start: int, leave: Leave) -> tuple[ViewEvent, .
 
 
 def _visible_to_others(state: NodeState) -> NodeState:
-    """Return ``state`` without the parts that other nodes cannot notice."""
+    """Return ``state`` without the parts that other nodes cannot observe."""
     return state._replace(rewards=(), heard=(), conflicts=())
 
 
@@ -306,14 +291,11 @@ def uncovered(
     indices: Sequence[int],
     covers: Callable[[Situation, Situation], bool],
 ) -> list[Situations]:
-    """Return ``states`` of the search without those that it can skip.
+    """Return the search states that no other state covers.
 
-    Each state has the situation of every honest node between two views.  The search can skip a
-    state if there is a better one.  In the better state, the nodes at ``indices`` can do at least
-    as much, and all other nodes are in the same situations.
-
-    ``covers(one, other)`` returns whether a node can do in the situation ``one`` everything that it
-    can do in ``other``.
+    A search state contains one situation per honest node.  It covers another state if its
+    situations at ``indices`` cover the other's, and all remaining situations are identical.
+    ``covers(one, other)`` tells whether situation ``one`` allows everything that ``other`` does.
     """
     alike: dict[Situations, list[tuple[int, Situations, Situations]]] = defaultdict(list)
     for state in states:
@@ -323,7 +305,7 @@ def uncovered(
     kept: list[Situations] = []
     for group in alike.values():
         known: dict[Situations, Situations] = {}
-        # In this order, a state comes after all that cover it, unless both cover each other.
+        # Sorting by rank puts a state after those that cover it, unless the covering is mutual.
         for _, parts, state in sorted(group, key=itemgetter(0)):
             if not any(all(map(covers, other, parts)) for other in known):
                 known[parts] = state

@@ -1,7 +1,8 @@
-"""Decide which node does what in a view, after a search that only counted the nodes.
+"""Assign node numbers to the anonymous nodes of an explored view.
 
-An :class:`.ExploredView` does not distinguish nodes that predict the same label: it only says how
-many of them can decide, for example.  This file says which ones, by their numbers.
+An :class:`.ExploredView` does not distinguish nodes that predict the same label: it records, for
+example, that two of them can decide.  This module undoes that symmetry reduction by enumerating
+which two.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -25,15 +26,14 @@ from poqi_checker.poqi_protocol.views.one_node_in_a_view import Leave
 from poqi_core.messages.prediction import Label
 
 Members: TypeAlias = tuple[tuple[int, ...], ...]
-"""The numbers of the honest nodes in a view.
+"""The numbers of the honest nodes in a view, by group, such as ``((0,), (1, 3), (2,))``.
 
-The first tuple has the primary; it is empty if no honest primary takes part in the view.  Then
-comes a tuple for each group of nodes that behave alike, such as all nodes that predict label A.
+The first tuple contains the primary, or is empty if no honest primary takes part.  Each further
+tuple is a :class:`.Group` of interchangeable validators, such as those that predict label A.
 """
 
 _Assigned: TypeAlias = tuple[tuple[Options, int], ...]
-"""For each of several nodes that behave alike: the ways in which the node can leave the view, and
-the node's state as a number."""
+"""For each node of a group: ``(its ways to leave the view, its state index)``."""
 
 
 def group_index_of(node: int, members: Members) -> int:
@@ -46,11 +46,12 @@ class Stage:
     """One view of a run, with the steps that the nodes take in it.
 
     Attributes:
-        view_index: the index of the view in the run, from 0.
-        members: the numbers of the honest nodes in the view, as in :data:`Members`.
-        node_states: the state of each node after ``moves``, as a number.
-        moves: the steps in the view.
-        leaving: the nodes that leave the view after ``moves``, and how.
+        view_index: the position of the view in the run, from 0.
+        members: the numbers of the honest nodes in the view, by group.
+        node_states: node number -> its state after ``moves``, as an index into
+            :attr:`.Role.states`.
+        moves: the steps, in order.
+        leaving: the nodes that leave the view after ``moves``, each with how it leaves.
     """
 
     view_index: int
@@ -63,17 +64,15 @@ class Stage:
 
 @dataclass(frozen=True)
 class NumberedResult:
-    """One way in which a view can end, with what each node can do then.
-
-    Sets of nodes are bit masks: bit i stands for node i.
+    """One possible end of a view, with node numbers assigned to its anonymous nodes.
 
     Attributes:
-        result: the same end without the numbers of the nodes.
-        members: the numbers of the honest nodes in the view, as in :data:`Members`.
-        node_states: the state of each node at the end, as a number.
-        options: the ways in which each node can leave the view.
-        rejecting: the nodes that can reject the primary.
-        deciding: each label that can be decided, with the nodes that can decide it.
+        result: the same end without node numbers.
+        members: the numbers of the honest nodes in the view, by group.
+        node_states: node number -> its final state, as an index into :attr:`.Role.states`.
+        options: node number -> its ways to leave the view.
+        rejecting: bit mask of the nodes that can reject the primary; bit i stands for node i.
+        deciding: pairs of a label and the bit mask of the nodes that can decide it.
     """
 
     explored: ExploredView
@@ -85,9 +84,9 @@ class NumberedResult:
     deciding: tuple[tuple[Label, int], ...]
 
     def leave(self, node: int, label: Label | None) -> Leave:
-        """Return how ``node`` leaves the view if it decides ``label``.
+        """Return the way for ``node`` to leave the view by deciding ``label``.
 
-        If ``label`` is None, the node rejects the primary.
+        A ``label`` of None means that the node rejects the primary.
         """
         return next(
             leave for leave in self.options[node] if leave is not None and leave.label == label
@@ -96,16 +95,16 @@ class NumberedResult:
     def deliveries(self, node: int, label: Label | None) -> int:
         """Return how many events ``node`` needs to leave the view by deciding ``label``.
 
-        If ``label`` is None, the node rejects the primary.
+        A ``label`` of None means that the node rejects the primary.
         """
         group_index, leave = group_index_of(node, self.members), self.leave(node, label)
         exits = self.explored.exits(group_index, self.node_states[node], leave)
         return min((len(edge.events) for edge in exits), default=0)
 
     def stage(self, view_index: int, leaving: Iterable[tuple[int, Leave]]) -> Stage:
-        """Return this view as a part of a run.
+        """Return this result as the view at position ``view_index`` of a run.
 
-        ``leaving`` has the nodes that leave the view at its end, and how.
+        ``leaving`` lists the nodes that then leave the view, each with how it leaves.
         """
         moves = self.explored.moves(self.result)
         return Stage(
@@ -114,7 +113,7 @@ class NumberedResult:
 
 
 class OneSampleViews:
-    """The explored views of an instance with one sample.  Each view is only explored once."""
+    """The views of a single-sample instance, explored on demand and cached."""
 
     def __init__(self, explored_views: ExploredViews, instance: Instance) -> None:
         self._explored_views = explored_views
@@ -122,9 +121,8 @@ class OneSampleViews:
         self._results: dict[tuple[int, int], tuple[NumberedResult, ...]] = {}
 
     def results(self, view_index: int, entrants: int) -> tuple[NumberedResult, ...]:
-        """Return the ways in which a view can end, with what each node can do then.
+        """Return the possible ends of a view, as :func:`numbered_results` does, but cached.
 
-        An end is left out if another end leaves every node at least the same ways out of the view.
         ``entrants`` is a bit mask of the nodes that enter the view.
         """
         known = self._results.get((view_index, entrants))
@@ -134,7 +132,7 @@ class OneSampleViews:
         return known
 
     def explored(self, view_index: int, entrants: int) -> tuple[ExploredView, Members]:
-        """Return an explored view, and the numbers of its honest nodes.
+        """Return the explored view at ``view_index``, and its honest nodes by group.
 
         ``entrants`` is a bit mask of the nodes that enter the view.
         """
@@ -149,10 +147,10 @@ class OneSampleViews:
 def explored_view(
     explored_views: ExploredViews, instance: Instance, view_index: int, groups: Mapping[int, Group]
 ) -> tuple[ExploredView, Members]:
-    """Explore a view, unless that was done before; return it with the numbers of its honest nodes.
+    """Explore a view, or take it from the cache; return it with its honest nodes by group.
 
-    ``view_index`` is the index of the view, from 0 for the view in which runs begin.  ``groups``
-    has, for each honest node that enters the view, the group of nodes that behave like it.
+    ``view_index`` counts from the view in which runs begin.  ``groups`` maps each honest node that
+    enters the view to its group of interchangeable nodes.
     """
     primary = instance.config.primary(instance.start_view + view_index)
     members: dict[Group, list[int]] = {}
@@ -173,11 +171,11 @@ def explored_view(
 
 
 def numbered_results(explored: ExploredView, members: Members) -> tuple[NumberedResult, ...]:
-    """Return the ways in which a view can end, with what each node can do then.
+    """Return the possible ends of a view, for every assignment of node numbers within each group.
 
-    An end is left out if another end leaves every node at least the same ways out of the view.
+    An end is omitted if another end gives every node at least the same ways to leave the view.
     """
-    # A result is a set of pairs (node, way to end the view), stored as a bit mask.
+    # To make subset tests fast, an end is encoded as a bit mask of pairs (node, way to leave).
     bits: dict[tuple[int, Leave | None], int] = {}
     masks: dict[tuple[int, Options], int] = {}
 
@@ -214,10 +212,10 @@ def numbered_results(explored: ExploredView, members: Members) -> tuple[Numbered
 def _numbered(
     explored: ExploredView, result: ViewResult, members: Members, chosen: Iterable[_Assigned]
 ) -> NumberedResult:
-    """Convert ``result``, which only counts nodes, to a result that says what each node can do.
+    """Assign node numbers to the anonymous nodes of ``result``.
 
-    ``chosen`` has the state of each node, in the order of ``members``, and the ways in which the
-    node can leave the view.
+    ``chosen`` is parallel to ``members``, and gives each node's ways to leave the view and its
+    state.
     """
     options: dict[int, Options] = {}
     node_states: dict[int, int] = {}
@@ -238,10 +236,10 @@ def _numbered(
 
 
 def _assignments(left: _Assigned) -> Iterator[_Assigned]:
-    """Yield every way to distribute the states in ``left`` among nodes that behave alike.
+    """Yield the permutations of ``left``, treating entries with equal options as identical.
 
-    Example: there are two nodes and two states.  A node can decide in the first state, but not in
-    the second.  There are two ways, since either node can be the one that can decide.
+    Example: of two interchangeable nodes, one can decide and the other cannot.  There are two
+    permutations, since either node can be the one that decides.
     """
     if not left:
         yield ()

@@ -1,14 +1,12 @@
-"""Find out all that one node can do in one view, by running the protocol's code.
+"""Derive the automaton of one node in one view from the protocol's code.
 
-The result is a small automaton (:class:`Role`).  It depends on whether the node is the primary, and
-on the label that its network predicts.
+The automaton (:class:`Role`) depends only on whether the node is the primary and on the label that
+it predicts.  Nodes count validators but do not tell them apart, so it is enough to simulate one
+validator.
 
-A node does not care which validator sent a message; only the number of senders matters.  So all
-validators that predict the same label have the same automaton, and it is enough to run one of them.
-
-Most messages only add their sender to a count, and nothing happens until the count reaches a
-threshold.  So the messages that a node needs before it does something become the condition of a
-single transition (``docs/reductions.md``, section 12).
+Most messages have no effect until their count reaches a threshold.  The automaton therefore has one
+transition for reaching the threshold, guarded by the number of messages needed, instead of one
+transition per message (``docs/reductions.md``, section 12).
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -33,19 +31,18 @@ from poqi_core.node.step_outputs import Decided, Output, Send
 from poqi_core.step import step
 
 _PRIMARY = 0
-"""The number of the primary in view 0, in which the node is simulated."""
+"""The node number of the primary of view 0, the only view that is simulated."""
 _BEYOND_ANY_CONFLICT = 1_000_000
-"""A number of rejected primaries that no run reaches, so that no sample becomes a conflict
-sample."""
+"""A ``conflict_after`` too high to reach, so that the simulated node never gives up on a sample."""
 
 
 class Guard(NamedTuple):
-    """The condition of a transition: messages that must have been sent before.
+    """The precondition of a transition: the messages that must already have been sent.
 
     Attributes:
         content: the content of the messages; None if the transition needs no message.
         from_primary: True if the primary must be one of the senders.
-        others: how many other nodes must be senders.  The primary and the node itself do not count.
+        others: the minimum number of senders, excluding the primary and the receiver.
     """
 
     content: MessageContent | None
@@ -53,7 +50,7 @@ class Guard(NamedTuple):
     others: int = 0
 
     def is_met_by(self, other: "Guard") -> bool:
-        """Return whether this condition is true in every case in which ``other`` is true."""
+        """Return whether the guard ``other`` implies this guard."""
         return self.content is None or (
             self.content == other.content
             and self.from_primary <= other.from_primary
@@ -64,7 +61,7 @@ class Guard(NamedTuple):
 class Sent(NamedTuple):
     """A message that a node has sent in the view.
 
-    ``to_primary`` is True if the message went to the primary, False if to the other nodes.
+    ``to_primary`` is True if the message went to the primary, False if it went to validators.
     """
 
     content: MessageContent
@@ -72,13 +69,13 @@ class Sent(NamedTuple):
 
 
 class Leave(NamedTuple):
-    """The way in which a node leaves a view: it decides a label, or rejects the primary.
+    """How a node leaves a view: by deciding a label or by rejecting the primary.
 
     Attributes:
-        label: the label that the node has decided; None if it has rejected the primary.
-        classified: True if the node's own network had answered by then.
-        proposed: the label that the primary has proposed to the node; None if there was no
-            proposal, or if the node need not remember the label.
+        label: the decided label; None if the node rejected the primary.
+        classified: True if the node's own model had classified the sample by then.
+        proposed: the label that the primary proposed to the node; None if there was no proposal or
+            the node need not remember it.
     """
 
     label: Label | None
@@ -87,30 +84,30 @@ class Leave(NamedTuple):
 
 
 class MessageArrival(NamedTuple):
-    """The arrival of a message, as an event of a transition.
-
-    ``from_primary`` is True if the primary has sent the message, False if another node has.
-    """
+    """The arrival of a message, from the primary if ``from_primary``, else from any validator."""
 
     content: MessageContent
     from_primary: bool
 
 
 ViewEvent: TypeAlias = MessageArrival | Sample | TimeOut | CollectionClosed
-"""An event at a node in a view: a message arrives, a timer runs out, the primary stops collecting
-predictions, or the node's own neural network predicts a label."""
+"""An event at a node within a view.
+
+A message arrives, the node's own model classifies the sample, a timer expires, or the primary stops
+collecting predictions.
+"""
 
 
 @dataclass(frozen=True)
 class RoleEdge:
-    """A transition of a node in a view.  It can consist of several events.
+    """A transition in a node's automaton (:class:`Role`), made of one or more events.
 
     Attributes:
-        guard: the messages that must have been sent before.
-        events: the events in their order, such as the arrival of three votes.  The node sends or
-            decides something only at the last event.
-        target: the number of the node's state after the transition.
-        leave: how the node leaves the view with the transition; None if it stays.
+        guard: the messages that must already have been sent.
+        events: the events in order, such as the arrival of three votes.  Only the last one can make
+            the node send or decide.
+        target: the index of the next state in :attr:`Role.states`.
+        leave: how the transition leaves the view; None if the node stays.
     """
 
     guard: Guard
@@ -133,18 +130,17 @@ class NodeInView:
 
 @dataclass(frozen=True)
 class Role:
-    """All that a node can do in a view: its states, and the transitions between them.
+    """The automaton of one node in one view.
 
-    All validators that predict the same label have an equal automaton, and the primary has another.
+    The primary has its own automaton.  Validators that predict the same label share one.
 
     Attributes:
-        states: the states.  A node enters the view in the first state if its network has not
-            answered yet.
-        classified: the number of the state in which a node enters the view if its network has
-            answered already.
-        edges: for each state, the transitions that begin there.
-        simulations: all pairs of states (s, t) such that a node in state t can do everything that
-            it can do in state s.
+        states: all states.  Index 0 is the start state of a node that has not yet classified the
+            sample.
+        classified: the index of the start state of a node that has already classified the sample.
+        edges: the outgoing transitions of each state.
+        simulations: the simulation preorder: the index pairs ``(s, t)`` such that state t can do
+            everything that state s can.
     """
 
     states: tuple[NodeInView, ...]
@@ -153,9 +149,9 @@ class Role:
     simulations: frozenset[tuple[int, int]]
 
     def relabelled(self, own: Label) -> "Role":
-        """Swap the labels 0 and ``own``, for a node that predicts ``own`` instead of 0.
+        """Convert the automaton for prediction 0 to the one for ``own``, by swapping the labels.
 
-        This is possible since the protocol only compares labels.
+        The swap is sound because the protocol only compares labels.
         """
         if own == 0:
             return self
@@ -174,7 +170,7 @@ class Role:
 
 
 def _relabel_leave(leave: Leave | None, own: Label) -> Leave | None:
-    """Swap the labels 0 and ``own`` in the description of how a node leaves a view."""
+    """Swap the labels 0 and ``own`` in ``leave``."""
     if leave is None:
         return None
     label, proposed = (
@@ -198,10 +194,10 @@ def _relabel_edge(edge: RoleEdge, own: Label) -> RoleEdge:
 
 
 def within_a_view(config: Config, *, remembers_proposal: bool) -> Config:
-    """Return a copy of ``config`` with which a single view can be simulated.
+    """Return a copy of ``config`` for simulating a single view.
 
-    With the new settings, a node never gives up on the sample, however many primaries it rejects.
-    ``remembers_proposal`` is True if the node must remember the label that the primary proposes.
+    With the copy, a node never gives up on the sample, however many primaries it rejects.  It
+    remembers the primary's proposed label only if ``remembers_proposal`` is True.
     """
     readings = replace(config.readings, conflict_after=_BEYOND_ANY_CONFLICT)
     # The protocol's code remembers the proposed label only if another sample follows.
@@ -210,7 +206,7 @@ def within_a_view(config: Config, *, remembers_proposal: bool) -> Config:
 
 def representative(config: Config, *, is_primary: bool) -> int:
     """Return the number of the node to simulate: the primary, or one of the validators."""
-    # All validators that predict the same label behave alike.
+    # Validators with the same prediction are interchangeable, so any of them will do.
     return _PRIMARY if is_primary else config.nodes - 1
 
 
@@ -220,27 +216,27 @@ class _Reaction(NamedTuple):
 
 
 class _Counted(NamedTuple):
-    """The state of a node that has received some messages with the same content.
+    """The state of a node partway through counting messages with the same content.
 
     Attributes:
-        from_primary: True if the primary has sent one of the messages.
-        others: how many other nodes have sent one of the messages.
+        from_primary: True if the primary's message has arrived.
+        others: the number of validators whose message has arrived.
     """
 
     state: NodeState
     from_primary: bool
     others: int
     events: tuple[ViewEvent, ...]
-    """The events that have changed the state, in their order."""
+    """The events that changed the state, in order."""
 
 
 def tabulate(config: Config, labels: int, *, is_primary: bool, remembers_proposal: bool) -> Role:
-    """Compute what a node that predicts label 0 can do in a view.
+    """Compute the automaton of a node that predicts label 0.
 
-    For other labels, :meth:`Role.relabelled` converts the result.  ``labels`` is the number of
-    labels that messages can contain.  ``remembers_proposal`` is True if the node must remember the
-    label that the primary proposes.  A node needs that label later if the sample becomes a conflict
-    sample and another sample follows.
+    :meth:`Role.relabelled` converts the result for other predictions.  ``labels`` is the number of
+    labels that messages can contain.  ``remembers_proposal`` makes the node remember the primary's
+    proposed label, which it needs if the sample becomes a conflict sample and another sample
+    follows.
     """
     return _Tabulation(
         config, labels, is_primary=is_primary, remembers_proposal=remembers_proposal
@@ -280,13 +276,13 @@ class _Tabulation:
             done += 1
 
     def _deliver(self, state: NodeState, event: Event) -> _Reaction | None:
-        """Let the protocol's code handle ``event``; return None if the state stays the same."""
+        """Run the protocol's ``step`` on ``event``; return None if the state is unchanged."""
         check_budget()
         after, outputs = step(self._config, state, event)
         return None if after == state else _Reaction(self._with_lowest_senders(after), outputs)
 
     def _after(self, node: NodeInView, reaction: _Reaction | None) -> NodeInView:
-        """Return the state after an event, with all messages that the node has sent so far."""
+        """Return the state of ``node`` after ``reaction``, including the newly sent messages."""
         assert reaction is not None
         sent = set(node.sent)
         for output in reaction.outputs:
@@ -312,7 +308,7 @@ class _Tabulation:
     def _edge(
         self, node: NodeInView, guard: Guard, events: tuple[ViewEvent, ...], reaction: _Reaction
     ) -> RoleEdge:
-        """Return a transition, and give its target a number if the target is new."""
+        """Build the transition for ``reaction``, and register its target state if it is new."""
         after, outputs = reaction
         target, leave = self._after(node, reaction), None
         if after.view != 0:
@@ -322,11 +318,10 @@ class _Tabulation:
         return RoleEdge(guard, events, self._states.setdefault(target, len(self._states)), leave)
 
     def _edges_on_messages(self, node: NodeInView, content: MessageContent) -> Iterator[RoleEdge]:
-        """Yield the transitions that wait for messages with this content.
+        """Yield the transitions from ``node`` that are triggered by messages with ``content``.
 
-        Example: a node does something only when the third vote arrives.  Then there is one
-        transition, with three votes as its condition.  The first two votes have no transitions of
-        their own.
+        Example: if a node reacts only to the third vote, there is a single transition, guarded by
+        three votes.  The first two votes get no transitions of their own.
         """
         queue, known = [_Counted(node.state, False, 0, ())], {(False, 0)}
         for counted in queue:
@@ -345,11 +340,10 @@ class _Tabulation:
     def _with_one_more(
         self, content: MessageContent, counted: _Counted
     ) -> Iterator[tuple[ViewEvent, _Counted, _Reaction | None]]:
-        """Yield what happens when one more message with this content arrives.
+        """Deliver one more message with ``content``, from a validator or from the primary.
 
-        The sender is the primary, or a node that has not sent this message yet.  For each possible
-        sender the result has three parts: the event, the messages received so far, and what the
-        node did (None if it did nothing).
+        Yield ``(event, new counts, reaction)`` for each kind of sender that is still available.
+        The reaction is None if the node's state is unchanged.
         """
         ways = []
         if counted.others < len(self._others):
@@ -362,10 +356,10 @@ class _Tabulation:
             yield MessageArrival(content, sender == _PRIMARY), following, reaction
 
     def _with_lowest_senders(self, state: NodeState) -> NodeState:
-        """Pretend that the counted messages came from the nodes with the lowest numbers.
+        """Canonicalise ``state`` by renaming the counted senders to the lowest node numbers.
 
-        Example: one state has votes from nodes 3 and 4, and another state has votes from nodes 1
-        and 2.  Both become the same state, since only the number of votes matters.
+        Example: votes from nodes 3 and 4 become votes from nodes 1 and 2, since only the number of
+        votes matters.
         """
         log = state.log
         return state._replace(
@@ -378,13 +372,13 @@ class _Tabulation:
         )
 
     def _of_lowest(self, tallies: Sequence[Tally]) -> tuple[Tally, ...]:
-        """Pretend that the messages in each tally came from the nodes with the lowest numbers."""
+        """Rename the senders in each tally to the lowest node numbers."""
         return tuple(tally._replace(senders=self._lowest(tally.senders)) for tally in tallies)
 
     def _lowest(self, mask: int) -> int:
-        """Return a bit mask with the same number of nodes as ``mask``, but with the lowest ones."""
+        """Return the bit mask ``mask`` with its validators renamed to the lowest node numbers."""
         count = sum(mask >> node & 1 for node in self._others)
-        # The primary, and the node that is simulated, stay as they are.
+        # The primary and the simulated node are not interchangeable, so they keep their bits.
         named = mask & (1 << self._node | 1 << _PRIMARY)
         return named | sum(1 << node for node in self._others[:count])
 
@@ -411,9 +405,9 @@ def _uncounted(state: NodeState) -> NodeState:
 def _simulations(
     states: Sequence[NodeInView], edges: Sequence[tuple[RoleEdge, ...]], *, remembers_proposal: bool
 ) -> frozenset[tuple[int, int]]:
-    """Return all pairs of states (s, t) such that a node can do in t everything that it can in s.
+    """Return the greatest simulation relation on ``states``.
 
-    The result is the greatest simulation.
+    It contains the index pair ``(s, t)`` if state t can do everything that state s can.
     """
     everyone = range(len(states))
     related = {
@@ -424,7 +418,7 @@ def _simulations(
     }
 
     def matches(one: int, other: int) -> bool:
-        """Return whether a node can do in state ``other`` everything that it can do in ``one``."""
+        """Return whether state ``other`` can match every transition of state ``one``."""
         check_budget()
         return all(
             (edge.leave is None and (edge.target, other) in related)
@@ -445,13 +439,13 @@ def _simulations(
 
 
 def _covers(one: Leave | None, other: Leave | None, *, remembers_proposal: bool) -> bool:
-    """Return whether leaving a view by ``one`` lets a node do at least as much as by ``other``.
+    """Return whether leaving a view by ``one`` allows everything that leaving by ``other`` does.
 
-    None stands for a node that is still in the view.  ``remembers_proposal`` is True if the node
-    must remember the label that the primary proposed.
+    None stands for staying in the view.  If the node must remember the proposed label
+    (``remembers_proposal``), only equal values cover each other.
     """
     if remembers_proposal or one is None or other is None:
         return one == other
-    # A node can do at least as much once its network has answered.  ExploredViews refuses readings
-    # for which this is false.
+    # Having classified the sample never restricts a node.  ExploredViews refuses readings under
+    # which it would.
     return one in (other, other._replace(classified=True))

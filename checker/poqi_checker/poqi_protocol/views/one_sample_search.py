@@ -1,14 +1,14 @@
-"""Search view by view for every way in which nodes can finish a single sample.
+"""Search view by view for every way nodes can finish a single sample.
 
-A run ends when the sample is decided, or when every primary was rejected.  A node goes on to the
-next view only if it has rejected all primaries so far.  So between two views, the search only
-stores which nodes go on.
+A run ends when the sample is decided or every primary has been rejected.  A node enters the next
+view only if it has rejected all primaries so far, so the state between two views is just the set of
+nodes that continue.
 
-The search follows only the largest sets of such nodes.  A larger set can do everything that a
-smaller one can, since the additional nodes need not do anything.
+Only maximal sets are explored: a superset can do everything that its subsets can, since the extra
+nodes may stay idle.
 
-Properties compare at most two nodes.  If these two nodes decide in different views, the search
-remembers the earlier decision (``docs/reductions.md``, section 13).
+Properties compare at most two nodes.  To compare nodes that decide in different views, the state
+can also hold one earlier decision (``docs/reductions.md``, section 13).
 """
 
 from collections.abc import Iterator
@@ -24,12 +24,11 @@ from poqi_core.messages.prediction import Label
 
 
 class Ending(NamedTuple):
-    """How a node has finished the sample.
+    """How a node finished the sample.
 
     Attributes:
-        rejections: how many primaries the node has rejected.
-        label: the label that the node decided in the view after these rejections; None if it
-            decided no label.
+        rejections: the number of primaries that the node rejected.
+        label: the label that it then decided; None if it has not decided.
     """
 
     rejections: int
@@ -41,8 +40,8 @@ class StateBetweenViews(NamedTuple):
 
     Attributes:
         entrants: bit mask of the nodes that enter the next view.
-        earlier_decision: how one node has decided in an earlier view, to compare it with a node
-            that finishes later; None if the search remembers no decision.
+        earlier_decision: one node's decision in an earlier view, kept for comparison with nodes
+            that finish later; None if no decision is kept.
     """
 
     entrants: int
@@ -50,15 +49,15 @@ class StateBetweenViews(NamedTuple):
 
 
 class EndingPair(NamedTuple):
-    """How one or two nodes finish the sample in a run.
+    """How one or two nodes finish the sample in the same run.
 
     Attributes:
-        view_index: the index of the last view: the one in which the last of these nodes finishes.
+        view_index: the index of the last view, in which the later node finishes.
         first: how the first node finishes.
-        first_nodes: bit mask of the nodes that can finish in this way in the last view; 0 if the
-            first node has decided in an earlier view.
+        first_nodes: bit mask of the candidates for the first node; 0 if it decided before the last
+            view.
         second: how the second node finishes; None if there is only one node.
-        second_nodes: bit mask of the nodes that can finish in this way in the last view.
+        second_nodes: bit mask of the candidates for the second node.
     """
 
     view_index: int
@@ -71,10 +70,9 @@ class EndingPair(NamedTuple):
 
 
 class _Parent(NamedTuple):
-    """How the search reached a state.
+    """A back pointer: the previous search state, and how the view in between ended.
 
-    ``decided_node`` is the number of a node that decided in the view, and whose decision the search
-    remembers from then on; None if there is no such node.
+    ``decided_node`` is the node whose decision in that view became ``earlier_decision``, or None.
     """
 
     before: StateBetweenViews
@@ -83,7 +81,7 @@ class _Parent(NamedTuple):
 
 
 Level: TypeAlias = dict[StateBetweenViews, _Parent | None]
-"""All states in which nodes can enter a certain view, each with how the search reached it."""
+"""One level of the breadth-first search: state between views -> how it was reached."""
 
 
 class OneSampleSearch:
@@ -94,10 +92,9 @@ class OneSampleSearch:
         self._views = OneSampleViews(explored_views, instance)
         self._levels: list[Level] = []
         self.states = 0
-        """The number of states that the search has visited.  Each state describes the nodes between
-        two views."""
+        """The number of search states visited, each of which lies between two views."""
         self.transitions = 0
-        """The number of ways to end a view that the search has tried, over all views."""
+        """The number of transitions tried, each of which is one way to end a view."""
 
     def all_can_reject(self) -> bool:
         """Return whether all honest nodes can reject the primaries of all views in one run."""
@@ -167,10 +164,9 @@ def _pairs_in(
 
 
 def _leaving(pair: EndingPair) -> Iterator[tuple[int, Leave]]:
-    """Choose the nodes that finish the sample in the last view, and yield how each leaves the view.
+    """Yield ``(node, how it leaves)`` for the nodes of ``pair`` that finish in the last view.
 
-    ``pair`` says how nodes finish, and which nodes can do so.  Of these, the nodes that need the
-    fewest events are chosen.
+    Among the candidates in ``pair``, the nodes that need the fewest events are chosen.
     """
     result = pair.result
     ends = [
@@ -191,7 +187,7 @@ def _leaving(pair: EndingPair) -> Iterator[tuple[int, Leave]]:
 def _go_on(
     following: Level, view_index: int, before: StateBetweenViews, result: NumberedResult
 ) -> None:
-    """Add to ``following`` the states that the search reaches if a view ends with ``result``."""
+    """Add to ``following`` the successors of ``before`` when the view ends with ``result``."""
     going = result.rejecting
     following.setdefault(
         StateBetweenViews(going, before.earlier_decision), _Parent(before, result, None)
@@ -204,10 +200,9 @@ def _go_on(
 
 
 def _largest(level: Level) -> Level:
-    """Return the states of ``level`` that the search must follow.
+    """Keep only the states of ``level`` whose set of entrants is maximal and not empty.
 
-    The search skips a state from which no node enters the next view.  It also skips a state if the
-    same nodes, and others, enter the next view from another state with the same earlier decision.
+    States are compared only if they have the same earlier decision.
     """
     kept: Level = {}
     for state in sorted(level, key=lambda state: -state.entrants.bit_count()):

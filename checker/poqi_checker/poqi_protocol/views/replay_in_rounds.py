@@ -1,8 +1,8 @@
-"""Test whether a violation found in the asynchronous network also occurs in lock-step rounds.
+"""Test whether an asynchronous counterexample also occurs in lock-step rounds.
 
-In lock-step rounds, every message of an honest node arrives in the next round, which can make the
-violation impossible.  In the replay, each node gets the same messages in the same order as far as
-possible, and then all other messages that arrive in the round.
+In rounds, every honest message arrives in the next round, which can rule out the violation.  In
+each round of the replay, a node first receives the counterexample's events, in their original order
+as far as possible, and then any other messages that are due.
 """
 
 from dataclasses import replace
@@ -15,11 +15,13 @@ from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Delivery, Run
 
 MOST_REPLAYS = 20
-"""Largest number of violating runs that are replayed in lock-step rounds for a property.  If no
-replay violates the property, another engine checks the property."""
+"""The maximum number of counterexamples per property to replay in lock-step rounds.
+
+If no replay violates the property, another engine checks it.
+"""
 
 _QUIET = 3
-"""The number of rounds without an event after which the replay ends."""
+"""The number of consecutive rounds without an event that ends a replay."""
 
 
 def in_rounds(run: Run, entry: Property) -> Run | None:
@@ -39,7 +41,7 @@ class _Now(Enum):
 
 
 class _Replay:
-    """A replay in which each node gets the messages of an asynchronous run as early as possible."""
+    """A replay of an asynchronous run in rounds, delivering each event as early as possible."""
 
     def __init__(self, run: Run, entry: Property) -> None:
         self._run = replace(run, network="rounds", deliveries=())
@@ -93,7 +95,7 @@ class _Replay:
         return False
 
     def _deliver_others(self, node: int) -> bool:
-        """Deliver the messages that must still arrive at ``node`` in this round.
+        """Deliver the remaining messages that are due at ``node`` in this round.
 
         Return whether the property is violated.
         """
@@ -105,7 +107,7 @@ class _Replay:
                 return True
 
     def _possible(self, delivery: Delivery) -> "_Now":
-        """Return when ``delivery`` can happen and change its node: now, later or never."""
+        """Return whether ``delivery`` can take effect now, later or never."""
         state = self._execution.states[delivery.node]
         if (
             not self._run.is_within_limits(state)

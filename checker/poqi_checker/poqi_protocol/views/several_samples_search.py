@@ -1,8 +1,8 @@
-"""Join explored views into runs with several samples, in breadth-first order.
+"""Compose views into runs with several samples, breadth first.
 
 A message names its view but not its sample, so nodes can work on different samples in the same
-view.  So a state of the search has a :class:`.Situation` for each honest node: what the node
-carries from one view into the next.  The search is breadth first, one view after the other.
+view.  A search state therefore contains a :class:`.Situation` for each honest node: what the node
+carries into the next view.  Each level of the search is one view.
 
 Example: nodes 0 to 2 and two samples.  Node 0 is faulty, and nodes 1 and 2 predict A for both
 samples (``--predictions '?AA,?AA'``).  A quorum needs all three nodes.  The search finds
@@ -17,11 +17,10 @@ view 3   both have decided both samples, one view later
 =======  ==============================================================================
 
 A property concerns at most two nodes, so the properties are checked on each pair of nodes in turn.
-These two nodes are *watched*: the search stores everything that they have done.  Of every other
-node, it only stores what its peers can notice, and its conflict samples: those for which the node
-rejected every primary.  The property ``total-order`` needs them, as it ignores a sample that is a
-conflict sample at any honest node.  Sections 16 and 17 of ``docs/reductions.md`` say why that is
-enough.
+These two nodes are *watched*: the search stores their whole records.  For any other node it stores
+only what peers can observe, plus the node's conflict samples (those for which it rejected every
+primary), because ``total-order`` exempts the conflict samples of every honest node.  Sections 16
+and 17 of ``docs/reductions.md`` say why that is enough.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -48,7 +47,7 @@ from poqi_core.history import EVERY_FACET, Facet, Record
 class _MergedResults(NamedTuple):
     """Several possible ends of a view, merged into one to save time.
 
-    ``options`` has, for each node, the ways to leave the view in any of these ends.
+    ``options`` maps each node to the union of its ways to leave the view in these ends.
     """
 
     results: tuple[NumberedResult, ...]
@@ -56,12 +55,12 @@ class _MergedResults(NamedTuple):
 
 
 class _Parent(NamedTuple):
-    """How the search reached a state.
+    """A back pointer: how the search reached a state.
 
     Attributes:
-        view_index: the index of the view before the state.
-        before: the state before this view.
-        merged: the ends of this view that lead to the state, merged into one.
+        view_index: the index of the view that led to the state.
+        before: the state before that view.
+        merged: the ends of that view that lead to the state.
     """
 
     view_index: int
@@ -70,24 +69,20 @@ class _Parent(NamedTuple):
 
 
 class SeveralSamplesViews:
-    """The explored views of an instance with several samples.  Each view is only explored once."""
+    """The views of an instance with several samples, explored on demand and cached."""
 
     def __init__(
         self, explored_views: ExploredViews, instance: Instance, facets: Facet = EVERY_FACET
     ) -> None:
-        """Create a collection without any explored views yet.
-
-        ``facets`` has the parts of the nodes' records that the properties need.
-        """
+        """Create an empty cache.  ``facets`` selects the parts of records that properties need."""
         self._explored_views = explored_views
         self._instance = instance
         self._table = SituationTable(explored_views, instance, facets)
         self._results: dict[tuple[int, tuple[Group | None, ...]], tuple[_MergedResults, ...]] = {}
         self.states = 0
-        """The number of states that the search has visited.  Each state describes the nodes between
-        two views."""
+        """The number of search states visited, each of which lies between two views."""
         self.transitions = 0
-        """The number of ways to end a view that the search has tried, over all views."""
+        """The number of transitions tried, each of which is one way to end a view."""
 
     def searches(self) -> Iterator["SeveralSamplesSearch"]:
         """Yield a search for each pair of honest nodes, as a property concerns at most two nodes.
@@ -102,8 +97,8 @@ class SeveralSamplesViews:
         return SeveralSamplesSearch(self, self._instance, self._table, nodes)
 
     def results(self, view_index: int, before: Situations) -> tuple[_MergedResults, ...]:
-        """Return how a view can end."""
-        # Views with the same primary end in the same ways, whatever their numbers are.
+        """Return the possible ends of a view that the nodes enter in the situations ``before``."""
+        # Views with the same primary behave identically, so cache by the view index modulo N.
         turn = view_index % self._instance.config.nodes
         key = turn, tuple(situation.group for situation in before)
         if key not in self._results:
@@ -113,10 +108,9 @@ class SeveralSamplesViews:
     def _explore_view(
         self, view_index: int, entering: tuple[Group | None, ...]
     ) -> tuple[_MergedResults, ...]:
-        """Explore a view, and return how it can end.
+        """Explore a view and return its possible ends.
 
-        ``entering`` has, for each honest node, the group of nodes that behave like it in the view;
-        None if the node does not enter the view.
+        ``entering`` gives each honest node's group in the view, or None if the node does not enter.
         """
         by_node = zip(self._instance.honest, entering, strict=True)
         groups = {node: group for node, group in by_node if group is not None}
@@ -132,8 +126,8 @@ class SeveralSamplesSearch:
     """A breadth-first search over the runs of an instance, one view after the other.
 
     Attributes:
-        watched: the nodes on which the properties are checked.  The search records all that these
-            nodes do.
+        watched: the nodes on which the properties are checked.  The search keeps their whole
+            records.
     """
 
     def __init__(
@@ -153,9 +147,9 @@ class SeveralSamplesSearch:
         self._parents: dict[Situations, _Parent | None] = {}
 
     def reached(self) -> Iterator[Situations]:
-        """Yield each state that the search reaches: what honest nodes carry into the next view.
+        """Yield each reachable search state: what the honest nodes carry into the next view.
 
-        A state is skipped if every node can do at least as much in another state.
+        A state is pruned if every node can do at least as much in another state of the same level.
         """
         first = tuple(
             self._table.first(node, watched=node in self.watched) for node in self._instance.honest
@@ -182,15 +176,14 @@ class SeveralSamplesSearch:
             view_index += 1
 
     def records(self, reached: Situations) -> tuple[Record, ...]:
-        """Return what each honest node has done so far, such as its decisions.
+        """Return the record of each honest node in the state ``reached``.
 
-        For a node on which no property is checked, the record has only the conflict samples: those
-        for which the node rejected every primary.
+        The record of a node that is not watched contains only its conflict samples.
         """
         return tuple(situation.record for situation in reached)
 
     def stages(self, reached: Situations) -> tuple[Stage, ...]:
-        """Return a run, view by view, after which the nodes are in the situations ``reached``."""
+        """Return the views of a run that leads to the search state ``reached``."""
         honest, stages = self._instance.honest, []
         wanted = [min(situation.states, default=None) for situation in reached]
         parent = self._parents[reached]
@@ -214,7 +207,7 @@ class SeveralSamplesSearch:
         return tuple(reversed(stages))
 
     def _after(self, parent: _Parent) -> Iterator[Situations]:
-        """Yield the states after a view, one for each combination of ways to leave the view."""
+        """Yield the successor states, one for each combination of the nodes' ways to leave."""
         options = parent.merged.options
         return product(
             *(
@@ -228,7 +221,7 @@ class SeveralSamplesSearch:
 
 def _merged(results: Sequence[NumberedResult], nodes: Sequence[int]) -> tuple[_MergedResults, ...]:
     """Merge ``results`` that differ only in how one of the ``nodes`` can leave the view."""
-    # Each combination of the nodes' options stays possible in one of the merged results.
+    # Merging along one node at a time neither adds nor loses a combination of the nodes' options.
     merged = [_MergedResults((result,), result.options) for result in results]
     for node in nodes:
         alike: dict[tuple[Options, ...], list[_MergedResults]] = {}
