@@ -1,1 +1,1 @@
-"""Check the repaired protocols: agreement on evidence, and the label that follows from it."""
+"""Check the repaired protocols: agreement on evidence, then the resulting label."""

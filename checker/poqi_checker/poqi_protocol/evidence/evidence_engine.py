@@ -1,17 +1,16 @@
-"""Check protocols with evidence in two steps: agreement on evidence, then the label that follows.
+"""Two-step check: agreement on evidence, then the label computed from it.
 
-In these protocols, nodes agree on evidence, which is a set of signed predictions.  They compute the
-label from the evidence.  So there are two separate questions:
+In the repaired protocols, nodes agree on evidence (a set of signed predictions) and compute the
+label from it.  The check therefore splits into two questions:
 
-1. Can two honest nodes end up with different evidence?  The answer depends neither on the
-   predictions of honest nodes nor on earlier samples.  So it is enough to explore a single sample
-   in which all honest nodes predict the same label and faulty nodes sign one of two labels.
-2. If all honest nodes have the same evidence, do they keep the properties?  All honest nodes then
-   decide the same, so it is enough to look at one node, with every possible set of evidence.
+1. Can two honest nodes decide different evidence?  The answer depends neither on the honest
+   predictions nor on earlier samples.  It is enough to explore one sample, with all honest nodes
+   predicting the same label and faulty nodes signing one of two labels.
+2. Do the properties hold if all honest nodes have the same evidence?  The nodes then decide
+   identically, so it is enough to try every possible evidence on one node.
 
-The properties hold if all honest nodes always have the same evidence, and if every possible set of
-evidence leads to a result that keeps the properties (``docs/reductions.md``, section 9).  Otherwise
-another engine explores all nodes together.  Often a proof answers the first question
+If both checks pass, the properties hold (``docs/reductions.md``, section 9).  Otherwise another
+engine explores all nodes together.  A proof often answers the first question
 (:mod:`.use_of_proofs`).
 """
 
@@ -33,10 +32,10 @@ from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_out
 
 
 class EvidenceEngine:
-    """The engine that checks agreement on evidence first, and then the labels that follow.
+    """The engine that checks agreement on evidence first, and then the resulting labels.
 
-    Whether honest nodes agree on evidence depends only on which nodes are faulty.  So the object
-    stores the answer for each set of faulty nodes, and several instances can share the object.
+    Agreement on evidence depends only on which nodes are faulty, so the engine caches it by
+    placement and can be shared among instances.
     """
 
     def __init__(self) -> None:
@@ -49,9 +48,9 @@ class EvidenceEngine:
         asked: Sequence[Property],
         budget: Budget,
     ) -> SearchResult:
-        """Find properties that hold for ``instance``.
+        """Try to show that the ``asked`` properties hold for ``instance``.
 
-        Properties that are not in the result may hold or not, and need another engine.
+        Properties missing from the result are still open and need another engine.
         """
         answerable = [entry for entry in asked if rests_on_evidence(question, entry)]
         explored = 0 if agreement_is_proved(question) or not answerable else len(instance.predicted)
@@ -78,16 +77,15 @@ class EvidenceEngine:
 
 
 def _unfinished(asked: Sequence[Property], states: int, transitions: int) -> SearchResult:
-    """Return the result of a search that was ended early."""
+    """Return a result that marks every ``asked`` property as unfinished."""
     return SearchResult({entry.name: Status.UNFINISHED for entry in asked}, states, transitions, 0)
 
 
 def _as_sample_0(instance: Instance, sample: int) -> tuple[int, ...]:
-    """Return new numbers for the faulty nodes, so that sample 0 can stand for ``sample``.
+    """Rotate the numbers of the faulty nodes so that sample 0 can stand in for ``sample``.
 
-    With the new numbers, the faulty nodes lead the same ballots of sample 0 that they now lead in
-    ``sample``.  For example, node 2 leads ballot 1 of sample 1, so it becomes node 1, which leads
-    ballot 1 of sample 0.
+    The rotation preserves which ballots have a faulty leader.  For example, node 2 leads ballot 1
+    of sample 1, so it becomes node 1, which leads ballot 1 of sample 0.
     """
     # The leader of ballot b of sample i is node (i + b) mod N.
     nodes = instance.config.nodes
@@ -98,7 +96,7 @@ def _explore_agreement(
     question: Question, instance: Instance, placement: tuple[int, ...], budget: Budget
 ) -> SearchResult:
     """Explore whether honest nodes agree on evidence if the nodes of ``placement`` are faulty."""
-    # Imported only here, to save time: mostly a proof makes the search unnecessary.
+    # Lazy import: a proof usually makes this search unnecessary.
     from poqi_checker.poqi_protocol.all_at_once.all_nodes_engine import explore
 
     alike = tuple(None if node in placement else 0 for node in range(instance.config.nodes))
@@ -125,7 +123,7 @@ def _holding_for_all_evidence(instance: Instance, properties: Sequence[Property]
         evidence = list(adversary.evidence(sample))
         following: dict[tuple[NodeState, Record], None] = {}
         for state, record in reached:
-            # Different evidence mostly has the same outcome, which then is used only once.
+            # Many pieces of evidence share an outcome, so deduplicate the outcomes.
             outcomes: dict[SampleOutcome, None] = {}
             for settled in evidence:
                 check_budget()

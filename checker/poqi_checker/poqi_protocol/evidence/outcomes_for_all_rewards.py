@@ -1,4 +1,4 @@
-"""Compute which labels the same evidence can lead to if nodes have other rewards."""
+"""Compute which labels the same evidence can yield under different rewards."""
 
 from fractions import Fraction
 from itertools import product
@@ -12,12 +12,11 @@ from poqi_core.node.step_outputs import Conflicted, Decided
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 
 _ALMOST_ALL = Fraction(10**6)
-"""A reward with which one node outweighs all other nodes, which have a reward of 1 each.  It is
-enough even if it is halved in every view."""
+"""A reward that outweighs all other nodes' rewards of 1, even if it is halved in every view."""
 
 
 class PossibleOutcomes(NamedTuple):
-    """The results for a sample that are possible with the same evidence and different rewards.
+    """The results that one piece of evidence can yield under different rewards.
 
     Attributes:
         labels: the labels that can be decided.
@@ -29,9 +28,10 @@ class PossibleOutcomes(NamedTuple):
 
 
 def possible_outcomes(config: Config, said: Pattern) -> PossibleOutcomes:
-    """Return all results that evidence can have, whatever view and rewards the sample begins with.
+    """Return the possible results of one piece of evidence, over all start views and rewards.
 
-    ``said`` is the label that each node has signed; None if the evidence lacks its prediction.
+    ``said`` gives the label that each node signed, or None if the node is missing from the
+    evidence.
     """
     evidence = tuple(
         SignedPrediction(node, 0, label) for node, label in enumerate(said) if label is not None

@@ -1,8 +1,7 @@
-"""Decide for which questions a proof of agreement replaces the search.
+"""Decide when the proof of agreement replaces the search.
 
-``docs/proofs.md`` lists what is proved for every number of nodes.  If there is no proof, a search
-can check whether all honest nodes end up with the same evidence (:mod:`.evidence_engine`).
-Evidence is the set of signed predictions from which nodes compute the label.
+``docs/proofs.md`` lists what is proved for any number of nodes.  Where no proof applies,
+:mod:`.evidence_engine` can check agreement on evidence by a search.
 """
 
 from dataclasses import replace
@@ -15,10 +14,9 @@ from poqi_core.readings import HARDENED, SYNCHRONOUS
 
 
 def evidence_first_applies(question: Question) -> bool:
-    """Return whether to check agreement on evidence first, and then the labels that follow from it.
+    """Return whether to check agreement on evidence first, and the resulting labels separately.
 
-    The result is False if these separate checks could be wrong for ``question``, or would not save
-    time.
+    The result is False if this split could be unsound for ``question`` or would not save time.
     """
     return agreement_is_proved(question) or (
         question.config.has_ballots
@@ -34,8 +32,8 @@ def evidence_first_applies(question: Question) -> bool:
 def agreement_is_proved(question: Question) -> bool:
     """Return whether a proof shows that honest nodes agree on evidence.
 
-    The proof must cover the question (:func:`proof_covers`).  The protocol's code, which somebody
-    may have edited, must follow the rules of the proof (:mod:`.proof_rules_are_kept`).
+    The proof must cover the question (:func:`proof_covers`).  The protocol's code, which may have
+    been edited, must also follow the proof's rules (:mod:`.proof_rules_are_kept`).
     """
     return proof_covers(question) and keeps_to_proof(question.config)
 
@@ -43,11 +41,11 @@ def agreement_is_proved(question: Question) -> bool:
 def proof_covers(question: Question) -> bool:
     """Return whether the proof of agreement on evidence applies to ``question``.
 
-    The proof is about the profiles ``hardened`` with N > 3f and ``synchronous`` with N > 2f.  The
+    The proof covers the profiles ``hardened`` with N > 3f and ``synchronous`` with N > 2f.  The
     question must not limit the ballots or the messages of faulty nodes, and must not name an
-    engine.  This function does not test whether somebody has edited the protocol.
+    engine.  This function does not test whether the protocol's code was edited.
     """
-    # How the label follows from evidence does not matter for agreement on evidence.
+    # Ignore the reading ``outcome``: it affects the label, but not agreement on evidence.
     readings = replace(question.readings, outcome=HARDENED.outcome)
     if readings == HARDENED:
         enough = question.nodes > 3 * question.faults
@@ -72,7 +70,7 @@ _OUTCOMES = Facet.HISTORY | Facet.CONFLICTS | Facet.OUTCOMES | Facet.REWARDS
 
 def rests_on_evidence(question: Question, entry: Property) -> bool:
     """Return whether a property can be checked from the evidence that nodes agree on."""
-    # At the end of a run, there is always evidence if nodes broadcast their predictions: they then
-    # agree after a fixed number of rounds.
+    # Properties about the end of runs need evidence to be decided eventually.  Only broadcast
+    # guarantees that, as it takes a fixed number of rounds.
     ends = question.config.has_broadcast or not entry.when_stuck
     return entry.of_evidence or (ends and entry.of_signed is None and not entry.facets & ~_OUTCOMES)

@@ -1,1 +1,1 @@
-"""Proofs for every number of nodes, with the solver z3: the command ``poqi prove``."""
+"""``poqi prove``: z3 proofs for any number of nodes."""

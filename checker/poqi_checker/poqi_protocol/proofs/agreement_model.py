@@ -1,19 +1,17 @@
-"""The steps that honest nodes can take in the model with which z3 proves agreement.
+"""The abstract model in which z3 proves agreement: the actions of honest nodes.
 
-The model is about one sample.  A state says what honest nodes have signed, and an action adds a
-signature.  The model leaves out what agreement does not need: who leads a ballot, when timers run
-out, and in which ballot a node is.  Faulty nodes can propose anything, so only the honest members
-of a quorum count.  :mod:`.core_conformance` checks that the running protocol takes only steps of
-this model.
+The model covers one sample.  A state records what honest nodes have signed, and an action adds a
+signature.  Leaders, timers and each node's current ballot are abstracted away, since agreement does
+not depend on them.  Faulty nodes can propose anything, so only the honest members of a quorum
+count.  :mod:`.core_conformance` checks that the running protocol takes only steps of this model.
 
 The only assumption about quorums is that two of them share an honest node.  :mod:`.quorum_theorems`
 proves this assumption for quorums of more than (N+f)/2 nodes.
 
 The protocol follows PBFT's view change (M. Castro and B. Liskov, "Practical Byzantine Fault
-Tolerance", 1999).  To keep the questions to z3 decidable, the model uses relations instead of
-functions, a separate relation for certificates, and an abstract order of ballots (O. Padon, G.
-Losa, M. Sagiv and S. Shoham, "Paxos made EPR: decidable reasoning about distributed protocols",
-2017).
+Tolerance", 1999).  To keep the z3 queries decidable, the model uses relations instead of functions,
+a separate relation for certificates, and an abstract order of ballots (O. Padon, G. Losa, M. Sagiv
+and S. Shoham, "Paxos made EPR: decidable reasoning about distributed protocols", 2017).
 """
 
 from collections.abc import Mapping
@@ -22,7 +20,7 @@ from dataclasses import dataclass
 import z3
 
 NODE, QUORUM, BALLOT = map(z3.DeclareSort, ("Node", "Quorum", "Ballot"))
-"""The z3 sorts of nodes, quorums and ballots.  A quorum is a set of nodes that can decide."""
+"""The z3 sorts of nodes, quorums and ballots.  :data:`MEMBER` relates nodes to quorums."""
 VALUE = z3.DeclareSort("Value")
 """The z3 sort of evidence: sets of signed predictions on which nodes can agree."""
 
@@ -38,7 +36,7 @@ MEMBER = _relation("member", NODE, QUORUM)
 BELOW = _relation("below", BALLOT, BALLOT)
 """BELOW(b, c): ballot b comes before ballot c."""
 VALID = _relation("valid", VALUE)
-"""VALID(v): evidence v has signed predictions of at least N-f different nodes."""
+"""VALID(v): evidence v contains signed predictions from at least N-f distinct nodes."""
 
 PREPARED = _relation("prepared", NODE, BALLOT, VALUE)
 """PREPARED(n, b, v): honest node n has signed a prepare for evidence v in ballot b."""
@@ -51,16 +49,12 @@ LEFT = _relation("left", NODE, BALLOT)
 CHANGED = _relation("changed", NODE, BALLOT)
 """CHANGED(n, b): honest node n has signed a ballot change to ballot b."""
 REPORTED = _relation("reported", NODE, BALLOT, BALLOT)
-"""REPORTED(n, b, c): in its change to ballot b, honest node n shows a lock from ballot c or
-later."""
+"""REPORTED(n, b, c): honest node n's change to ballot b reports a lock from ballot c or later."""
 DECIDED = _relation("decided", NODE, BALLOT, VALUE)
 """DECIDED(n, b, v): honest node n has decided evidence v, which a quorum committed in ballot b."""
 
 CHANGING = (PREPARED, CERTIFIED, COMMITTED, LEFT, CHANGED, REPORTED, DECIDED)
-"""The relations that grow when nodes act.  All others are the same in every state.
-
-A relation is like a table: it has a row for each tuple of elements for which it is true.
-"""
+"""The mutable relations, which make up the model's state.  Actions only add tuples to them."""
 
 N, M = z3.Consts("n m", NODE)
 Q, R = z3.Consts("q r", QUORUM)
@@ -69,9 +63,9 @@ V, W = z3.Consts("v w", VALUE)
 
 
 def after(formula: z3.BoolRef) -> z3.BoolRef:
-    """Return ``formula`` as a statement about the state after a step.
+    """Return ``formula`` as a statement about the next state.
 
-    Each relation that can change gets another name: ``prepared'`` in place of ``prepared``.
+    Each mutable relation is replaced by its primed version: ``prepared`` becomes ``prepared'``.
     """
     later = []
     for relation in CHANGING:
@@ -82,7 +76,7 @@ def after(formula: z3.BoolRef) -> z3.BoolRef:
 
 
 def honest_members(quorum: z3.ExprRef, formula: z3.BoolRef) -> z3.BoolRef:
-    """Return a formula that says: every honest member of ``quorum`` satisfies ``formula``.
+    """Return the formula "every honest member of ``quorum`` satisfies ``formula``".
 
     In ``formula``, the variable :data:`M` stands for the member.
     """
@@ -90,12 +84,12 @@ def honest_members(quorum: z3.ExprRef, formula: z3.BoolRef) -> z3.BoolRef:
 
 
 def _no_later(ballot: z3.ExprRef, bound: z3.ExprRef) -> z3.BoolRef:
-    """Return a formula that says: ``ballot`` is ``bound`` or an earlier ballot."""
+    """Return the formula ``ballot <= bound``."""
     return z3.Or(BELOW(ballot, bound), ballot == bound)
 
 
 BACKGROUND = z3.And(
-    # The ballots are in a total order.
+    # Ballots are totally ordered.
     z3.ForAll([B], z3.Not(BELOW(B, B))),
     z3.ForAll([B, C, D], z3.Implies(z3.And(BELOW(B, C), BELOW(C, D)), BELOW(B, D))),
     z3.ForAll([B, C], z3.Or(BELOW(B, C), BELOW(C, B), B == C)),
@@ -116,22 +110,21 @@ _ROWS = {
     REPORTED: (_NODE, _BALLOT, _LOCK),
     DECIDED: (_NODE, _BALLOT, _VALUE),
 }
-"""For each relation that steps of honest nodes can change: a variable for each of its arguments."""
+"""Mutable relation -> one z3 variable for each of its arguments."""
 
 INITIAL = z3.And(*(z3.ForAll(list(row), z3.Not(relation(*row))) for relation, row in _ROWS.items()))
-"""The first state: no honest node has signed anything."""
+"""The initial state: no honest node has signed anything."""
 
 
 @dataclass(frozen=True)
 class Action:
-    """A kind of step that honest nodes can take, as a formula for z3.
+    """A guarded action of the model, such as "commit", as z3 formulas.
 
     Attributes:
-        parameters: the variables of the action, such as the node, its ballot and the evidence.
-        guard: the condition for the action.
-        additions: for each relation that the action adds rows to, a formula that is true for the
-            new rows.  For example, a commit adds a row to :data:`COMMITTED`, with the node, the
-            ballot and the evidence.
+        parameters: the variables of the action, such as the node, the ballot and the evidence.
+        guard: the precondition.
+        additions: relation -> a formula that holds for the tuples that the action adds to it.  For
+            example, a commit adds ``(node, ballot, evidence)`` to :data:`COMMITTED`.
     """
 
     name: str
@@ -141,11 +134,7 @@ class Action:
 
     @property
     def step(self) -> z3.BoolRef:
-        """A formula that says: the next state results from this action.
-
-        The guard must be true before the action.  The action adds the rows in ``additions`` to the
-        relations, and changes nothing else.
-        """
+        """The transition formula: the guard holds, and the only change is the ``additions``."""
         updates = []
         for relation, row in _ROWS.items():
             rows = relation(*row)
@@ -222,4 +211,4 @@ ACTIONS: tuple[Action, ...] = (
         {DECIDED: z3.And(_NODE == N, _BALLOT == B, _VALUE == V)},
     ),
 )
-"""The steps that the proof allows honest nodes to take; ``docs/proofs.md`` describes each."""
+"""The actions that honest nodes may take; ``docs/proofs.md`` describes each."""

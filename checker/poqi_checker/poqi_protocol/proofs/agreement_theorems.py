@@ -1,7 +1,7 @@
-"""Prove that honest nodes agree on evidence.
+"""Prove agreement on evidence with an inductive invariant.
 
-The proof is about :mod:`.agreement_model`, which says what honest nodes may sign.  z3 shows that
-every action of the model keeps an invariant, from which agreement follows.
+z3 shows that every action of :mod:`.agreement_model` preserves the invariant, and that the
+invariant implies agreement.
 """
 
 from dataclasses import dataclass
@@ -40,10 +40,9 @@ from poqi_checker.poqi_protocol.proofs.solver import Query, Theorem
 
 @dataclass(frozen=True)
 class Implication:
-    """A formula of the form "for all variables, the premise implies the conclusion".
+    """A universally quantified implication, with its wording in ``english``.
 
-    The premise is a separate attribute, so that z3 can check that it is not always false.
-    ``english`` is the formula as a sentence.
+    The premise is kept separate so that z3 can check that the implication is not vacuous.
     """
 
     name: str
@@ -133,7 +132,7 @@ INVARIANT: tuple[Implication, ...] = (
         z3.And(B == C, V == W),
     ),
 )
-"""The parts of the invariant.  The proof shows that all of them are always true."""
+"""The conjuncts of the inductive invariant."""
 
 CONCLUSIONS: tuple[Implication, ...] = (
     Implication(
@@ -154,23 +153,19 @@ CONCLUSIONS: tuple[Implication, ...] = (
 """The statements about agreement that follow from the invariant."""
 
 HOLDS = z3.And(*(conjunct.formula for conjunct in INVARIANT))
-"""The formula "all parts of the invariant are true"."""
+"""The whole inductive invariant as one formula."""
 
 
 def _initiation(conjunct: Implication) -> Query:
-    """Return a query that asks z3 whether ``conjunct`` is true before any node has acted.
-
-    ``conjunct`` is a part of the invariant.
-    """
+    """Return the base case: ``conjunct`` of the invariant holds in the initial state."""
     return Query(f"initially/{conjunct.name}", (BACKGROUND, INITIAL), conjunct.formula)
 
 
 def _consecution(action: Action, conjunct: Implication) -> Query:
-    """Return a query that asks z3 whether ``conjunct`` is still true after ``action``.
+    """Return the inductive step: given the invariant, ``conjunct`` holds after ``action``.
 
-    ``conjunct`` is a part of the invariant, with a premise and a conclusion.  z3 also checks that
-    the premise can be true after the action.  If not, the answer would say nothing about the
-    conclusion.
+    To rule out a vacuous proof, the query also checks that the conjunct's premise can hold after
+    the action.
     """
     return Query(
         f"{action.name}/{conjunct.name}",
@@ -202,4 +197,4 @@ AGREEMENT_THEOREMS: tuple[Theorem, ...] = (
         for wanted in CONCLUSIONS
     ),
 )
-"""The theorems that the invariant is always true, and that agreement follows from it."""
+"""The theorems that the invariant is inductive and that it implies agreement."""

@@ -1,4 +1,4 @@
-"""The list of all theorems, and the sentence in reports that says what the proofs cover."""
+"""The list of all theorems, and the scope statement shown in reports."""
 
 from poqi_checker.poqi_protocol.proofs.agreement_theorems import AGREEMENT_THEOREMS
 from poqi_checker.poqi_protocol.proofs.core_conformance import COMPARISON_THEOREM
@@ -20,4 +20,4 @@ SCOPE = (
     "in docs/proofs.md, with which the code of the protocol is compared for a few nodes only; "
     "nobody forges a signature; termination is not proved."
 )
-"""Sentence that says what the proofs cover."""
+"""The sentence in reports that states what the proofs cover."""

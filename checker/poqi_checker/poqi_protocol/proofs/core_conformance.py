@@ -1,10 +1,9 @@
-"""Compare all steps of the code with the proof's model in small examples, for ``poqi prove``.
+"""Conformance check for ``poqi prove``: compare the code with the proved model.
 
-The proof is not about the protocol's code, but about an abstract protocol, which is given to z3 as
-formulas (:mod:`.agreement_model`).  Its states say what honest nodes have signed for a sample,
-and its actions say what they may sign next.  This module explores the protocol's code in small
-instances, and looks for actions that allow each step.  For this, it translates the formulas to
-Python.
+The proof is about an abstract model (:mod:`.agreement_model`), whose states record what honest
+nodes have signed and whose actions say what they may sign next.  This module explores the
+protocol's code exhaustively on small instances, and checks that each step matches actions of the
+model.  To evaluate the model's z3 formulas, it compiles them to Python.
 """
 
 import time
@@ -45,16 +44,16 @@ from poqi_core.readings import HARDENED, Readings
 Signed = frozenset[Message]
 """Messages that honest nodes have signed."""
 Row = tuple[Hashable, ...]
-"""A tuple for which a relation is true.  For example, the row (2, 0, 5) of the relation "committed"
-says that node 2 has committed the evidence number 5 in ballot 0."""
+"""One tuple of a relation in the model.
+
+For example, ``(2, 0, 5)`` in "committed" means that node 2 committed evidence number 5 in ballot 0.
+"""
 Rows = dict[str, frozenset[Row]]
-"""For each relation, by name, all tuples for which the relation is true (its rows)."""
+"""Relation name -> all tuples for which the relation holds."""
 Universe = dict[str, tuple[Hashable, ...]]
-"""All nodes, quorums, ballots and pieces of evidence.  The keys are the names of their z3 sorts,
-such as "Node"."""
+"""z3 sort name, such as "Node" -> all elements of the sort."""
 Formula = Callable[[Universe, Rows, dict[str, Hashable]], bool]
-"""A z3 formula as a Python function.  Its arguments are the elements of each sort, the rows of each
-relation, and the values of constants, all by their names in the formula."""
+"""A z3 formula compiled to a Python function of ``(universe, relations, constants)``."""
 
 
 def compiled(formula: z3.BoolRef) -> Formula:
@@ -66,8 +65,8 @@ def compiled(formula: z3.BoolRef) -> Formula:
 def _in_python(formula: z3.ExprRef, bound: tuple[str, ...]) -> str:
     """Return ``formula`` as a Python expression.
 
-    ``bound`` has the Python names of the variables of all quantifiers around ``formula``, from the
-    outermost to the innermost.
+    ``bound`` lists the Python names of the variables bound by enclosing quantifiers, outermost
+    first.
     """
     if z3.is_var(formula):
         index: int = z3.get_var_index(formula)
@@ -100,10 +99,7 @@ _OPERATORS = {
 """The Python operator for each z3 operator."""
 
 _ORDER = (BallotChange, EvidencePrepare, EvidenceCommit, DecisionProof)
-"""The types of messages that the proof of agreement is about.
-
-A node can sign several of them in one step, in this order.
-"""
+"""The message types that the proof covers, in the order in which one step can sign them."""
 
 _STEPS = {
     action.name: (
@@ -112,8 +108,7 @@ _STEPS = {
     )
     for action in ACTIONS
 }
-"""For each action that the proof allows, by name: the z3 sort of each parameter, and the formula of
-the action as a Python function."""
+"""Action name -> (sort name of each parameter, compiled transition formula)."""
 
 
 class NotAllowedError(Exception):
@@ -121,10 +116,9 @@ class NotAllowedError(Exception):
 
 
 class AllowedSteps:
-    """The steps that the proof of agreement allows, for one sample of a small instance.
+    """The proof's abstract model, instantiated for one sample of a small instance.
 
-    The proof is about any number of nodes and ballots.  This class tries the formulas of the proof
-    with the nodes and ballots of the instance.
+    The model's formulas are evaluated over the instance's finite sets of nodes and ballots.
     """
 
     def __init__(self, instance: Instance, sample: int = 0) -> None:
@@ -144,12 +138,12 @@ class AllowedSteps:
         }
 
     def actions_for(self, before: Iterable[Message], new: Iterable[Message]) -> list[str]:
-        """Return the steps of the proof that allow the messages ``new``, such as "commit".
+        """Return the names of the actions, such as "commit", that sign the ``new`` messages.
 
-        ``before`` has the messages that honest nodes have signed earlier.
+        ``before`` contains the messages that honest nodes signed earlier.
 
         Raises:
-            NotAllowedError: the proof does not allow the node to sign one of the messages.
+            NotAllowedError: no action allows one of the new messages.
         """
         earlier, later = (
             sorted(
@@ -185,22 +179,20 @@ class AllowedSteps:
     def _is_covered(self, message: Message) -> bool:
         """Return whether the proof of agreement covers ``message``.
 
-        The proof is about a single sample, and leaves out some types of messages, such as
-        proposals.
+        Messages of other samples, and some types such as proposals, are not covered.
         """
         return isinstance(message, _ORDER) and message.sample == self._sample
 
     def _is_valid(self, evidence: Evidence) -> bool:
-        """Return whether ``evidence`` is valid, and has the true predictions of honest nodes."""
+        """Return whether ``evidence`` is valid and quotes honest nodes' predictions correctly."""
         return is_valid_evidence(self._config, self._sample, evidence) and all(
             signed.label == self._honest.get(signed.node, signed.label) for signed in evidence
         )
 
     def _with_certified(self, rows: Rows) -> tuple[Rows, list[str]]:
-        """Take every action "certify" that the proof allows, and return the new rows.
+        """Apply every enabled "certify" action, which records that a quorum prepared some evidence.
 
-        Such an action records that a quorum has signed prepares for some evidence.  The result has
-        the rows of every relation after these actions, and the name "certify" once for each action.
+        Return the updated relations, and a list with one "certify" per action applied.
         """
         names: list[str] = []
         prepared = {(ballot, value) for _, ballot, value in rows["prepared"]}
@@ -219,10 +211,9 @@ class AllowedSteps:
         given: dict[str, Hashable],
         names: Iterable[str] = _STEPS,
     ) -> Iterator[str]:
-        """Yield the names of the proof's actions that lead from the state ``before`` to ``after``.
+        """Yield the names of the actions that lead from the state ``before`` to ``after``.
 
-        ``given`` has the values of some parameters of the action, such as the node.  For all other
-        parameters, every value is tried.
+        ``given`` fixes some parameters, such as the node.  The others range over all values.
         """
         rows = {**self._fixed, **before, **{f"{name}'": rows for name, rows in after.items()}}
         for name in names:
@@ -242,11 +233,9 @@ def _with(rows: Rows, added: dict[str, set[Row]]) -> Rows:
 def _signing(
     message: Message, values: dict[Evidence, int]
 ) -> tuple[dict[str, Hashable], dict[str, set[Row]]]:
-    """Translate a signed message to the terms of the proof.
+    """Translate ``message`` to the action that signs it: ``(parameters, new rows by relation)``.
 
-    The result has the parameters of the action that signs the message, such as the node and the
-    ballot, and the rows that this action adds to each relation.  ``values`` has a number for each
-    piece of evidence, and new evidence gets the next number.
+    ``values`` numbers the pieces of evidence, and is extended with any new one.
     """
     if isinstance(message, BallotChange):
         node, ballot, lock = message.node, message.ballot, message.lock
@@ -270,7 +259,7 @@ def _signing(
 
 
 class _Unwatched:
-    """An observer that judges no property."""
+    """A null observer, which checks no property."""
 
     properties: Sequence[str] = ("nothing",)
 
@@ -285,7 +274,7 @@ class _Unwatched:
 
 
 class ExploredSteps:
-    """All steps that honest nodes can take in an instance, for every order of the events."""
+    """All steps that honest nodes can take in an instance, over all interleavings."""
 
     def __init__(self, system: PoqiSystem, budget: Budget) -> None:
         self._tables = Tables(system)
@@ -297,10 +286,10 @@ class ExploredSteps:
         self.states, self.complete = explored.states, explored.complete
 
     def steps(self) -> Iterator[tuple[Signed, Signed]]:
-        """Yield two sets of messages for each step of a node, and equal pairs only once.
+        """Yield each distinct pair ``(before, new)`` of message sets.
 
-        The first set has the messages that honest nodes had signed before the step.  The second set
-        has the messages that the node signs in the step.
+        ``before`` is what honest nodes had signed before a step, and ``new`` is what the step
+        signs.
         """
         known: dict[int, Signed] = {}
 
@@ -328,16 +317,16 @@ class ExploredSteps:
 
 @dataclass(frozen=True)
 class Comparison:
-    """A lemma: in a small instance, nodes take only steps that the proof of agreement allows.
+    """The lemma that the code conforms to the proved model on one small instance.
 
-    ``question`` describes this instance, including the predictions of all nodes.
+    ``question`` defines the instance, including every node's prediction.
     """
 
     name: str
     question: Question
 
     def answer(self, seconds: float) -> LemmaResult:
-        """Check that nodes take only steps that :mod:`.agreement_model` has."""
+        """Explore the instance, and check each step against :mod:`.agreement_model`."""
         started = time.monotonic()
         (instance,) = self.question.instances()
         explored = ExploredSteps(PoqiSystem(instance, name_signers=False), Budget(seconds=seconds))
@@ -368,11 +357,10 @@ class Comparison:
 def comparison(
     patterns: str, faults: int, ballots: int, readings: Readings = HARDENED
 ) -> Comparison:
-    """Return the lemma that the protocol's code does what the proof assumes, in a small instance.
+    """Return the lemma that the code conforms to the proved model on one small instance.
 
-    ``patterns`` has the label that each node predicts, such as ``?A`` for a faulty node and an
-    honest one.  Several samples have a comma between them.  ``faults`` is the number of faulty
-    nodes that quorums tolerate.
+    ``patterns`` gives each node's prediction, such as ``?A`` for one faulty and one honest node,
+    with commas between samples.  ``faults`` is the number of faulty nodes that quorums tolerate.
     """
     predictions = parse_patterns(patterns)
     question = Question(

@@ -1,9 +1,8 @@
-"""Prove that the median of all predictions lies between two honest ones, for every N and f.
+"""Prove that the median lies between two honest predictions, for any N and f.
 
-If the nodes predict numbers, the protocol decides their median.  The variables for z3 describe the
-*sorted list*: all numbers in the evidence, from the lowest at index 0 to the highest.  An honest
-number is one that an honest node predicts.  At most f numbers are lies.  So the lowest honest
-number is among the first f+1 numbers of the list, and the highest honest number among the last f+1.
+If nodes predict numbers, the protocol decides their median.  The z3 variables describe the numbers
+in the evidence as a list sorted in ascending order, indexed from 0.  At most f of them are lies, so
+the lowest honest number is among the first f+1, and the highest among the last f+1.
 """
 
 from collections.abc import Sequence
@@ -15,22 +14,20 @@ from poqi_checker.poqi_protocol.proofs.quorum_theorems import EVERY_N, FAULTS, N
 from poqi_checker.poqi_protocol.proofs.solver import Theorem
 
 ASCENDING = z3.Function("ascending", z3.IntSort(), z3.IntSort())
-"""ASCENDING(i): the number at index i of the sorted list of all numbers that nodes predict."""
+"""ASCENDING(i): the i-th smallest predicted number in the evidence, counting from 0."""
 COUNT, SUPPORT = z3.Ints("count support")
-"""COUNT is how many numbers the nodes predict.  SUPPORT is how many of them the median needs.
+"""The number of predictions in the evidence, and the support that their median needs.
 
-The nodes decide the median only if at least SUPPORT numbers are less than or equal to it, and at
-least SUPPORT numbers are greater than or equal to it.
+The median is decided only if at least SUPPORT predictions are at or below it, and at least SUPPORT
+are at or above it.
 """
 LOWEST_HONEST, HIGHEST_HONEST = z3.Ints("lowest_honest highest_honest")
-"""In the sorted list of all numbers that nodes predict: the index of the lowest number from an
-honest node, and the index of the highest."""
+"""The indices of the lowest and the highest honest prediction in the sorted evidence."""
 
 LOW, HIGH = ASCENDING((COUNT - 1) / 2), ASCENDING(COUNT / 2)
-"""The two numbers in the middle of the sorted list of all numbers that nodes predict.
+"""The two middle values of the sorted predictions, which coincide if their count is odd.
 
-If the length of the list is odd, both are the same number.  z3 rounds down when it divides
-integers.
+z3's integer division rounds down.
 """
 MEDIAN = (LOW + HIGH) / 2
 IS_SUPPORTED = ASCENDING(SUPPORT - 1) <= ASCENDING(COUNT - SUPPORT)
@@ -49,7 +46,7 @@ _NUMBERS = (
     COUNT <= NODES,
     COUNT >= SUPPORT,
     SUPPORT >= 1,
-    # The list is in ascending order.  It is enough to say this for the indices in the theorems.
+    # The list is sorted.  Stating this for the indices that the theorems use is enough.
     *(
         z3.Implies(one <= other, ASCENDING(one) <= ASCENDING(other))
         for one, other in permutations(_PLACES, 2)
@@ -63,14 +60,13 @@ _AT_MOST_F_LIES = (
     HIGHEST_HONEST >= COUNT - 1 - FAULTS,
 )
 _LIES_BELOW, _LIES_ABOVE = LOWEST_HONEST, COUNT - 1 - HIGHEST_HONEST
-"""How many lies come before the lowest honest number in the sorted list of all numbers, and how
-many come after the highest honest number."""
+"""The numbers of lies below the lowest honest prediction and above the highest."""
 
 
 def _shown(model: z3.ModelRef) -> str:
     """Return N, f and the predicted numbers of a counterexample as text.
 
-    A star marks the lowest and the highest number that an honest node predicts.
+    A star marks the lowest and the highest honest prediction.
     """
 
     def value(term: z3.ArithRef) -> int:

@@ -1,13 +1,13 @@
-"""Theorems about quorums and other thresholds, and counterexamples for lower thresholds.
+"""Theorems about quorums and other thresholds, with counterexamples for lower thresholds.
 
-The statements are about sets of nodes, such as two quorums and the faulty nodes.  It only matters
-how many nodes are in each set and in each intersection.  These numbers are variables for z3, so a
-proof covers sets of every size.
+Some theorems are about sets of nodes, such as two quorums and the faulty nodes.  Only the sizes of
+the sets and their intersections matter.  These sizes are z3 variables, so a proof covers sets of
+any size.
 
-Other statements are about a label y, and about the evidence S: the signed predictions on which the
-nodes agree.  There are four kinds of nodes: honest nodes that predict y, honest nodes that predict
-another label, honest nodes that abstain, and faulty nodes, which can say anything.  The variables
-say how many nodes of each kind there are, and how many of them have a prediction in S.
+The other theorems are about an arbitrary label y and the evidence S (the signed predictions on
+which the nodes agree).  They distinguish four kinds of nodes: honest nodes that predict y, predict
+another label or abstain, and faulty nodes.  The variables count the nodes of each kind, in total
+and in S.
 """
 
 from collections.abc import Callable, Sequence
@@ -19,18 +19,16 @@ import z3
 from poqi_checker.poqi_protocol.proofs.solver import Query, Theorem
 
 Premises = Sequence[z3.BoolRef]
-"""Formulas that are all assumed to be true."""
+"""Formulas that are assumed to hold."""
 
 NODES, FAULTS, QUORUM_SIZE = z3.Ints("N f quorum")
-"""N (the number of nodes), f (the greatest number of faulty nodes), and the number of nodes in a
-quorum."""
+"""The number of nodes N, the maximum number of faulty nodes f, and the quorum size."""
 
 LEAST_QUORUM = (2 * QUORUM_SIZE > NODES + FAULTS, 2 * (QUORUM_SIZE - 1) <= NODES + FAULTS)
-"""The premises that a quorum has as many nodes as in the profile ``hardened``: the least integer
-above (N+f)/2."""
+"""Premises: the quorum size is the smallest integer above (N+f)/2, as in ``hardened``."""
 
 EVERY_N = "every N and f, at most f faulty"
-"""The text that reports show as the condition on N and f, if a theorem holds for all of them."""
+"""The bound shown in reports for a theorem that holds for all N and f."""
 _BOUND = NODES >= 3 * FAULTS + 1
 
 
@@ -59,13 +57,12 @@ def fact(
         name: the name of the theorem.
         english: the theorem as a sentence.
         bound: the condition on N and f, as text.
-        given: premises that are always assumed, also together with ``weaker``.
-        condition: the other premises, such as a bound on N.
+        given: the premises that are always assumed.
+        condition: the premises that are claimed to be tight, such as a bound on N.
         conclusion: the statement that follows.
-        weaker: weaker premises to try in place of ``condition``, by name.  They show that
-            ``condition`` is needed: z3 must find a counterexample, and shows one with the least N
-            and f.
-        describe: returns a counterexample as text.
+        weaker: name -> weaker premises that replace ``condition``.  For each entry, z3 must find a
+            counterexample, and reports the one with the smallest N and f.
+        describe: formats a counterexample as text.
     """
     implied = Query(name, (*given, *condition), conclusion, describe=describe)
     refuted = (
@@ -84,12 +81,14 @@ _REGIONS = {
     for count in (3, 2, 1, 0)
     for sets in combinations(_SETS, count)
 }
-"""The number of nodes in each region of the Venn diagram of the faulty nodes and two quorums.  For
-example, the nodes of the region {"one", "other"} are in both quorums and not faulty."""
+"""The size of each region in the Venn diagram of the faulty nodes and two quorums.
+
+For example, the region ``{"one", "other"}`` contains the honest nodes that are in both quorums.
+"""
 
 
 def _size(*sets: str) -> z3.ArithRef:
-    """Return how many nodes belong to all ``sets``, which are names from :data:`_SETS`."""
+    """Return the size of the intersection of ``sets``, which are names from :data:`_SETS`."""
     return z3.Sum(*(size for region, size in _REGIONS.items() if region.issuperset(sets)))
 
 
@@ -120,31 +119,30 @@ def _two_quorums(model: z3.ModelRef) -> str:
 HONEST_FOR, HONEST_OTHER, HONEST_SILENT, FAULTY = z3.Ints(
     "honest_for honest_other honest_silent faulty"
 )
-"""How many honest nodes predict the label y, how many predict another label, how many abstain, and
-how many nodes are faulty.  The label y can be any label."""
+"""The numbers of honest nodes that predict a fixed label y, predict another label, or abstain.
+
+``FAULTY`` is the actual number of faulty nodes.
+"""
 S_FOR, S_OTHER, S_SILENT = z3.Ints("honest_for_in_S honest_other_in_S honest_silent_in_S")
-"""The honest nodes in the evidence S: how many predict a certain label y, how many predict another
-label, and how many abstain."""
+"""The numbers of honest nodes in the evidence S that predict label y, another label, or none."""
 S_FAULTY_FOR, S_FAULTY_OTHER, S_FAULTY_SILENT = z3.Ints(
     "faulty_for_in_S faulty_other_in_S faulty_silent_in_S"
 )
-"""The faulty nodes in the evidence S: how many predict a certain label y, how many predict another
-label, and how many abstain."""
+"""The numbers of faulty nodes in the evidence S that predict label y, another label, or none."""
 
 SUPPORTERS = S_FOR + S_FAULTY_FOR
-"""How many nodes predict a certain label, called y, in the evidence."""
+"""The number of nodes in the evidence that predict a fixed label y."""
 OBJECTORS = S_OTHER + S_FAULTY_OTHER
-"""How many nodes in the evidence predict another label than the :data:`SUPPORTERS`."""
+"""The number of nodes in the evidence that predict a label other than the fixed label y."""
 SIZE = SUPPORTERS + OBJECTORS + S_SILENT + S_FAULTY_SILENT
-"""How many nodes have a signed prediction in the evidence, including nodes that abstain."""
+"""The number of nodes in the evidence, including those that abstain."""
 
 REJECTED = 2 * OBJECTORS >= NODES
-"""The condition under which a primary that predicts the label y is rejected: at least half of the
-nodes predict another label."""
+"""The condition for rejecting a primary's label y: at least N/2 nodes predict other labels."""
 ENOUGH = SUPPORTERS > FAULTS
-"""The condition that more than f nodes predict the label y in the evidence."""
+"""The condition that more than f nodes in the evidence predict the label y."""
 ACCEPTED = z3.And(z3.Not(REJECTED), ENOUGH)
-"""The condition under which the label y is decided in a view whose primary predicts y."""
+"""The condition under which a view decides its primary's label y."""
 
 _PEOPLE = (
     HONEST_FOR + HONEST_OTHER + HONEST_SILENT + FAULTY == NODES,
@@ -159,27 +157,26 @@ _PEOPLE = (
     NODES >= 1,
 )
 CERTIFICATE = (*_PEOPLE, SIZE >= NODES - FAULTS)
-"""The premises about valid evidence: it has predictions of at least N-f different nodes, and honest
-nodes have signed only what they predict."""
+"""Premises for valid evidence: at least N-f signers, and honest ones sign their true prediction."""
 _ALL_ANSWER = HONEST_SILENT == 0
 # The primary predicts y in the evidence, so y has at least one supporter.
 _UNANIMOUS = (HONEST_OTHER == 0, _ALL_ANSWER, SUPPORTERS >= 1)
-"""The premises that all honest nodes predict one label, and that the evidence has this label."""
+"""Premises: all honest nodes predict the same label, and the evidence contains it."""
 
 _ALL_HONEST = (_ALL_ANSWER, S_FOR == HONEST_FOR, S_OTHER == HONEST_OTHER)
-"""The premises that the evidence has a label from every honest node, as in lock-step rounds."""
+"""Premises: the evidence contains a label from every honest node, as in lock-step rounds."""
 _NEEDED = FAULTS + 1 - (NODES - SIZE)
-"""How many nodes must predict a label in lock-step rounds, so that one of them is honest.
+"""The number of supporters that guarantees a label an honest supporter in lock-step rounds.
 
-The number is f+1 if the evidence has a prediction of every node.  For each node that is missing in
-the evidence, one node fewer is enough, because the missing node is faulty.
+The threshold is f+1, minus one for each node missing from the evidence, since a missing node must
+be faulty.
 """
 
 
 def _same_evidence() -> Theorem:
-    """Return the theorem that all honest nodes have accepted the same predictions after f+1 rounds.
+    """Return the theorem that honest nodes have accepted the same predictions after f+1 rounds.
 
-    It is about the protocol that broadcasts signed predictions in lock-step rounds.
+    The theorem is about the broadcast of signed predictions in lock-step rounds.
     """
     node = z3.DeclareSort("Node")
     n, m = z3.Consts("n m", node)

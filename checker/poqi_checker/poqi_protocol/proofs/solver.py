@@ -1,9 +1,9 @@
-"""Prove theorems with z3, within a time limit for each lemma.
+"""Prove theorems with z3, with a timeout and vacuity check per lemma.
 
-A theorem consists of lemmas.  In most lemmas, premises imply a conclusion.  Other lemmas say that
-the conclusion does not follow from weaker premises, such as one node fewer.  If z3 does not finish
-in time, the lemma is undetermined.  If the premises contradict each other, the lemma is refuted,
-since the lemma would say nothing.
+A theorem consists of lemmas.  Most lemmas state that premises imply a conclusion.  The others show
+that a bound is tight: the conclusion does not follow from weaker premises, such as one node fewer.
+A lemma is undetermined if z3 times out.  A lemma with contradictory premises is vacuous, and counts
+as refuted.
 """
 
 import time
@@ -16,11 +16,11 @@ from typing import Protocol
 import z3
 
 SECONDS_FOR_A_LEMMA = 60.0
-"""Seconds after which z3 gives up on a lemma, unless the user chooses another time."""
+"""The default z3 timeout for a lemma, in seconds."""
 
 
 class ProofVerdict(Enum):
-    """The result of checking a lemma or a theorem."""
+    """The verdict on a lemma or a theorem."""
 
     PROVED = "proved"
     REFUTED = "refuted"
@@ -31,8 +31,9 @@ class ProofVerdict(Enum):
 class LemmaResult:
     """The result of checking a lemma.
 
-    ``shown`` is a counterexample, or details of a successful check, as text; None if there are
-    none.  ``reason`` says why the lemma is not proved; None if it is.
+    Attributes:
+        shown: a counterexample or details of a successful check, as text; None if there are none.
+        reason: why the lemma is not proved; None if it is.
     """
 
     name: str
@@ -50,21 +51,19 @@ class Lemma(Protocol):
         """The name of the lemma within its theorem."""
 
     def answer(self, seconds: float) -> LemmaResult:
-        """Check the lemma, in ``seconds`` at most."""
+        """Check the lemma, with a timeout of ``seconds``."""
 
 
 @dataclass(frozen=True)
 class Query:
-    """A lemma that z3 can check.
+    """A lemma for z3: the premises imply, or do not imply, the conclusion.
 
     Attributes:
-        conclusion: the statement that should follow, or should not.
-        valid: True if the lemma says that the conclusion follows from the premises.  False if the
-            lemma says that the conclusion does not follow.
-        occurs: a condition that must be possible together with the premises.  Otherwise the lemma
-            would be true only because its case never occurs.
-        least: the integers to minimise in a counterexample, in this order.
-        describe: returns a counterexample as text.
+        valid: True if the implication is claimed to hold; False if z3 must find a counterexample.
+        occurs: a condition that must be satisfiable together with the premises, to rule out a
+            vacuous proof.
+        least: the integers to minimise in a counterexample, in order of priority.
+        describe: formats a counterexample as text.
     """
 
     name: str
@@ -76,13 +75,13 @@ class Query:
     describe: Callable[[z3.ModelRef], str] | None = None
 
     def answer(self, seconds: float) -> LemmaResult:
-        """Let z3 look for a counterexample, for ``seconds`` at most, and return the result."""
+        """Check the lemma, with a timeout of ``seconds`` for each call to z3."""
         started = time.monotonic()
         verdict, shown, reason = self._ask(seconds)
         return LemmaResult(self.name, verdict, time.monotonic() - started, shown, reason)
 
     def _ask(self, seconds: float) -> tuple[ProofVerdict, str | None, str | None]:
-        """Return the verdict, a counterexample as text, and why the lemma is not proved."""
+        """Return ``(verdict, counterexample as text, reason why the lemma is not proved)``."""
         found, model = self._models(seconds, z3.Not(self.conclusion))
         if found == z3.unknown:
             return ProofVerdict.UNDETERMINED, None, "z3 does not know"
@@ -103,9 +102,9 @@ class Query:
     def _models(
         self, seconds: float, constraint: z3.BoolRef
     ) -> tuple[z3.CheckSatResult, z3.ModelRef | None]:
-        """Ask z3 whether the premises and ``constraint`` can be true together.
+        """Check whether the premises and ``constraint`` are satisfiable together.
 
-        The result also has an example, or None if there is none.
+        Return z3's answer, and a model if the answer is ``sat``.
         """
         solver = z3.Optimize() if self.least else z3.Solver()
         solver.set("timeout", max(1, int(1000 * seconds)))
@@ -145,11 +144,7 @@ class Theorem:
 
 
 def worst(verdicts: Iterable[ProofVerdict]) -> ProofVerdict:
-    """Return the common result of several lemmas.
-
-    It is "refuted" if any lemma is refuted, otherwise "undetermined" if any lemma is undetermined,
-    and otherwise "proved".
-    """
+    """Combine ``verdicts``: refuted if any is, else undetermined if any is, else proved."""
     found = set(verdicts)
     for verdict in (ProofVerdict.REFUTED, ProofVerdict.UNDETERMINED):
         if verdict in found:
