@@ -1,11 +1,10 @@
-"""Test whether the protocol's code, if edited, still allows the shortcuts of the searches.
+"""Test that the protocol's code, if edited, still permits the checker's reductions.
 
-The fast searches leave out cases that cannot change the answer.  For example, they check the
-predictions AAB, but not BBA.  This is only correct because nodes compare labels, and do nothing
-else with them.  Somebody who edits the protocol can break this rule without noticing.  So each rule
-has a test, which runs before the first search that relies on the rule.  In most tests, one node
-gets more than a thousand random events.
+A reduction skips cases that cannot change the answer.  For example, the predictions AAB are checked
+but BBA are not, which is sound only because nodes do nothing with labels but compare them.  An edit
+to the protocol can silently break such an assumption, so each one has a test that runs before the
+first search that relies on it.  Most tests feed one node more than a thousand random events.
 
-If a test fails, a slower search answers the question, and a note in the answer says so
+If a test fails, a slower search answers the question, and the answer includes a note
 (:mod:`.notes_on_failed_tests`).  The tests can miss rare cases.
 """

@@ -11,9 +11,9 @@ from poqi_core.messages.prediction import ABSTAINS, Label
 
 @cached_on_disk
 def counts_answers(config: Config) -> bool:
-    """Return whether the same labels can be decided if nodes swap their predictions.
+    """Return whether permuting the nodes' predictions leaves the possible outcomes unchanged.
 
-    The test tries 20 random sets of predictions.
+    The test tries 20 random patterns.
     """
     random = Random(0)
     for _ in range(20):

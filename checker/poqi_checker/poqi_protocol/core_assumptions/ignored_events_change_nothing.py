@@ -1,8 +1,8 @@
-"""Test that an event that a node has ignored still has no effect when it happens again.
+"""Test that an ignored event still has no effect when it is repeated.
 
-To save time, the searches do not try an ignored event again at the same node.  Some events are
-never tried again, and others only after the node has reached another view, sample or ballot.  This
-test repeats the events nevertheless, and checks that the node still does nothing.
+To save time, searches do not retry an event that a node has ignored: some events never, and others
+not until the node reaches another view, sample or ballot.  This test retries them anyway, and
+checks that the node still does nothing.
 """
 
 from collections.abc import Hashable
@@ -22,12 +22,12 @@ from poqi_core.config import Config
 from poqi_core.messages.events import Received
 
 _EVER = 10**6
-"""A limit on views and ballots that is too high for a node to reach in this test."""
+"""A bound on views and ballots that is too high to be reached in this test."""
 
 
 @cached_on_disk
 def ignored_events_have_no_effect(config: Config) -> bool:
-    """Return whether an event that a node has ignored still has no effect when it happens again."""
+    """Return whether an event that a node has ignored still has no effect when repeated."""
     return passes_on_random_walks(replace(config, proofs=0), _ignores_repeated_events)
 
 
@@ -36,8 +36,7 @@ def _ignores_repeated_events(walk: Walk, random: Random) -> bool:
     predicted = ((0,) * config.nodes,) * (config.samples or 1)
     system = PoqiSystem(Instance(config, predicted, _EVER, ballots=_EVER))
     ignored: list[tuple[Hashable, PossibleEvent]] = []
-    """Pairs of a stage (the node's view, sample and ballot; None for any) and an event that the
-    node must ignore in this stage."""
+    """``(stage, event)`` pairs: the node must ignore the event in that stage, or always if None."""
 
     def has_effect(possible: PossibleEvent) -> bool:
         return isinstance(system.step(node, walk.state, possible), Outcome)
@@ -47,7 +46,7 @@ def _ignores_repeated_events(walk: Walk, random: Random) -> bool:
         again = [possible for when, possible in ignored if when in (None, stage)]
         if again and has_effect(random.choice(again)):
             return False
-        # The searches leave out messages for other views, ballots and samples.
+        # Searches skip messages for other views, ballots and samples, so these must have no effect.
         elsewhere = PossibleEvent(walk.elsewhere(), None)
         if slots is None or system.slot(elsewhere) not in slots:
             if has_effect(elsewhere):

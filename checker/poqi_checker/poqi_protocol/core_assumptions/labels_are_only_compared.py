@@ -1,4 +1,4 @@
-"""Test that nodes only compare labels, so that it makes no difference if labels are renamed."""
+"""Test label symmetry: nodes only compare labels, so renaming them changes nothing."""
 
 from collections.abc import Sequence
 from fractions import Fraction
@@ -18,11 +18,10 @@ from poqi_core.protocols.published import resolve_conflict
 
 @cached_on_disk
 def compares_labels(config: Config) -> bool:
-    """Return whether nodes compare labels and do nothing else with them.
+    """Return whether nodes do nothing with labels but compare them, so labels are symmetric.
 
-    If so, the names of the labels make no difference.  For example, swap the labels A and B in a
-    node's own prediction and in all messages to the node.  The node then sends and decides the
-    same, but with A and B swapped.
+    For example, if A and B are swapped in a node's own prediction and in all messages that it
+    receives, it must send and decide the same as before, with A and B swapped.
     """
     return (
         is_alike(config, requoted, names=True) or is_alike(config, unchanged, names=True)
@@ -30,10 +29,7 @@ def compares_labels(config: Config) -> bool:
 
 
 def _settles_alike(config: Config) -> bool:
-    """Return whether a sample is decided in the same way if all labels are renamed.
-
-    For example, if label A was decided and is renamed to B, then B must be decided.
-    """
+    """Return whether permuting the labels of the predictions permutes the decision accordingly."""
     random = Random(0)
     for _ in range(0 if config.samples == 1 and not config.uses_evidence else 200):
         names = random.sample(range(LABELS), LABELS)
@@ -54,8 +50,8 @@ def _settled(
 ) -> tuple[object, ...]:
     """Return what the protocol decides if the nodes predict the labels ``said``.
 
-    If nodes agree on evidence, the result also says how each view ended.  ``view`` is the view in
-    which the sample begins, or in which a conflict sample is decided.
+    With evidence, ``view`` is the sample's first view, and the result also tells how each view
+    ended.  Without evidence, the sample is resolved as a conflict sample in ``view``.
     """
     if config.uses_evidence:
         evidence = tuple(SignedPrediction(node, 0, label) for node, label in enumerate(said))

@@ -1,7 +1,7 @@
-"""Test that votes (prepares and commits) have no effect on a node until they form a quorum.
+"""Test that votes (prepares and commits) have no effect until they form a quorum.
 
-If this test passes, a search puts off each vote of a faulty node until the vote can complete a
-quorum (:mod:`.votes_that_can_wait`).  Otherwise the search tries these votes in every state.
+If the test passes, searches defer each vote of a faulty node until it can complete a quorum
+(:mod:`.votes_that_can_wait`).  Otherwise they try these votes in every state.
 """
 
 from collections import Counter
@@ -25,7 +25,7 @@ def lets_votes_wait(config: Config) -> bool:
 
 
 def _acts_alike_with_late_votes(walk: Walk, random: Random) -> bool:
-    """Return whether a node and its copy do the same, even if some votes reach the copy later.
+    """Return whether a copy of the node behaves identically if liars' votes are delayed.
 
     The node gets random events.  The copy gets the same events, except that each vote of a faulty
     node is held back until the vote can complete a quorum.
@@ -52,9 +52,9 @@ def _acts_alike_with_late_votes(walk: Walk, random: Random) -> bool:
 
 
 def _results(outputs: Iterable[Output]) -> Counter[Output]:
-    """Count the messages, decisions and other results of a step.
+    """Return the messages, decisions and other results of a step as a multiset.
 
-    Certificates get the signers 0, 1, 2 and so on, as only the number of signers matters.
+    Signers of certificates are anonymised, since only their number matters.
     """
     return Counter(
         anonymous_output(output)

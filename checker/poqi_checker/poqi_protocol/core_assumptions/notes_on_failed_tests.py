@@ -1,8 +1,7 @@
-"""Notes for users who have edited the protocol's rules: which shortcuts a search could not take.
+"""Notes for users on reductions disabled because edited rules failed a test.
 
-Each shortcut relies on an assumption.  For example, nodes must do nothing with labels except
-compare them.  If the edited rules fail a test of the assumption, the search does without the
-shortcut.
+Each reduction relies on an assumption, such as that nodes only compare labels.  If the edited
+protocol fails the test of that assumption, the search runs without the reduction.
 """
 
 from collections.abc import Iterator
@@ -22,11 +21,7 @@ from poqi_checker.question import Question
 
 
 def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
-    """Yield a note for each shortcut that the search could not take.
-
-    A search takes a shortcut only if the protocol's rules pass a test.  Rules that a user has
-    edited can fail this test.
-    """
+    """Yield a note for each reduction that was disabled because the protocol failed its test."""
     config = question.config
     are_classes = not config.decides_numbers
     if question.predictions is None and are_classes and not compares_labels(config):

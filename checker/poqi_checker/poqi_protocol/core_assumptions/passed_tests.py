@@ -1,4 +1,4 @@
-"""Remember which tests the protocol's code has passed, until its source files change."""
+"""Disk cache of the tests that the protocol has passed, valid until the source changes."""
 
 import os
 from collections.abc import Callable
@@ -16,10 +16,9 @@ Trial = Callable[[Config], bool]
 
 
 def cached_on_disk(trial: Trial) -> Trial:
-    """Return ``trial`` with a cache on disk, so that a passed test is not run again.
+    """Decorate ``trial`` to cache its passes on disk until the source code changes.
 
-    A test runs again once the code has changed.  If the user's cache folder is not writable, tests
-    run again in every process.
+    If the user's cache folder is not writable, the test runs again in every process.
     """
 
     @lru_cache
@@ -53,7 +52,7 @@ def _file() -> Path:
 
 @cache
 def _passed() -> list[str]:
-    """Return the digest of the source code, and an entry for each test that it has passed."""
+    """Return the cache's lines: the digest of the source code, then one entry per passed test."""
     known: list[str] = []
     with suppress(OSError, RuntimeError, UnicodeDecodeError):
         known = _file().read_text(encoding="utf-8").split("\n")
@@ -62,10 +61,7 @@ def _passed() -> list[str]:
 
 
 def _digest() -> str:
-    """Return a digest of all source files on which the tests depend.
-
-    These are the files of the packages ``poqi_core`` and ``poqi_checker``.
-    """
+    """Return a digest of all source files of ``poqi_core`` and ``poqi_checker``."""
     read = sha256()
     for folder in (*poqi_core.__path__, *poqi_checker.__path__):
         for file in sorted(Path(folder).rglob("*.py")):

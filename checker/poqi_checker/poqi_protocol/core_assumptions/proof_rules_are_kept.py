@@ -1,7 +1,7 @@
-"""Test that nodes take only the steps that a proof allows, before a check relies on the proof.
+"""Randomised test that nodes take only steps that the proof allows.
 
-``docs/proofs.md`` lists the steps that honest nodes may take.  In this test, one node gets random
-events.  The test records what the node hears and signs, and compares each step with the list.
+The test runs before a check relies on the proof.  It feeds one node random events, records what the
+node receives and signs, and compares each step with those listed in ``docs/proofs.md``.
 """
 
 from collections.abc import Iterator
@@ -31,9 +31,9 @@ from poqi_core.step import step
 
 @cached_on_disk
 def keeps_to_proof(config: Config) -> bool:
-    """Test with random events whether a node takes only steps that the proof of agreement allows.
+    """Return whether, under random events, a node takes only steps that the proof allows.
 
-    If so, the checker relies on the proof, and does not search for nodes that disagree.
+    If so, the checker relies on the proof of agreement instead of searching for a disagreement.
     """
 
     def trial(walk: Walk, random: Random) -> bool:
@@ -53,10 +53,9 @@ def keeps_to_proof(config: Config) -> bool:
 
 
 def _follows(config: Config, before: NodeState, outputs: tuple[Output, ...]) -> bool:
-    """Return whether the node computes the correct decision from the evidence.
+    """Return whether a step that settles on evidence outputs the outcome computed from it.
 
-    Evidence is the set of signed predictions on which the nodes agree.  If a step does not reach
-    this agreement, there is nothing to test, and the result is True.
+    Any other step passes trivially.
     """
     settled = next((output for output in outputs if isinstance(output, Settled)), None)
     if settled is None:
@@ -67,26 +66,24 @@ def _follows(config: Config, before: NodeState, outputs: tuple[Output, ...]) -> 
 
 
 class _BallotSteps:
-    """A checker of one node's steps for one sample, in the protocol with ballots.
+    """A monitor of one node's steps for one sample, in the protocol with ballots.
 
-    The object records what the node hears and signs, since the proof allows some steps only after
-    certain messages.
+    The monitor records what the node receives and signs, since the proof allows some steps only
+    after certain messages.
     """
 
     def __init__(self, config: Config) -> None:
         self._config = config
         self._quorum = (config.nodes + config.faults) // 2 + 1
         self._signed: set[tuple[type, int, int, Evidence]] = set()
-        """The prepares and commits that the node has received or sent: type, signer, ballot and
-        evidence."""
+        """``(type, signer, ballot, evidence)`` of each prepare or commit received or sent."""
         self._changes: dict[tuple[int, int], set[int]] = {}
-        """For each node and ballot: the ballots of the locks that the node sent when it changed to
-        this ballot.  -1 stands for no lock."""
+        """``(node, ballot)`` -> ballots of the locks in that ballot change; -1 for no lock."""
         self._locks: set[tuple[int, Evidence]] = set()
         self._proved: Evidence | None = None
 
     def allows(self, before: NodeState, event: Event, outputs: tuple[Output, ...]) -> bool:
-        """Return whether nodes in the proof of agreement may answer ``event`` with ``outputs``."""
+        """Return whether the proof allows the node to respond to ``event`` with ``outputs``."""
         if isinstance(event, Received):
             self._record(event.message, before.sample)
         return all(self._allows_output(before, output) for output in outputs)
@@ -111,14 +108,11 @@ class _BallotSteps:
                 self._proved = message.evidence
 
     def _is_quorum(self, signers: int) -> bool:
-        """Return whether ``signers`` is a bit mask of existing nodes, and enough for a quorum."""
+        """Return whether the bit mask ``signers`` is a quorum and contains only existing nodes."""
         return signers.bit_count() >= self._quorum and not signers >> self._config.nodes
 
     def _is_proved_lock(self, lock: PreparedCertificate | None) -> bool:
-        """Return whether a quorum has signed ``lock``, and record the lock in this case.
-
-        The result is also True if a message has no lock (None).
-        """
+        """Return whether ``lock`` is None or signed by a quorum; record it in the latter case."""
         if lock is not None and self._is_quorum(lock.signers):
             self._locks.add((lock.ballot, lock.evidence))
         return lock is None or self._is_quorum(lock.signers)
@@ -160,8 +154,8 @@ class _BallotSteps:
     def _allows_prepare(self, node: int, ballot: int, evidence: Evidence) -> bool:
         if ballot in self._own(EvidencePrepare, node):
             return False
-        # Except in ballot 0, a quorum must have announced the ballot, without a lock that is newer
-        # than every lock for this evidence.
+        # After ballot 0, a quorum must have changed to this ballot, with no member reporting a lock
+        # newer than the latest lock on this evidence.
         highest = max(
             (at for at, locked in self._locks if locked == evidence and at < ballot), default=-1
         )
@@ -172,9 +166,9 @@ class _BallotSteps:
 
 
 class _BroadcastSteps:
-    """A checker of one node's steps for one sample, in the protocol that broadcasts predictions.
+    """A monitor of one node's steps for one sample, in the protocol that broadcasts predictions.
 
-    The object records the predictions that the node must have accepted so far.
+    The monitor tracks which predictions the node should have accepted so far.
     """
 
     def __init__(self, config: Config) -> None:
@@ -182,11 +176,11 @@ class _BroadcastSteps:
         self._accepted: dict[int, list[SignedPrediction]] = {}
 
     def allows(self, before: NodeState, event: Event, outputs: tuple[Output, ...]) -> bool:
-        """Return whether the node may answer ``event`` with ``outputs``.
+        """Return whether the node may respond to ``event`` with ``outputs``.
 
-        The node must pass on each prediction that it accepts, except in the last round.  When the
-        last round ends, the accepted predictions must become the evidence.  If somebody has signed
-        two different predictions, neither of them counts.
+        The node must relay each prediction that it accepts, except in the last round.  When that
+        round ends, the accepted predictions must become the evidence, excluding those of any node
+        that equivocated.
         """
         number, sent = before.broadcast.round, [one for one in outputs if isinstance(one, Send)]
         if isinstance(event, Received) and isinstance(event.message, Relay):

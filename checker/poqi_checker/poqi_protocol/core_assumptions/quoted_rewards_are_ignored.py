@@ -1,6 +1,6 @@
-"""Test that nodes ignore the rewards in the messages that they receive.
+"""Test that nodes ignore the rewards quoted in messages.
 
-A commit also contains the label that its sender predicts.  Nodes should ignore this label, too.
+Nodes should also ignore the sender's own prediction in a commit.
 """
 
 from dataclasses import replace
@@ -25,10 +25,7 @@ def ignores_quotes(config: Config) -> bool:
 
 
 def requoted(event: Event, random: Random) -> Event:
-    """Return ``event`` with a random reward in its message.
-
-    In a commit, the label that the sender predicts is also replaced by a random one.
-    """
+    """Return ``event`` with a random quoted reward and, in a commit, a random sender prediction."""
     if not isinstance(event, Received):
         return event
     message = event.message

@@ -1,8 +1,8 @@
-"""Draw random messages and timers for one node, to test the protocol's code with them.
+"""Generate random messages and timeouts for one node, to test the protocol's code.
 
-A node with its random events is called a *random walk*.  Tests of the protocol's code use random
-walks to look for a step that breaks a rule.  The messages mostly come in the order in which the
-protocol sends them, so that the node soon prepares and decides, and also meets conflicts.
+A node with its sequence of random events is called a *random walk*.  The tests use random walks to
+look for a step that breaks an assumption.  Messages mostly arrive in protocol order, so that the
+node quickly gets to prepare, to decide, and into conflicts.
 """
 
 from abc import ABC, abstractmethod
@@ -49,27 +49,27 @@ LABELS = 3
 """The number of different labels in the random messages."""
 
 _EVENTS = 1500
-"""The number of random events in a test of the protocol's code, which takes a tenth of a second."""
+"""The number of random events per test, which takes about a tenth of a second."""
 _IN_A_WALK = 100
-"""Largest number of random events that a node gets for each of its samples."""
+"""The maximum number of events per sample in one random walk."""
 _TO_BEGIN = 5
-"""The cost of creating a node, as the number of random events that take about as long."""
+"""The cost of starting a random walk, measured in events."""
 _FEW_NODES = 4
-"""The greatest number of nodes in a small cluster.
-
-In half of the random walks, the node belongs to a small cluster, because it then decides sooner.
-"""
+"""The maximum cluster size in every second random walk; small clusters decide sooner."""
 
 
 class Walk(ABC):
-    """A random walk: one node, and the random events that happen to it.
+    """A random walk: one node and the random events that it receives.
 
-    The caller runs the protocol for each event, and sets ``state`` to the result.  ``peers`` has
-    the numbers of all other nodes.  ``happened`` is the number of events so far.
+    The caller runs the protocol on each event and stores the result in ``state``.
+
+    Attributes:
+        peers: the numbers of all other nodes.
+        happened: the number of events so far.
     """
 
     def __init__(self, config: Config, random: Random, view: int = 0) -> None:
-        """Choose at random which node gets the events; the node begins in ``view``."""
+        """Pick a random node, which starts in ``view``."""
         self.config, self._random = config, random
         self.node = random.randrange(config.nodes)
         self.peers = [peer for peer in range(config.nodes) if peer != self.node]
@@ -80,14 +80,13 @@ class Walk(ABC):
 
     @property
     def own(self) -> Label:
-        """The label that the node's neural network predicts for the current sample."""
+        """The node's own prediction for the current sample."""
         return self._labels[self.state.sample % len(self._labels)]
 
     def events(self) -> Iterator[Event]:
-        """Yield random events for the node, until it has finished or has had enough events.
+        """Yield random events until the node has finished or the event limit is reached.
 
-        After each event, the caller must set :attr:`state` to the new state of the node, because
-        the next event depends on it.
+        The caller must update :attr:`state` after each event, because the next event depends on it.
         """
         most = _IN_A_WALK * len(self._labels)
         while self.happened < most and not finished(self.config, self.state):
@@ -101,28 +100,28 @@ class Walk(ABC):
                 yield event
 
     def _sample(self, index: int) -> Sample:
-        """Return the answer of the node's neural network for the sample ``index``, as an event."""
+        """Return the event in which the node's model classifies sample ``index``."""
         return Sample(index, self._labels[index % len(self._labels)])
 
     @abstractmethod
     def _next_events(self) -> Iterator[Event]:
-        """Yield the next few events: similar messages from several peers, or sometimes a timer."""
+        """Yield a burst of similar messages from several peers, or occasionally a timeout."""
 
     @abstractmethod
     def elsewhere(self) -> Event:
-        """Return a message for another view, ballot or sample than the one that the node is in."""
+        """Return a message for a view, ballot or sample other than the node's current one."""
 
     def _some(self, nodes: list[int]) -> list[int]:
-        """Return all ``nodes`` or a random part of them, in random order."""
+        """Return all ``nodes`` or a random subset, shuffled."""
         most = self._random.choice((len(nodes), self._random.randint(0, len(nodes))))
         return self._random.sample(nodes, most)
 
     def _next_type(self, types: int, *turn: int) -> int:
-        """Draw the type of the next message, as a number below ``types``.
+        """Draw the type of the next message, as an index below ``types``.
 
-        The types are numbered in the order in which the protocol sends them.  Mostly the result is
-        the next type in this order, and sometimes a random one.  ``turn`` is the current view, or
-        the current sample and ballot.
+        Types are indexed in protocol order.  The result is usually the next one in that order, and
+        otherwise random.  Progress is tracked separately for each ``turn``: a view, or a sample and
+        ballot.
         """
         if self._random.random() < 0.2:
             return self._random.randrange(types)
@@ -132,14 +131,14 @@ class Walk(ABC):
 
 
 _FORMS = tuple(form for form in LABEL_MESSAGES if number_of_labels(form))
-"""The types of messages that contain labels in the published protocol."""
+"""The message types of the published protocol that contain labels."""
 
 
 class WalkInViews(Walk):
     """A random walk of a node that runs the published protocol."""
 
     def __init__(self, config: Config, random: Random) -> None:
-        """Choose at random which node gets the events, and in which view it begins."""
+        """Pick a random node and a random start view."""
         super().__init__(config, random, random.randrange(config.nodes))
         self._votes = [random.choice((0.1, 0.1, 0.7)) for _ in self._labels]
         """For each sample, the probability that a message is a vote for or against the primary."""
@@ -154,17 +153,15 @@ class WalkInViews(Walk):
         if is_from_primary(kind.form) and primary in senders and random.random() < 0.9:
             senders = [primary]
         for sender in self._some(senders):
-            # Honest nodes send at most N different messages of one kind in a view.
+            # Cap a sender at N distinct messages per type and view, the most that an honest node
+            # sends.
             said = self._sent.setdefault((view, sender, kind.form), set())
             if kind in said or len(said) < self.config.nodes:
                 said.add(kind)
                 yield Received(sender, message_of(kind, sender, primary, view))
 
     def elsewhere(self) -> Event:
-        """Return a message for another view than the one that the node is in.
-
-        The message is for the previous view, the next view, or the next view with the same primary.
-        """
+        """Return a message for the previous view, the next view, or this primary's next view."""
         random, now = self._random, self.state.view
         view = random.choice([now + 1, now + self.config.nodes, *([now - 1] if now else [])])
         sender = random.choice(self.peers or [self.node])
@@ -182,7 +179,7 @@ class WalkInViews(Walk):
 
 
 _ACCEPT = range(3, 3 + len(ACCEPTING))
-"""The numbers that stand for a prepare and a commit in :meth:`WalkInBallots._message`."""
+"""The ``form`` codes of a prepare and a commit in :meth:`WalkInBallots._message`."""
 
 
 class WalkInBallots(Walk):
@@ -233,12 +230,16 @@ class WalkInBallots(Walk):
         evidence: Evidence,
         lock: PreparedCertificate | None,
     ) -> EvidenceMessage | None:
-        """Return a message of a certain type.
+        """Build a message of type ``form``, or return None for a ballot change to ballot 0.
 
-        The result is None for a ballot change to ballot 0, in which all nodes begin.  ``form`` is
-        the type, in the order of the protocol: 0 for a ballot change, 1 for a signed prediction, 2
-        for a proposal, 3 for a prepare, and 4 for a commit.  For 5, the type is drawn: a proof of
-        the decision, or a ballot change to a later ballot.
+        The codes for ``form`` follow protocol order:
+
+        - 0: ballot change
+        - 1: signed prediction
+        - 2: proposal
+        - 3: prepare
+        - 4: commit
+        - 5: at random, a proof of the decision or a change to a later ballot
         """
         sample, random = self.state.sample, self._random
         match form:
@@ -259,10 +260,9 @@ class WalkInBallots(Walk):
         return BallotChange(sender, sample, later, self._lock(sample, later))
 
     def _evidence(self, sample: int, prepared: float = 0.8) -> Evidence:
-        """Draw evidence for a message about ``sample``: a set of signed predictions.
+        """Draw evidence for a message about ``sample``.
 
-        ``prepared`` is the probability of returning the evidence that the node itself has prepared,
-        if there is any.
+        With probability ``prepared``, reuse the evidence that the node has prepared, if any.
         """
         candidate = self.state.ballots.candidate
         if candidate is not None and self._random.random() < prepared:
@@ -302,19 +302,19 @@ class WalkInRounds(Walk):
             yield Received(signer, Relay(signer, prediction, signed))
 
     def elsewhere(self) -> Event:
-        """Return a message about the sample after the one on which the node works."""
+        """Return a message about the node's next sample."""
         sender = self._random.choice(self.peers or [self.node])
         prediction = SignedPrediction(sender, self.state.sample + 1, 0)
         return Received(sender, Relay(sender, prediction, 1 << sender))
 
 
 def passes_on_random_walks(config: Config, trial: Callable[[Walk, Random], bool]) -> bool:
-    """Return whether the protocol's code passes a test in every one of many random walks.
+    """Return whether ``trial`` passes on each of many random walks.
 
-    The test ``trial`` gets a node with random events (a random walk) and a source of random
-    numbers.  It returns True if the node keeps to the tested rule.
+    ``trial`` receives a walk and a random generator, and returns True if the node obeys the rule
+    under test.
     """
-    # Few nodes need few messages for a quorum, so they soon decide.
+    # Alternate with a small cluster, whose small quorum lets the node decide sooner.
     few = replace(
         config, nodes=min(config.nodes, _FEW_NODES), faults=min(config.faults, 1), samples=1
     )

@@ -1,8 +1,8 @@
-"""Test whether a node and its copy do the same, although the copy gets slightly different events.
+"""Differential test: a node and its copy must behave alike on slightly different events.
 
-The difference should not matter to the protocol.  For example, the messages to the copy contain
-different rewards, or label B wherever the node gets label A.  In the second case, the copy must
-send and decide the same as the node, but with B in place of A.
+The difference should be irrelevant to the protocol.  For example, the copy's messages quote other
+rewards, or contain label B wherever the node's contain A.  In the latter case, the copy must send
+and decide the same as the node, with B in place of A.
 """
 
 from collections.abc import Callable, Sequence
@@ -36,11 +36,10 @@ def unchanged(event: Event, random: Random) -> Event:
 
 @lru_cache
 def is_alike(config: Config, change: ChangeOfEvent, *, names: bool) -> bool:
-    """Return whether a node does the same if something in its events is changed.
+    """Return whether applying ``change`` to a node's events leaves its behaviour unchanged.
 
-    The test runs a node with random events, and a copy of the node with the changed events.  If
-    ``names`` is True, the labels are also renamed for the copy.  The copy must then do the same
-    with the renamed labels.
+    The node gets random events, and a copy gets the changed ones.  If ``names`` is True, the copy's
+    labels are also permuted, and its outputs must match up to that permutation.
     """
 
     def trial(walk: Walk, random: Random) -> bool:
@@ -57,10 +56,10 @@ def is_alike(config: Config, change: ChangeOfEvent, *, names: bool) -> bool:
 def does_the_same(
     walk: Walk, event_of: Callable[[Event], Event], output_of: Callable[[Output], Output]
 ) -> bool:
-    """Return whether a node and its copy do the same, although the copy gets changed events.
+    """Return whether a copy of the node, given transformed events, produces matching outputs.
 
-    ``event_of`` returns the changed event for the copy.  ``output_of`` returns the output that the
-    copy should produce, given an output of the node.
+    ``event_of`` maps each event of the node to the copy's event.  ``output_of`` maps each output of
+    the node to the output expected from the copy.
     """
     copy = walk.state
     for event in walk.events():
@@ -72,7 +71,7 @@ def does_the_same(
 
 
 def _bare(output: Output) -> Output:
-    """Return ``output`` without the reward in the message that it sends."""
+    """Return ``output`` with the reward stripped from its message, if it sends one."""
     return (
         replace(output, message=without_reward(output.message))
         if isinstance(output, Send)

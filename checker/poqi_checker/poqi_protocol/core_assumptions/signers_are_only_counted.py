@@ -1,4 +1,4 @@
-"""Test that nodes only count the signers of a certificate, and do not care who they are.
+"""Test that only the number of a certificate's signers matters, not their identity.
 
 A certificate is a proof that a quorum has signed the same evidence.
 """
@@ -19,7 +19,7 @@ from poqi_core.step import step
 
 @cached_on_disk
 def counts_signers(config: Config) -> bool:
-    """Return whether nodes only count the signers of a certificate, and ignore who they are."""
+    """Return whether nodes only count the signers of a certificate, ignoring their identity."""
 
     def trial(walk: Walk, random: Random) -> bool:
         copy = walk.state

@@ -1,10 +1,9 @@
-"""Test that a node does the same in every view, so that it is enough to explore view 0.
+"""Test that nodes behave alike in every view, so exploring view 0 is enough.
 
-To save time, a search explores only view 0, and runs one node in place of all that predict the same
-label.  This is correct if views do not influence each other, and if nodes treat all labels and all
-peers alike.  In this test, a node takes random steps in any view, and a copy of the node gets the
-same events in view 0, with other numbers for labels, nodes and views.  Both must send and decide
-the same.
+The ``composed`` engine simulates only view 0, and only one of the nodes that predict the same
+label.  This is sound if views do not influence each other and nodes treat all labels and all peers
+symmetrically.  In the test, a node gets random events in any view, and a copy gets the same events
+translated to view 0, with labels and nodes renumbered.  Both must send and decide the same.
 """
 
 from collections import Counter
@@ -30,10 +29,10 @@ from poqi_core.step import step
 
 @cached_on_disk
 def views_are_independent(config: Config) -> bool:
-    """Return whether views do not influence each other, and nodes treat all labels and peers alike.
+    """Return whether views are independent, and nodes treat labels and peers symmetrically.
 
-    If so, it is enough to explore view 0 for a node that predicts label 0, since a node does the
-    same in every other view (``docs/reductions.md``, sections 11 and 12).
+    If so, it is enough to explore view 0 for a node that predicts label 0 (``docs/reductions.md``,
+    sections 11 and 12).
     """
     return passes_on_random_walks(config, _acts_as_in_view_0)
 
@@ -57,10 +56,10 @@ def _acts_as_in_view_0(walk: Walk, random: Random) -> bool:
 
 
 class _CopyInView0:
-    """A copy of a node, which should do in view 0 what the node does in its current view.
+    """A copy of a node that should mirror, in view 0, what the node does in its current view.
 
-    The copy predicts label 0, and primary 0 leads the view.  So the events of the node are
-    translated for the copy: labels, nodes and the view get other numbers.
+    The copy predicts label 0 and its primary is node 0, so the labels, nodes and view in each event
+    are renumbered for it.
     """
 
     def __init__(self, walk: Walk, random: Random) -> None:
@@ -76,13 +75,12 @@ class _CopyInView0:
         self._config = within_a_view(config, remembers_proposal=not config.is_last(self._sample))
         self._state = initial(self._config, copy)
         self._waiting: dict[MessageContent, list[Event]] = {}
-        """The messages that the node has counted without any other reaction, by content."""
+        """Content -> messages that the node has merely counted, and the copy has yet to receive."""
 
     def begins_alike(self, outputs: Iterable[Output]) -> bool:
-        """Return whether the node and this copy of it did the same when they entered their views.
+        """Return whether the copy and the node do the same on entering their views.
 
-        The node has entered its current view, and the copy view 0.  ``outputs`` has what the node
-        sent and decided at that moment.
+        ``outputs`` is what the node sent and decided at that moment.
         """
         said = self._handle(Sample(0, 0)) if self._classified else Counter[object]()
         return said == self._translated_outputs(outputs)
@@ -90,7 +88,7 @@ class _CopyInView0:
     def acts_alike(
         self, event: Event, before: NodeState, after: NodeState, outputs: Sequence[Output]
     ) -> bool:
-        """Return whether this copy of the node reacts to ``event`` in the same way as the node."""
+        """Return whether the copy reacts to ``event`` as the node did."""
         if _view_in(event, self._view) != self._view:
             return after == before
         translated, content = self._translated(event)
@@ -99,24 +97,23 @@ class _CopyInView0:
         if content is not None and only_counts(before, after, outputs):
             self._waiting.setdefault(content, []).append(translated)
             return True
-        # The copy gets the counted messages only now, when the node reacts to another message with
-        # the same content.
+        # The node has reacted to this content, so now deliver the withheld messages with the same
+        # content to the copy.
         for one in self._waiting.pop(content, ()) if content is not None else ():
             if self._handle(one):
                 return False
         wanted, said = self._translated_outputs(outputs), self._handle(translated)
         if said != wanted:
-            # The node's own message may have completed a quorum.  Some messages of this quorum may
-            # still wait for the copy.
+            # The node's own message may have completed a quorum, some of whose messages are still
+            # withheld from the copy.
             for one in chain.from_iterable(self._waiting.values()):
                 said += self._handle(one)
         return said == wanted
 
     def _translated(self, event: Event) -> tuple[Event, MessageContent | None]:
-        """Translate an event of the original node into an event for its copy, which is in view 0.
+        """Translate the node's ``event`` to view 0, renumbering its labels and nodes.
 
-        Labels, nodes and views have other numbers there.  If the event is the arrival of a message,
-        the result also has the translated content of the message; otherwise None.
+        Return ``(event, message content)``; the content is None if the event is not a message.
         """
         if isinstance(event, Received):
             content = content_of(event.message)
@@ -127,15 +124,12 @@ class _CopyInView0:
         return Sample(0, 0) if isinstance(event, Sample) else type(event)(0), None
 
     def _handle(self, event: Event) -> Counter[object]:
-        """Let this copy of the node handle ``event``, and count what the copy sends and decides."""
+        """Deliver ``event`` to the copy; return the multiset of what it sends and decides."""
         self._state, outputs = step(self._config, self._state, event)
         return _said(outputs, 0, 0)
 
     def _translated_outputs(self, outputs: Iterable[Output]) -> Counter[object]:
-        """Translate the outputs of the original node into those that its copy should have.
-
-        The copy is in view 0, where labels, nodes and views have other numbers.
-        """
+        """Translate the node's ``outputs`` to those expected from the copy in view 0."""
         said = Counter[object]()
         for one in _said(outputs, self._view, self._sample).elements():
             if isinstance(one, tuple):
@@ -157,7 +151,7 @@ def _view_in(event: Event, current: int) -> int:
 
 
 def _said(outputs: Iterable[Output], view: int, sample: int) -> Counter[object]:
-    """Count the messages, decisions and rejections in the outputs that belong to ``view``.
+    """Return the multiset of messages, decisions and rejections in ``outputs`` for ``view``.
 
     Decisions count only for ``sample``.
     """
