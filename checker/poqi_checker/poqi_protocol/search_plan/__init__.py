@@ -1,1 +1,1 @@
-"""Plan how a question is answered: engines, processes, time, and which counterexample is shown."""
+"""Plan the search: engines, worker processes, time, and which counterexample is shown."""

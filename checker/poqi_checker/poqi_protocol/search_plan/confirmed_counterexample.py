@@ -1,4 +1,4 @@
-"""Replay a counterexample with the protocol's own code, and report an error if it is wrong."""
+"""Confirm a counterexample by replaying it on the protocol's code."""
 
 from poqi_checker.question import Question
 from poqi_core.properties import Property
@@ -7,7 +7,7 @@ from poqi_core.runs.run import Run
 
 
 def violates(run: Run, entry: Property) -> bool:
-    """Replay ``run`` with the protocol's own code; return whether it violates ``entry`` at its end.
+    """Replay ``run`` on the protocol's code; return whether its final state violates ``entry``.
 
     Raises:
         DepartureError: the protocol's code cannot execute the run.
@@ -21,14 +21,14 @@ def violates(run: Run, entry: Property) -> bool:
 
 
 class CheckerError(Exception):
-    """An error in the checker itself: the protocol's code does not confirm a counterexample."""
+    """A bug in the checker itself: a counterexample is not confirmed by its replay."""
 
 
 def confirm(question: Question, name: str, run: Run) -> None:
-    """Check that ``run`` violates the property ``name``, by a replay with the protocol's own code.
+    """Replay ``run`` on the protocol's code, and check that it violates the property ``name``.
 
     Raises:
-        CheckerError: the run does not violate the property, so the checker has an error.
+        CheckerError: the run cannot be replayed or does not violate the property.
     """
     entry = next(entry for entry in question.properties if entry.name == name)
     try:

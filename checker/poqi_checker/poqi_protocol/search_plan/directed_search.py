@@ -1,13 +1,12 @@
-"""Random walks towards likely violations, which take turns with a long exhaustive search.
+"""Random walks towards likely violations, interleaved with a long exhaustive search.
 
-An instance is one choice of faulty nodes and predicted labels.  The exhaustive search explores one
-instance after another, and each can take hours.  The directed search spends a little time on every
-instance in turn.  To save time, it tries fewer ballots, and only one piece of evidence for each
-label that can be decided.
+The exhaustive search explores one instance after another, and each can take hours.  The directed
+search instead visits all instances round-robin, spending a little time on each.  To save time, it
+tries fewer ballots, and only one piece of evidence for each label that can be decided.
 
-The directed search can find violations, but it cannot show that a property holds.  The violating
-run may not be a shortest one, but it has no needless steps.  What the directed search tries, and in
-which order, depends only on the question, and not on the speed of the machine.
+It can find violations, but cannot show that a property holds.  Its counterexamples have no needless
+steps, but may not be the shortest.  What it tries, and in which order, depends only on the
+question, not on the speed of the machine.
 
 Most questions are answered within seconds, so the exhaustive search runs alone at first.
 """
@@ -36,23 +35,23 @@ from poqi_traces.shrink import shortened
 _BEGINS = 3.0
 """Seconds for which the exhaustive search runs alone, before the directed search begins."""
 _MOST, _THEN = 30.0, 0.1
-"""Seconds that the directed search may take in total: 30, plus a tenth of the time since it
-began."""
+"""The directed search's total time allowance: 30 seconds, plus a tenth of the time elapsed."""
 _STEPS, _WALKS = 4_000, 500
-"""Limits on the time that the directed search spends on an instance before it goes on to the next.
+"""The maximum numbers of protocol steps and of random walks per visit to an instance.
 
-The first number limits the steps of the protocol, and doubles each time the search comes back to
-the instance.  The second number limits the random walks.
+The step limit doubles with each return to the instance.
 """
 _MOST_EVIDENCE = 2_000
-"""Largest number of pieces of evidence that the directed search considers for a sample.  From
-these, it draws one for each label that can be decided."""
+"""The maximum number of pieces of evidence that the directed search considers per sample.
+
+From these, it draws one for each label that can be decided.
+"""
 
 
 class DirectedSearch:
-    """A search for violations where they are likely, which can be paused and resumed.
+    """A resumable random search for likely violations.
 
-    ``violations`` has, for each violated property, the instance and the violating run.
+    ``violations`` maps the name of each violated property to ``(instance, counterexample)``.
     """
 
     def __init__(
@@ -66,32 +65,31 @@ class DirectedSearch:
         self._search = self._in_turn()
 
     def go_on(self, seconds: float) -> None:
-        """Search for ``seconds``, or until a violation of every property is found."""
+        """Resume the search for ``seconds``, or until every property has a counterexample."""
         started = time.monotonic()
-        # This search has no limits of its own, and must not use up those of the exhaustive search.
+        # Use an unlimited budget, so that the exhaustive search's budget is not consumed.
         with suppress(ExhaustedError), bounded_by(Budget()):
             while self._left and time.monotonic() < started + seconds:
                 next(self._search, None)
         self.seconds += time.monotonic() - started
 
     def _in_turn(self) -> Iterator[None]:
-        """Search one instance after the other for ever, and yield after each random walk."""
+        """Visit the instances round-robin forever, yielding after each random walk."""
         for number in count():
             turn, index = divmod(number, len(self._instances))
             yield from self._walk(self._instances[index], turn, turn + index)
 
     def _walk(self, instance: Instance, turn: int, group: int) -> Iterator[None]:
-        """Take random walks in one instance, and yield after each.
+        """Take random walks in one instance, yielding after each.
 
-        ``turn`` says how often the instance was searched before.  Each time, the search may take
-        twice as many steps.  ``group`` says which properties to check.  They are in groups of
-        similar properties, and each number stands for one group.
+        ``turn`` is the number of earlier visits to the instance; each doubles the step limit.
+        ``group`` selects which group of similar properties to check, modulo the number of groups.
         """
         possible = [entry for entry in self._left if entry.premise(instance.predicted_by_honest)]
         if not possible:
             yield
             return
-        # Imported only here, to save time: most questions are answered before.
+        # Lazy import: most questions are answered before the directed search starts.
         from poqi_checker.engine.directed_walks import DirectedWalks
         from poqi_checker.engine.transition_table import Tables
         from poqi_checker.poqi_protocol.all_at_once.all_nodes_engine import (
@@ -134,17 +132,14 @@ class DirectedSearch:
 
 
 def _decided(instance: Instance, sample: int, evidence: Evidence) -> int | None:
-    """Return the label that nodes decide if they agree on ``evidence``; None if they decide none.
-
-    All nodes have the rewards with which a run starts.
-    """
+    """Return the label decided from ``evidence`` with the initial rewards, or None if none is."""
     state = initial(instance.config, instance.honest[0], instance.start_view)
     outcome = compute_outcome(instance.config, state.view, state.rewards, sample, evidence)
     return next((fact.label for fact in outcome.facts if isinstance(fact, Decided)), None)
 
 
 class DirectedSearchSchedule:
-    """Decides when, and for how long, the exhaustive search pauses for the directed search."""
+    """The schedule by which the exhaustive search pauses for the directed search."""
 
     def __init__(self, question: Question, instances: Sequence[Instance], limits: Limits) -> None:
         self._question, self._instances = question, instances
@@ -153,14 +148,11 @@ class DirectedSearchSchedule:
 
     @property
     def violations(self) -> Mapping[str, tuple[Instance, Run]]:
-        """The violations that the directed search has found, by the name of the property.
-
-        Each violation has the instance and the run.
-        """
+        """Property name -> ``(instance, counterexample)`` found by the directed search."""
         return {} if self._search is None else self._search.violations
 
     def go_on(self) -> None:
-        """Continue the directed search until its share of the time is used."""
+        """Resume the directed search until it has used up its share of the time."""
         passed = time.monotonic() - self._started - _BEGINS
         if passed < 0 or self._least is None:
             return
@@ -171,24 +163,22 @@ class DirectedSearchSchedule:
         self._search.go_on(min(passed / 2, _MOST + passed * _THEN) - self._search.seconds)
 
     def _slow_properties(self) -> list[Property]:
-        """Return the properties whose exhaustive search can take long.
-
-        For these properties, the exhaustive search explores all nodes together.
-        """
+        """Return the properties that need the slow exhaustive search of all nodes together."""
         question = self._question
         if (question.engine, question.network) != ("auto", "asynchronous"):
             return []
         return [entry for entry in question.properties if not composes(question, entry)]
 
     def is_settled(self, known: Container[str]) -> bool:
-        """Return whether the exhaustive search can stop, thanks to the directed search.
+        """Return whether the directed search's findings let the exhaustive search stop.
 
-        It can stop if a violation of each property is known, and the directed search alone has
-        found at least one of them.  ``known`` has the names of the properties for which the
-        exhaustive search has a violating run.
+        All of these must be true:
 
-        The result is False during the first :attr:`.Limits.shortest` seconds, in which the
-        exhaustive search can find shorter violating runs.
+        - Every property has a counterexample, from the directed search or from the exhaustive one.
+          ``known`` names the properties that have one from the exhaustive search.
+        - At least one property has a counterexample only from the directed search.
+        - The :attr:`.Limits.shortest` seconds allowed for finding shorter counterexamples have
+          passed.
         """
         found = self.violations
         return (

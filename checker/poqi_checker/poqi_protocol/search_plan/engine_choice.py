@@ -1,8 +1,7 @@
-"""Choose the engine that checks each property, and the properties that one search checks together.
+"""Choose the engine for each property, and which properties share a search.
 
-An instance is one choice of faulty nodes and of the labels that honest nodes predict.  Three
-engines are tried in this order.  Each answers the properties that it can, and leaves the others to
-the next one.
+For each instance, three engines are tried in order.  Each settles the properties that it can, and
+leaves the rest to the next.
 
 1. :mod:`.evidence_engine`, for protocols in which nodes agree on evidence (signed predictions).
 2. :mod:`.composed_engine`, which explores one view at a time.
@@ -35,14 +34,11 @@ from poqi_core.properties import Property
 
 
 class InstanceQuestion(NamedTuple):
-    """The task of answering a question for one instance; it can be sent to a worker process.
-
-    An instance is one choice of faulty nodes and of the labels that honest nodes predict.
+    """The task of answering a question for one instance, which can be sent to a worker process.
 
     Attributes:
-        limits: a number of events for some properties, by name.  For these properties, the search
-            only looks for violating runs with fewer events.
-        shortest: True if only the shortest violating runs are wanted.
+        limits: property name -> exclusive upper bound on the length of counterexamples to look for.
+        shortest: True if only shortest counterexamples are wanted.
     """
 
     question: Question
@@ -54,9 +50,9 @@ class InstanceQuestion(NamedTuple):
 
 @contextmanager
 def _no_garbage() -> Iterator[None]:
-    """Switch off the garbage collector during a search.
+    """Disable the garbage collector during a search.
 
-    A search keeps nearly all objects that it creates, and looking for garbage took a third of its
+    A search keeps nearly all objects that it creates, so collection would waste a third of its
     time.
     """
     gc.disable()
@@ -70,8 +66,7 @@ def _no_garbage() -> Iterator[None]:
 def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) -> InstanceResult:
     """Check every property of a question for one instance.
 
-    ``evidence_engine`` is the engine for protocols with evidence.  It stores results for other
-    instances with the same faulty nodes.
+    ``evidence_engine`` is passed in so that instances with the same faulty nodes share its cache.
     """
     question, instance, budget = asked.question, asked.instance, asked.budget
     predicted = instance.predicted_by_honest
@@ -92,7 +87,7 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
     take(_by_views(asked, left()))
     remaining = left()
     if remaining:
-        # Imported only here, to save time: most questions need no search over all nodes.
+        # Lazy import: most questions need no search of all nodes together.
         from poqi_checker.poqi_protocol.all_at_once.all_nodes_engine import explore
 
         groups = searched_together(question, remaining)
@@ -110,12 +105,12 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
 
 
 def _by_views(asked: InstanceQuestion, properties: Sequence[Property]) -> SearchResult:
-    """Check those ``properties`` that the engine ``composed`` can check."""
+    """Check those ``properties`` that the ``composed`` engine supports."""
     question, instance = asked.question, asked.instance
     composable = [entry for entry in properties if composes(question, entry)]
     if not composable:
         return SearchResult({})
-    # If another instance already has a violating run, a second one helps only to find the shortest.
+    # Skip properties that already have a counterexample, unless a shortest one is wanted.
     wanted = [entry for entry in composable if asked.shortest or entry.name not in asked.limits]
     part = engine_for(instance).explore(instance, wanted, asked.budget, question.network)
     findings: dict[str, Finding] = {
@@ -132,12 +127,16 @@ def _by_views(asked: InstanceQuestion, properties: Sequence[Property]) -> Search
 
 
 def searched_together(question: Question, properties: Sequence[Property]) -> list[list[Property]]:
-    """Divide ``properties`` into groups, each of which is checked by a search of its own.
+    """Partition ``properties`` into groups, each of which gets its own search.
 
-    A search that remembers less of the past can merge more states.  So there is a group for
-    decisions, one for the labels and rewards of views, one for the ends of runs, and one for each
-    property about signed messages.  If ``question.unreduced`` is True, the first three are one
-    group.
+    A search that tracks less history can merge more states.  The groups are:
+
+    - properties about decisions;
+    - properties about the labels and rewards of views;
+    - properties about the end of runs;
+    - each property about signed messages, on its own.
+
+    If ``question.unreduced`` is True, the first three groups are merged.
     """
     by_kind: dict[tuple[str, bool, bool], list[Property]] = {}
     for entry in properties:
@@ -148,7 +147,7 @@ def searched_together(question: Question, properties: Sequence[Property]) -> lis
 
 
 def engine_of_verdict(question: Question, entry: Property, *, searched: bool) -> str:
-    """Return the name of the engine that has given the verdict on a property, for the report.
+    """Return the name of the engine that gave the verdict on ``entry``, for the report.
 
     ``searched`` is True if the property needed a search over the states of all nodes
     (:mod:`.all_nodes_engine`).

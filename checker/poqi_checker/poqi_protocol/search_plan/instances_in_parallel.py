@@ -1,10 +1,10 @@
-"""Check all cases (instances) of a question: their order, processes and shares of memory.
+"""Check all instances of a question: their order, worker processes and memory shares.
 
 An instance is one choice of faulty nodes and of the labels that honest nodes predict.  The
 instances are explored in three batches: first a single instance, then all others with the same
-faulty nodes, and then the rest.  Each batch only looks for counterexamples that are shorter than
-those of earlier batches.  The batches are the same for any number of processes, and so are the
-verdicts and the counterexamples.
+faulty nodes, and then the rest.  Each batch looks only for counterexamples shorter than those of
+earlier batches.  The batches do not depend on the number of processes, so neither do the verdicts
+and counterexamples.
 """
 
 import multiprocessing
@@ -58,7 +58,7 @@ _TELL_EVERY = 0.5
 
 
 class InstanceSweep:
-    """A search that goes through all instances of a question once."""
+    """One pass over all instances of a question."""
 
     def __init__(
         self,
@@ -68,11 +68,11 @@ class InstanceSweep:
         report: Callable[[Progress], None] | None,
         lengths: Mapping[str, int] | None = None,
     ) -> None:
-        """Prepare a search through ``instances``.
+        """Prepare a sweep over ``instances``.
 
-        ``limits`` limits the time, the memory and the states of all instances together.
-        ``lengths`` has the number of events in a known violating run, for each violated property.
-        If given, the search only looks for the shortest violating runs.
+        ``limits`` bounds the total time, memory and states.  ``lengths`` maps each violated
+        property to the length of a known counterexample; if it is given, the sweep looks only for
+        shortest counterexamples.
         """
         self._question = question
         self._instances = instances
@@ -86,11 +86,9 @@ class InstanceSweep:
         self._evidence_engine = EvidenceEngine()
         by_views = any(composes(question, entry) for entry in question.properties)
         self._together = not lengths and (by_views or evidence_first_applies(question))
-        """True if instances with the same faulty nodes share results, so that one process explores
-        them all."""
+        """True if instances with the same faulty nodes run in one process, to share its caches."""
         self._shared_progress: SharedProgress | None = None
-        """Shared memory in which worker processes write their progress; None without worker
-        processes."""
+        """Shared memory in which the workers report their progress; None without workers."""
         self._directed = DirectedSearchSchedule(
             question, instances, replace(limits, shortest=None) if lengths else limits
         )
@@ -110,15 +108,15 @@ class InstanceSweep:
         return self._conclude()
 
     def _serve(self) -> None:
-        """Prepare a new worker process, which calls this method first."""
+        """Initialise a new worker process."""
         serve_as_worker()
         assert self._shared_progress is not None
         self._shared_progress.reserve_part()
 
     def _go_through(self, pool: "ProcessPoolExecutor | None") -> None:
-        """Explore one batch of instances after the other, until a limit is reached."""
-        # If each instance is a batch of its own, an instance skips the properties that an earlier
-        # one violates.  Another search looks for the shortest runs later.
+        """Explore the batches of instances in order, stopping early if a limit is reached."""
+        # With one instance per batch, each instance can skip the properties that are already
+        # violated.  A later search finds the shortest counterexamples.
         one_by_one = self._together and can_be_bounded(self._question)
         for batch in _batches(self._instances, one_by_one=one_by_one):
             for result in self._explore(batch, pool):
@@ -158,7 +156,7 @@ class InstanceSweep:
             yield from future.result()
 
     def _budget(self, workers: int) -> Budget:
-        """Return the time, the memory and the states that each of ``workers`` processes may use."""
+        """Return the remaining time, memory and states for each of ``workers`` processes."""
         limits, states = self._limits, sum(result.states for result in self._results)
         passed = time.monotonic() - self._started
         return Budget(
@@ -175,19 +173,18 @@ class InstanceSweep:
         )
 
     def _is_settled(self) -> bool:
-        """Return whether the search can stop, as every property is known to be violated."""
+        """Return whether the search can stop because every property is known to be violated."""
         return self._directed.is_settled(self._best)
 
     def _tell(self, states: int = 0, depth: int = 0, frontier: int = 0) -> None:
-        """Report the progress of all processes, and give the directed search some time.
+        """Report the progress of all processes, and give the directed search a time slice.
 
-        The directed search looks for violations beside the exhaustive search
-        (:mod:`.directed_search`).  It runs only within calls of this method.
+        The directed search (:mod:`.directed_search`) runs only during calls to this method.
 
         Args:
             states: the number of states that this process has visited in its current instance.
-            depth: the number of steps to the latest of these states.
-            frontier: the number of states at this depth.
+            depth: the current search depth, in steps.
+            frontier: the number of states at that depth.
         """
         self._directed.go_on()
         if self._report is None:
@@ -203,7 +200,7 @@ class InstanceSweep:
         self._report(Progress(done, instances, states, depth, frontier, kibibytes, violated))
 
     def _take(self, result: InstanceResult) -> None:
-        """Add the result for one instance; keep its violating runs if no shorter ones are known."""
+        """Record one instance's result, keeping the best counterexample for each property."""
         self._results.append(result)
         for name, run in result.findings.items():
             if isinstance(run, Status):
@@ -251,9 +248,9 @@ class InstanceSweep:
 
 
 def _batches(instances: tuple[Instance, ...], *, one_by_one: bool) -> Iterator[list[Instance]]:
-    """Yield three batches: the first instance, those with the same faulty nodes, and the others.
+    """Yield three batches: the first instance, the others with its faulty nodes, and the rest.
 
-    With ``one_by_one``, the second batch is divided into batches of one instance.
+    With ``one_by_one``, the second batch is split into single instances.
     """
     first = instances[0].byzantine
     yield [instances[0]]
@@ -263,9 +260,9 @@ def _batches(instances: tuple[Instance, ...], *, one_by_one: bool) -> Iterator[l
 
 
 def _shares(batch: list[Instance], *, together: bool) -> list[list[Instance]]:
-    """Divide a batch of instances into parts, each of which one worker process explores.
+    """Split ``batch`` into tasks for worker processes.
 
-    With ``together``, instances with the same faulty nodes are in one part.
+    Each instance is its own task, unless ``together`` groups those with the same faulty nodes.
     """
     if not together:
         return [[instance] for instance in batch]
@@ -276,7 +273,7 @@ def _shares(batch: list[Instance], *, together: bool) -> list[list[Instance]]:
 
 
 def _work(share: list[InstanceQuestion]) -> list[InstanceResult]:
-    """Check the properties for some instances, in a worker process."""
+    """Check the instances of ``share`` in a worker process."""
     results: list[InstanceResult] = []
     evidence_engine = EvidenceEngine()
     reached = 0
@@ -293,7 +290,7 @@ def _work(share: list[InstanceQuestion]) -> list[InstanceResult]:
 
 
 def _interrupt_workers() -> None:
-    """Send the signal of Ctrl-C to the worker processes, so that they return what they have."""
+    """Send SIGINT to the worker processes, so that they return their partial results."""
     for process in multiprocessing.active_children():
         if process.pid is not None:
             with suppress(ProcessLookupError):

@@ -1,4 +1,4 @@
-"""Choose the counterexample that users see, if several runs violate a property."""
+"""Rank counterexamples to choose the one that users see."""
 
 from itertools import pairwise
 from typing import NamedTuple
@@ -8,12 +8,12 @@ from poqi_core.runs.run import Run
 
 
 class Rank(NamedTuple):
-    """The sort key of a counterexample.  Users see the counterexample with the least key.
+    """The sort key of a counterexample; the one with the smallest key is shown.
 
     Attributes:
         deliveries: the number of events in the run.
         byzantine: the number of messages from faulty nodes.
-        switches: how often an event happens at a different node than the event before it.
+        switches: how often consecutive events happen at different nodes.
     """
 
     deliveries: int
@@ -22,7 +22,7 @@ class Rank(NamedTuple):
 
 
 def rank_of(run: Run) -> Rank:
-    """Return the sort key of a counterexample.  Users see the counterexample with the least key."""
+    """Return the sort key of a counterexample; the one with the smallest key is shown."""
     faulty = (
         isinstance(delivery.event, Received) and delivery.event.sender not in run.honest
         for delivery in run.deliveries

@@ -1,4 +1,4 @@
-"""Decide the verdict on a property after all searches: holds, violated or undetermined."""
+"""Combine search results into verdicts: holds, violated or undetermined."""
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
@@ -22,8 +22,7 @@ class PropertyResult:
         vacuous: True if the property holds only because its condition never occurs.
         beyond: True if the verdict is undetermined because a run leaves the bounds of the question,
             such as the number of views.
-        predictions: for a violated property, what each node predicts in the run: text such as
-            ``?AAB`` for each sample, with ``?`` for a faulty node.
+        predictions: for a violated property, the run's pattern for each sample, such as ``?AAB``.
         byzantine: for a violated property, the faulty nodes of the run.
         run: a run that violates the property; None if none is known.
         shortest: True if no shorter run violates the property.
@@ -59,8 +58,8 @@ class QuestionResult:
         finished: the number of instances that were explored completely.
         exhausted: the limit that ended the search early; None if the search finished.
         seconds: the wall-clock time of the search.
-        covered: if the search ended early, all runs with fewer events than this number were
-            checked.  The number is always 0 if the question has several instances.
+        covered: if the search ended early, the length below which all runs were checked; always 0
+            if the question has several instances.
     """
 
     results: tuple[PropertyResult, ...]
@@ -74,11 +73,7 @@ class QuestionResult:
 
     @property
     def verdict(self) -> Verdict:
-        """The verdict on all properties together.
-
-        It is "violated" if any property is violated, otherwise "undetermined" if any property is
-        undetermined, and otherwise "holds".
-        """
+        """The overall verdict: the worst over all properties (violated, undetermined, holds)."""
         return Verdict.of_all(result.verdict for result in self.results)
 
 
@@ -101,8 +96,8 @@ class SearchResult(NamedTuple):
     Attributes:
         findings: the result for each property, by name.  Properties that this search cannot check
             are missing.
-        covered: if the search ended early, all runs with fewer events than this number were
-            checked.  None if the search finished.
+        covered: if the search ended early, the length below which all runs were checked; None if it
+            finished.
     """
 
     findings: Mapping[str, Finding]
@@ -120,8 +115,8 @@ class InstanceResult:
         explored: the names of the properties that needed a search over the states of all nodes
             (:mod:`.all_nodes_engine`).
         exhausted: the limit that ended a search early; None if all searches finished.
-        covered: if a search ended early, all runs with fewer events than this number were checked.
-            If all searches finished, the number is 0 and has no meaning.
+        covered: if a search ended early, the length below which all runs were checked; otherwise 0,
+            which is meaningless.
     """
 
     instance: Instance
@@ -143,7 +138,7 @@ def result_without_run(
 ) -> PropertyResult:
     """Return the verdict on a property for which no violating run is known.
 
-    ``findings`` has the result for each instance; None if some instances were not finished.
+    ``findings`` contains the result for each instance, or is None if any instance is unfinished.
     """
     if findings is None:
         return PropertyResult(name, Verdict.UNDETERMINED, engine=engine)

@@ -1,6 +1,6 @@
-"""How long to look for a shorter violating run, and how to put its events in readable order.
+"""How long to search for a shorter counterexample, and a readable order for its events.
 
-The engine ``composed`` finds a violation quickly, but its run may not be a shortest one.
+The ``composed`` engine finds a counterexample quickly, but not always a shortest one.
 """
 
 import time
@@ -23,16 +23,16 @@ from poqi_core.properties import Property
 from poqi_traces.shrink import with_fewest_switches
 
 FEW_NODES = 5
-"""Largest number of nodes for which a shortest violating run is mostly found within seconds."""
+"""The maximum number of nodes for which a shortest counterexample is usually found in seconds."""
 
 
 def seconds_for_shortest(nodes: int) -> float:
-    """Return how many seconds to look for shorter violating runs once a violation is known."""
+    """Return how many seconds to search for a shorter counterexample once one is known."""
     return 10.0 if nodes <= FEW_NODES else 2.0
 
 
 def in_readable_order(question: Question, found: QuestionResult) -> QuestionResult:
-    """Reorder the events of shortest violating runs, so that the events of a node come together."""
+    """Reorder the events of each shortest counterexample to switch between nodes less often."""
     results = []
     for entry, result in zip(question.properties, found.results, strict=True):
         if result.run is not None and result.shortest:
@@ -48,11 +48,10 @@ def with_shorter_runs(
     limits: Limits,
     report: Callable[[Progress], None] | None,
 ) -> QuestionResult:
-    """Return ``found`` with shorter violating runs, if it is worth while to look for them.
+    """Run a second search to shorten the ``composed`` engine's counterexamples in ``found``.
 
-    The engine ``composed`` finds violating runs that may not be the shortest.  This second search
-    may take :attr:`.Limits.shortest` seconds.  Without this limit, it only takes place for
-    questions with up to :data:`FEW_NODES` nodes.
+    The search may take :attr:`.Limits.shortest` seconds.  If that limit is None, it runs only for
+    questions with at most :data:`FEW_NODES` nodes.
     """
     lengths = {
         entry: result.steps
@@ -78,9 +77,9 @@ def _with_shortest(
     limits: Limits,
     report: Callable[[Progress], None] | None,
 ) -> QuestionResult:
-    """Return ``found`` with shortest violating runs, as far as they are found within the limits.
+    """Replace the counterexamples in ``found`` by shortest ones, as far as ``limits`` allow.
 
-    ``known`` has, for each violated property, the length of the violating run in ``found``.
+    ``known`` maps each violated property to the length of its counterexample in ``found``.
     """
     started = time.monotonic() - found.seconds
     instances = tuple(question.instances())
@@ -102,8 +101,7 @@ def _with_shortest(
 
     lengths = dict(known)
     for by_bound in (True, False):
-        # Most shortest runs are as short as their lower bound allows, so such runs are sought
-        # first.
+        # The lower bound is usually tight, so first look for runs of exactly that length.
         searches: dict[tuple[Instance, ...], dict[str, int]] = {}
         try:
             with bounded_by(Budget(seconds=left().seconds)):
@@ -139,10 +137,9 @@ def _with_shortest(
 def _with_shorter(
     found: QuestionResult, searched: QuestionResult, shorter: Mapping[str, PropertyResult]
 ) -> QuestionResult:
-    """Return ``found`` with the shorter violating runs that a second search has found.
+    """Return ``found`` with the ``shorter`` counterexamples from a second search.
 
-    ``searched`` has the results of the second search, for the total number of states and
-    transitions.
+    The state and transition counts of that search, ``searched``, are added to the totals.
     """
     return replace(
         found,
@@ -156,7 +153,7 @@ def _with_shorter(
 
 
 def _shown_shortest(found: QuestionResult, name: str) -> QuestionResult:
-    """Return ``found`` with a note that the run for the property ``name`` is a shortest one."""
+    """Return ``found`` with the counterexample to property ``name`` marked as a shortest one."""
     results = (
         replace(result, shortest=True) if result.name == name else result
         for result in found.results
