@@ -1,1 +1,1 @@
-"""Explore all nodes together, not view by view: the engines ``reduced``, ``full`` and ``fast``."""
+"""The ``reduced``, ``full`` and ``fast`` engines: explore all nodes together, not by view."""

@@ -1,4 +1,4 @@
-"""Run the engines ``reduced``, ``full`` and ``fast``, and choose which shortcuts they take."""
+"""Run the ``reduced``, ``full`` and ``fast`` engines, and choose their reductions."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -44,8 +44,8 @@ PoqiTables: TypeAlias = Tables[NodeState, PossibleEvent, HonestMessage, Facts]
 def system_of(question: Question, instance: Instance, properties: Sequence[Property]) -> PoqiSystem:
     """Return the honest nodes of ``instance`` as a system to explore.
 
-    The search takes a shortcut only if the shortcut cannot change the answer to ``question``.  If
-    one of the ``properties`` is about signed messages, each step also reports what the node sends.
+    A reduction is enabled only if it cannot change the answer to ``question``.  If one of the
+    ``properties`` is about signed messages, each step also reports what the node sends.
     """
     return PoqiSystem(
         instance,
@@ -66,10 +66,10 @@ def explore(
     budget: Budget,
     limits: Mapping[str, int],
 ) -> Iterator[SearchResult]:
-    """Explore all nodes together, with a search for each group of properties.
+    """Explore all nodes together, with one search per group of properties.
 
-    For each property with a known violating run, ``limits`` has its number of events.  Only shorter
-    runs are searched for.
+    ``limits`` maps a property's name to the length of its known counterexample; only shorter ones
+    are searched for.
     """
     system = system_of(question, instance, [entry for group in groups for entry in group])
     tables: PoqiTables | LockStepTables
@@ -90,9 +90,10 @@ def explore(
 class _Explored(NamedTuple):
     """The result of a search.
 
-    ``runs`` has the violating runs as events of the protocol's own code, by name of the property.
-    ``can_return`` returns whether a node can come back to an earlier state.  If no node can, every
-    run ends.
+    Attributes:
+        runs: property name -> counterexample, in the protocol's own events.
+        can_return: tells whether a node can return to an earlier state.  If none can, every run is
+            finite.
     """
 
     exploration: Exploration[PossibleEvent] | Exploration[Delivery]
@@ -135,7 +136,7 @@ class _Explorer:
         """Explore the asynchronous network, in which messages arrive in any order."""
         question = self.question
         if question.engine == "fast":
-            # Imported only here, as numba need not be installed.
+            # Lazy import: numba is optional.
             from poqi_checker.engine.compiled.compiled_search import FastEngine
 
             found = FastEngine(tables, observer).explore(self.budget, self.limits)
@@ -171,10 +172,10 @@ class _Explorer:
 def asynchronous_run(
     instance: Instance, found: ViolatingRun[PossibleEvent], *, names_signers: bool
 ) -> Run:
-    """Convert a violating run from the events of the search to those of the protocol's own code.
+    """Convert a counterexample from the search's events to the protocol's own events.
 
-    ``names_signers`` is False if the search has left out who signed the certificates.  Then the
-    signers are added again.
+    If ``names_signers`` is False, the search anonymised the signers of certificates, and the real
+    signers are restored.
     """
     deliveries = (Delivery(node, possible.event) for node, possible in found.deliveries)
     return _run_with_real_signers(instance, "asynchronous", deliveries, names_signers=names_signers)

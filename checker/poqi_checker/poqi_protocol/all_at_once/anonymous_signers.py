@@ -1,12 +1,11 @@
-"""Forget who signed a certificate during a search, and name the real signers in the result.
+"""Anonymise certificate signers during a search, and restore them in the result.
 
-A certificate is a proof that a quorum has signed the same evidence.  The protocol only counts the
-signers.  So the search replaces them by the nodes with the lowest numbers: if there are three
-signers, they become nodes 0, 1 and 2.  States that differ only in the signers are then equal, and
-the search has fewer states to explore.
+A certificate proves that a quorum signed the same evidence.  The protocol only counts the signers,
+so the search renames them to the lowest node numbers: any three signers become nodes 0, 1 and 2.
+States that differ only in their signers are thereby merged.
 
-States and messages with replaced signers are called *anonymous*.  :func:`with_real_signers` puts
-the real signers back into a counterexample.
+States and messages with renamed signers are called *anonymous*.  :func:`with_real_signers` restores
+the real signers.
 """
 
 from collections.abc import Iterable, Iterator
@@ -28,14 +27,14 @@ from poqi_core.step import step
 
 
 def _anonymous(certificate: PreparedCertificate | None) -> PreparedCertificate | None:
-    """Replace the signers of a certificate by the same number of nodes, from node 0 on."""
+    """Return ``certificate`` with its signers renamed to nodes 0, 1, 2 and so on."""
     if certificate is None:
         return None
     return replace(certificate, signers=_first(certificate.signers))
 
 
 def _first(signers: int) -> int:
-    """Return a bit mask with as many nodes as ``signers``, from node 0 on: 0b1010 becomes 0b11."""
+    """Move the set bits of ``signers`` to the lowest positions: 0b1010 becomes 0b11."""
     return (1 << signers.bit_count()) - 1
 
 
@@ -65,7 +64,7 @@ def anonymous_message(message: Message) -> Message:
 def anonymous_output(output: Output) -> Output:
     """Return ``output`` with the signers of certificates replaced by nodes 0, 1, 2 and so on.
 
-    Only an output that sends a message can have a certificate.
+    Outputs that send no message are returned unchanged.
     """
     return (
         replace(output, message=anonymous_message(output.message))
@@ -75,10 +74,7 @@ def anonymous_output(output: Output) -> Output:
 
 
 def with_real_signers(instance: Instance, deliveries: Iterable[Delivery]) -> Iterator[Delivery]:
-    """Yield ``deliveries`` with the real signers of the certificates in their messages.
-
-    The search has replaced the signers by the nodes with the lowest numbers.
-    """
+    """Replay ``deliveries``, and yield them with the real signers restored in certificates."""
     running = instance.run("", ()).running
     states = {node: initial(instance.config, node, instance.start_view) for node in running}
     sent: dict[tuple[int, Message], Message] = {}

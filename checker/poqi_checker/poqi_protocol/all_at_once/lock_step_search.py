@@ -1,8 +1,8 @@
-"""Explore all nodes in lock-step rounds: try each order of messages, and skip needless states.
+"""Explore lock-step rounds: try every message order, and prune dominated states.
 
 Nodes cannot influence each other within a round.  So the search first explores what each node can
-do alone, and then combines the results of all nodes into a global round.  The search leaves out
-combinations that lose more messages than the network may lose.
+do alone, and then combines the results of all nodes into a global round.  Combinations that exceed
+the network's limit on lost messages are discarded.
 
 The rules of a round are in :class:`poqi_core.runs.lock_step_rounds.RoundRules`.  This module adds
 the messages that faulty nodes can send.
@@ -35,21 +35,18 @@ from poqi_core.runs.lock_step_rounds import NodeInRound, RoundRules
 
 
 class ObservedNode(NamedTuple):
-    """A node in the middle of a round, with all that properties need to know about its past.
-
-    ``seen`` is the number of the node's record, which says what the node has done so far.
-    """
+    """A node's state within a round, with its record (interned as the number ``seen``)."""
 
     node: NodeInRound
     seen: int
 
 
 class Moment(NamedTuple):
-    """All that properties need to know about one node at some moment of a round.
+    """What properties need to know about one node at some point in a round.
 
     Attributes:
-        seen: the number of the node's record, which says what the node has done so far.
-        lost: how many messages to the node were lost in this round so far.
+        seen: the number of the node's record of what it has done so far.
+        lost: the number of messages to the node lost so far in this round.
     """
 
     seen: int
@@ -60,25 +57,23 @@ class StateBeforeRound(NamedTuple):
     """The global state at the beginning of a round."""
 
     nodes: tuple[int, ...]
-    """The state of each node that runs the protocol, as a number, honest nodes first."""
+    """The state number of each node that runs the protocol, honest nodes first."""
     losses: int
     """How many more messages the network may lose."""
     round: int
-    """The number of the round, up to the last one in which the network is partitioned.
+    """The round number, capped at the last round of the network partition.
 
-    In all later rounds, the number stays the same.  It is always 0 if no partition ends during the
-    run.
+    It is always 0 if no partition ends during the run.
     """
     signed: int
-    """Bit mask of the statements that honest nodes have signed, and that faulty nodes can use."""
+    """Bit mask of the statements that honest nodes have signed, which faulty nodes can quote."""
 
 
 EventPath: TypeAlias = tuple[int, int, tuple[int, ...]]
-"""A sequence of events at one node in a round: its length, the number of faulty nodes' messages in
-it, and the numbers of the events.
+"""A node's events in a round, as ``(length, count of liars' messages, event numbers)``.
 
-The search keeps the smallest of these tuples: the shortest sequence and, among equally long ones,
-the sequence with the fewest messages of faulty nodes.
+The search keeps the smallest tuple, so it prefers shorter paths, and then fewer messages from
+liars.
 """
 
 NO_EVENTS: EventPath = (0, 0, ())
@@ -88,11 +83,12 @@ Reached = TypeVar("Reached", ObservedNode, Moment)
 
 
 class LocalRound(NamedTuple):
-    """All that one node can do in one round, with the shortest sequence of events to each result.
+    """Everything that one node can do in one round, with a shortest path to each result.
 
     Attributes:
         ends: the states in which the node can end the round.
-        moments: the records that the node can have during the round, to check the properties.
+        moments: the records that the node can have during the round, on which properties are
+            checked.
     """
 
     ends: Mapping[ObservedNode, EventPath]
@@ -100,7 +96,7 @@ class LocalRound(NamedTuple):
 
 
 class _RoundsWithoutNames(RoundRules):
-    """The rules of a round, for a search that does not distinguish who signed a certificate."""
+    """The rules of a round, with the signers of certificates anonymised."""
 
     def step(self, before: NodeState, event: Event) -> tuple[NodeState, tuple[Output, ...]]:
         after, outputs = super().step(before, event)
@@ -108,16 +104,16 @@ class _RoundsWithoutNames(RoundRules):
 
 
 class LockStepTables:
-    """The effects of events on nodes in lock-step rounds, computed only once.
+    """Cached effects of events on nodes in lock-step rounds.
 
-    Searches for different properties can share an object of this class.
+    Searches for different properties can share the same tables.
     """
 
     def __init__(self, system: PoqiSystem, network: str) -> None:
         self.instance: Instance = system.instance
         run = self.instance.run(network, ())
         self.running = run.running
-        # Faulty nodes can use signed statements, so it matters who has signed them.
+        # Faulty nodes can quote signed statements, so the signers cannot be anonymised.
         quotes = self.instance.fault.forges and bool(self.instance.byzantine)
         self.names_signers = quotes or system.names_signers
         self.rules = RoundRules(run) if self.names_signers else _RoundsWithoutNames(run)
@@ -125,17 +121,13 @@ class LockStepTables:
         self._signed: Numbering[Statement] = Numbering()
         self._signed_by: dict[int, int] = {}
         self._lies: dict[int, list[int]] = {}
-        """For each state of a node, the messages of faulty nodes that change the state."""
+        """Node state -> the messages of faulty nodes that change it."""
         self._left: dict[int, list[int]] = {}
-        """For each state of a node, the messages of faulty nodes that can have an effect before the
-        node's view, sample or ballot changes."""
+        """Node state -> the lies that may still have an effect in its current view or ballot."""
 
     @cached_property
     def byzantine(self) -> Mapping[int, int]:
-        """The messages that faulty nodes can send, each with the signed statements in it.
-
-        The statements are a bit mask.
-        """
+        """Event number of each possible lie -> bit mask of the honest statements that it quotes."""
         return {
             self.rules.events.number(received): self._signed.mask(quotes)
             for received, quotes in byzantine_messages(self.instance)
@@ -158,7 +150,7 @@ class LockStepTables:
         return (lie for lie in self._lies[state] if not self.byzantine[lie] & ~signed)
 
     def _lies_to_try(self, state: int) -> Iterable[int]:
-        """Return the messages of faulty nodes, except for some that cannot change ``state``."""
+        """Return the messages of faulty nodes, minus those known to have no effect in ``state``."""
         before, states = self.rules.came_from.get(state), self.rules.states.values
         if before in self._left:
             one, other = (self._system.stage(0, states[each]) for each in (before, state))
@@ -167,9 +159,9 @@ class LockStepTables:
         return self.byzantine
 
     def signed_by(self, packet: int) -> int:
-        """Return a bit mask of the statements that the sender of a message signs in it.
+        """Return a bit mask of the statements that the sender signs in message number ``packet``.
 
-        ``packet`` is the number of the message.  If a faulty node sends it, the result is 0.
+        The mask is 0 if the sender is faulty.
         """
         if packet not in self._signed_by:
             sender, send = self.rules.packets.values[packet]
@@ -193,7 +185,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     def __init__(
         self, tables: LockStepTables, observer: Observer[Facts, Seen], *, dominate: bool
     ) -> None:
-        """Create the graph; ``dominate`` is True to skip states that cannot change the verdict."""
+        """Create the graph; if ``dominate`` is True, skip states that cannot change the verdict."""
         self._tables, self._rules, self._observer = tables, tables.rules, observer
         self._config = tables.instance.config
         self._dominate = dominate and not self._config.has_timers
@@ -201,15 +193,12 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         self._snapshots: Numbering[ObservedNode] = Numbering()
         self._local_rounds: dict[tuple[int, int, int], LocalRound] = {}
         self._ahead: dict[StateBeforeRound, dict[int, list[StateBeforeRound]]] = {}
-        """For each global state: the next global states that the search has not asked for yet.
-
-        They are grouped by the number of events in the round that leads to them.
-        """
+        """Global state -> number of events in the round -> successors not yet handed out."""
         self._beyond = False
 
     @property
     def observer(self) -> Observer[Facts, Seen]:
-        """The observer that collects what nodes do, and judges the properties."""
+        """The observer that records what nodes do and checks the properties."""
         return self._observer
 
     @property
@@ -226,7 +215,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     def successors(
         self, global_state: StateBeforeRound, events: int
     ) -> Successors[StateBeforeRound]:
-        """Return the global states to which a round with exactly ``events`` events can lead."""
+        """Return the successors of ``global_state`` whose round has exactly ``events`` events."""
         if not events:
             self._beyond = self._beyond or self._is_beyond(global_state)
             ahead = self._ahead[global_state] = {}
@@ -257,15 +246,15 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     ) -> StateBeforeRound:
         """Return the global state at the beginning of round ``number``.
 
-        ``ended`` has the nodes at the end of the previous round.  ``signed`` is a bit mask of the
-        statements that honest nodes had signed before that round.
+        ``ended`` contains the nodes at the end of the previous round.  ``signed`` is a bit mask of
+        the statements that honest nodes had signed before that round.
         """
         for end in ended:
             for packet in end.node.sent:
                 signed |= self._tables.signed_by(packet)
         nodes = self._rules.begin(number, [end.node for end in ended])
         snapshots = map(ObservedNode, nodes, [end.seen for end in ended])
-        # If no partition lies ahead, equal states of different rounds are merged.
+        # Cap the round number, so that equal states merge once no partition lies ahead.
         partition = self._tables.instance.partition
         counted_round = 0 if partition is None else min(number, partition.last)
         return StateBeforeRound(
@@ -275,18 +264,17 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     def violations(
         self, global_state: StateBeforeRound, cost: int, bounds: Mapping[str, int]
     ) -> Iterator[tuple[str, int]]:
-        """Yield the properties that are violated in the coming round, or in a deadlock.
+        """Yield ``(property, run length)`` for violations in the next round or in a deadlock.
 
-        Each name comes with the number of events from the start of the run to the violation.
-        ``cost`` is the number of events before the coming round.
+        ``cost`` is the number of events before that round, and is included in the length.
         """
         for name, paths in self._violated(global_state).items():
             yield name, cost + _events_in(paths)
 
     def _violated(self, global_state: StateBeforeRound) -> dict[str, Sequence[EventPath]]:
-        """Return the properties that are violated in the coming round, or in a deadlock.
+        """Find the properties that are violated in the next round or in a deadlock.
 
-        Each name comes with the events at each node that lead to the violation, as few as possible.
+        Return a mapping from property name to the shortest paths to the violation, one per node.
         """
         found: dict[str, Sequence[EventPath]] = {}
         nodes = self._snapshots_in(global_state)
@@ -335,9 +323,8 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     def _is_beyond(self, global_state: StateBeforeRound) -> bool:
         """Return whether an honest node has left the bounds of the question.
 
-        A node that has used all its ballots still counts as within the bounds.  If the node is
-        undecided, it violates termination, because the protocol promises to decide within these
-        ballots.
+        A node that has used up its ballots counts as within the bounds: the protocol promises a
+        decision within these ballots, so an undecided node violates termination.
         """
         rules, used_up = self._rules, self._tables.instance.used_up
         return any(
@@ -412,8 +399,8 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         losses = global_state.losses - here.lost
         for number in (*here.due, *here.uncertain):
             effect, event = rules.effect(here.state, number), events.values[number]
-            # Where predictions are broadcast, an event without effect now also has none later in
-            # the round, so it can be left out.
+            # With broadcast, an event that has no effect now has none later in the round either, so
+            # skip it.
             if effect.waits or (self._config.has_broadcast and effect.state == here.state):
                 continue
             if isinstance(event, RoundEnded) and rules.pending(here, losses) != [number]:
@@ -432,11 +419,11 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     def _without_dominated(
         self, ends: dict[ObservedNode, EventPath], signed: int
     ) -> dict[ObservedNode, EventPath]:
-        """Return ``ends`` without the states that the node can also reach in the next round.
+        """Drop from ``ends`` each dominated state: one that another end can reach next round.
 
-        For example, the node can end this round in state A or in state B, and messages of faulty
-        nodes can turn A into B in the next round.  B is left out if the way through A takes no more
-        events than the direct way to B.
+        For example, suppose that the node can end this round in state A or B, and that messages of
+        faulty nodes can turn A into B in the next round.  B is dropped if the path via A is at most
+        as long as the direct one.
 
         ``signed`` is a bit mask of the statements that honest nodes have signed so far.
         """
@@ -452,10 +439,9 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         return kept
 
     def _silently_reached(self, end: NodeInRound, signed: int) -> dict[int, int]:
-        """Return the states into which faulty nodes can bring a node without any other effect.
+        """Return the states reachable from ``end`` by lies alone: state -> number of lies needed.
 
-        Each state comes with the number of messages that this takes.  The node sends nothing in
-        return, and does nothing on which properties depend.
+        Only silent steps count, in which the node sends nothing and properties observe nothing.
         """
         distances = {end.state: 0}
         queue = [end.state]
@@ -478,9 +464,9 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
 
 
 def _keep_best(found: dict[Reached, EventPath], reached: Reached, path: EventPath) -> None:
-    """Store ``path`` as the way to ``reached``, unless a shorter way is known.
+    """Store ``path`` as the path to ``reached``, unless a better one is known.
 
-    Of two equally long ways, the one with fewer messages of faulty nodes is stored.
+    Shorter paths are better, and ties go to the one with fewer messages from faulty nodes.
     """
     if reached not in found or path < found[reached]:
         found[reached] = path

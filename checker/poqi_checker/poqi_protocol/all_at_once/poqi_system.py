@@ -1,9 +1,9 @@
-"""Which events can happen at a node in an asynchronous network, such as timers, and when.
+"""PoQI as an asynchronous system: which events, such as timeouts, can happen and when.
 
 Each honest node is a process, and takes its steps with the protocol's own code
 (:func:`poqi_core.step.step`).  Faulty nodes are not processes: each message that they could send is
-an event that can happen at any time (:mod:`.byzantine_messages`).  Nodes do not crash here, since
-nobody can tell a crash from a delay.  Crashes are explored in lock-step rounds.
+an event that can happen at any time (:mod:`.byzantine_messages`).  Nodes do not crash here, since a
+crash is indistinguishable from a delay.  Crashes are explored in lock-step rounds.
 
 States that differ only in who signed a certificate are merged (:mod:`.anonymous_signers`).
 """
@@ -53,11 +53,12 @@ from poqi_core.step import step
 
 
 def _slot_of(message: Message) -> Hashable:
-    """Return the part of a run in which a message can have an effect.
+    """Return the slot of ``message``: the part of a run in which it can have an effect.
 
-    In the published protocol, this is a view.  In the other protocols, it is a tuple of a sample
-    and a ballot; the ballot is None if the message counts in every ballot.  For votes on evidence,
-    the tuple also has the evidence.
+    - In the published protocol, the slot is the view.
+    - For a proposal, it is ``(sample, ballot)``.
+    - For a vote on evidence, it is ``(sample, ballot, evidence)``.
+    - For a message that counts in every ballot, it is ``(sample, None)``.
     """
     if isinstance(message, LabelMessage):
         return view_of(message)
@@ -67,7 +68,7 @@ def _slot_of(message: Message) -> Hashable:
         case Proposal():
             return message.sample, message.ballot
         case EvidencePrepare() | EvidenceCommit():
-            # A node also ignores votes on other evidence than it has prepared.
+            # A node ignores votes for any evidence but the one that it has prepared.
             return message.sample, message.ballot, message.evidence
     return message.sample, None  # The message counts in every ballot.
 
@@ -75,8 +76,7 @@ def _slot_of(message: Message) -> Hashable:
 class HonestMessage(NamedTuple):
     """A message that an honest node has sent.
 
-    Without recipients, the object stands for a statement that the node has signed.  Faulty nodes
-    can put such a statement into their own messages.
+    With no recipients, it stands for a signed statement, which faulty nodes can quote.
     """
 
     sender: int
@@ -88,11 +88,10 @@ class PossibleEvent(NamedTuple):
     """An event that can happen at a node once certain messages have been sent.
 
     Attributes:
-        packet: the message that arrives; None if the event is not the arrival of an honest node's
-            message.
-        quotes: the signed statements of honest nodes that a faulty node's message contains.
-        sure: True if the event has to happen at some time in a fair network.  Messages of faulty
-            nodes need not.
+        packet: the honest message that arrives; None for any other event.
+        quotes: the honest statements that a faulty node's message quotes.
+        sure: True if the event must eventually happen in a fair network; False for messages of
+            faulty nodes.
     """
 
     event: Event
@@ -102,8 +101,7 @@ class PossibleEvent(NamedTuple):
 
 
 PoqiOutcome: TypeAlias = Outcome[NodeState, HonestMessage, Facts]
-"""The result of a step of PoQI: the next state, the messages sent, and what properties need to know
-about the step."""
+"""The result of a PoQI step: the next state, the messages sent, and the facts for properties."""
 
 
 class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
@@ -124,24 +122,21 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
             instance: the faulty nodes, and the labels that the others predict.
             name_signers: False to merge states that differ only in who signed a certificate.
             shows_sends: True if properties depend on the messages that nodes send.
-            tries_everything: True to try every event in every state.  Otherwise events are left out
-                if the protocol's code has said that it ignores them.
-            lets_votes_wait: True to leave out votes of faulty nodes that complete no quorum
+            tries_everything: True to try every event in every state.  Otherwise events that the
+                protocol reports as ignored are skipped.
+            lets_votes_wait: True to defer votes of faulty nodes until they can complete a quorum
                 (:mod:`.votes_that_can_wait`).
         """
         self.instance = instance
         self.observed_types = (*OBSERVED_OUTPUTS, Send) if shows_sends else OBSERVED_OUTPUTS
-        """The types of outputs that properties can look at."""
+        """The output types that properties can observe."""
         self.names_signers, self._tries_everything = name_signers, tries_everything
         self._lets_votes_wait = lets_votes_wait
         self._faulty = sum(1 << node for node in instance.byzantine)
         self._config = instance.config
         self._bounds = instance.run("", ())
         self._always: dict[int, tuple[PossibleEvent, ...]] = {}
-        """For each node: all its events except the arrival of honest nodes' messages.
-
-        Examples are timers, and messages of faulty nodes.
-        """
+        """Node number -> its events other than honest messages, such as timeouts and lies."""
 
     @property
     def processes(self) -> Sequence[int]:
@@ -155,7 +150,7 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
     def _by_itself(self, node: int) -> Iterator[PossibleEvent]:
         """Yield all events at a node except the arrival of honest nodes' messages.
 
-        These are answers of the node's neural network, timers, and messages of faulty nodes.
+        These are the node's own predictions, its timeouts, and messages of faulty nodes.
         """
         instance, config = self.instance, self._config
         for index, row in enumerate(instance.predicted):
@@ -165,7 +160,7 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
         if config.uses_evidence:
             yield from self._in_ballots() if config.has_ballots else self._in_broadcast()
             for received, quotes in byzantine_messages(instance):
-                # The lock-step search keeps track of endorsements.
+                # Endorsements are omitted here, because the lock-step search tracks them itself.
                 on_record = tuple(
                     HonestMessage(statement.node, (), statement)
                     for statement in quotes
@@ -182,7 +177,7 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
             yield PossibleEvent(received, None, sure=False)
 
     def _in_ballots(self) -> Iterator[PossibleEvent]:
-        """Yield the timers of the protocol whose nodes use ballots to agree on evidence."""
+        """Yield the timer events of the protocol with ballots."""
         instance, config = self.instance, self._config
         for sample in range(len(instance.predicted)):
             for ballot in range(instance.ballots):
@@ -244,7 +239,7 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
     def step(
         self, process: int, state: NodeState, event: PossibleEvent
     ) -> PoqiOutcome | Ignored | None:
-        """Let the protocol's own code handle ``event``, and return the result for the search."""
+        """Run the protocol's code on ``event``, and convert the result for the search."""
         after, outputs = step(self._config, state, event.event)
         if not self.names_signers:
             after, outputs = anonymous_state(after), tuple(map(anonymous_output, outputs))
@@ -262,17 +257,14 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
         return Outcome(after, sends, Facts(facts, after) if facts else None)
 
     def ignores_until_next_stage(self, output: Output) -> bool:
-        """Return whether the node ignores an event until its next view or ballot.
-
-        ``output`` is the answer of the protocol's own code to the event.
-        """
+        """Return whether ``output`` marks an event as ignored until the :meth:`stage` changes."""
         ignored = isinstance(output, IgnoredEvent) and output.reason.lasts
         return ignored and not self._tries_everything
 
     def _packets(self, process: int, outputs: Iterable[Output]) -> Iterator[HonestMessage]:
         """Yield the messages that a step sends, and the statements that the node signs in them."""
-        # Certificates are left out.  The search may have replaced their signers by the nodes with
-        # the lowest numbers, and so a certificate can name this node although it has not signed.
+        # Skip the statements inside certificates: an anonymised certificate can name this node
+        # although it never signed.
         for output in outputs:
             if isinstance(output, Send):
                 message = output.message
@@ -283,10 +275,10 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
                         yield HonestMessage(process, (), statement)
 
     def stage(self, process: int, state: NodeState) -> Hashable:
-        """Return the node's view, sample and ballot, and whether it waits for its neural network.
+        """Return the node's stage: ``(view, sample, ballot, whether it awaits its prediction)``.
 
-        Until one of these changes, the search does not repeat certain events that the node has
-        ignored (:meth:`ignores_until_next_stage`).
+        Within a stage, the search does not retry events that the node is known to ignore
+        (:meth:`ignores_until_next_stage`).
         """
         return state.view, state.sample, state.ballots.ballot, state.prediction is None
 

@@ -1,7 +1,7 @@
-"""What properties see of a node during a search, such as its decisions and signed messages.
+"""Observers: what properties see of a node, such as its decisions and signed messages.
 
-The properties themselves are in ``poqi_core/properties.py``.  A new one needs no change here,
-unless it looks at an output of nodes that is not in :data:`OBSERVED_OUTPUTS`.
+The properties themselves are in ``poqi_core/properties.py``.  A new property needs no change here,
+unless it depends on an output type missing from :data:`OBSERVED_OUTPUTS`.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -28,9 +28,9 @@ from poqi_core.properties import Property
 
 OBSERVED_OUTPUTS: tuple[type[Output], ...] = (
     *(Settled, Decided, Rejected, Passed, Conflicted),
-    RewardsSoFar,  # Put out only by nodes that keep messages that come too early.
+    RewardsSoFar,  # Emitted only by nodes that buffer early messages.
 )
-"""The types of outputs that properties can look at, apart from messages."""
+"""The output types that properties can observe, apart from messages."""
 
 
 class Facts(NamedTuple):
@@ -43,7 +43,7 @@ class Facts(NamedTuple):
 def observed_outputs(
     outputs: Iterable[Output], types: tuple[type[Output], ...]
 ) -> tuple[Output, ...]:
-    """Return those outputs of a step that properties can look at."""
+    """Return the ``outputs`` that properties can observe."""
     return tuple(
         [
             output
@@ -54,15 +54,14 @@ def observed_outputs(
 
 
 class PropertyObserver(Observer[Facts, Seen], Protocol[Seen]):
-    """An observer that judges properties, and notes which of them a run could violate at all.
+    """An observer that checks properties, and detects those that hold only vacuously.
 
-    For example, nodes can only disagree once two of them have decided.  If this never happens, the
-    property ``agreement`` holds only vacuously.
+    For example, ``agreement`` holds only vacuously unless two nodes decide in some run.
     """
 
     @property
     def could_fail(self) -> Collection[str]:
-        """The names of the properties that some run so far could have violated.
+        """The names of the properties that are not vacuous, because some run has exercised them.
 
         For example, ``agreement`` is added once two honest nodes have decided in some run.
         """
@@ -70,9 +69,9 @@ class PropertyObserver(Observer[Facts, Seen], Protocol[Seen]):
 
 
 class RecordObserver:
-    """An observer that collects what each node has decided, and judges properties on it.
+    """An observer that records each node's decisions, and checks properties on the records.
 
-    It also collects the results of views, the rewards and the evidence, if properties need them.
+    If the properties need them, it also records the results of views, the rewards and the evidence.
     """
 
     def __init__(self, instance: Instance, properties: Sequence[Property]) -> None:
@@ -80,8 +79,7 @@ class RecordObserver:
         self._predicted = instance.predicted_by_honest
         self._properties = tuple(properties)
         self.could_fail: set[str] = set()
-        """The names of the properties that some run so far could have violated.  For example,
-        ``agreement`` is added once two honest nodes have decided in some run."""
+        """The names of the properties that are not vacuous, because some run has exercised them."""
         self._facets = Facet(0)
         for entry in properties:
             self._facets |= entry.facets
@@ -96,7 +94,7 @@ class RecordObserver:
         return Record()
 
     def observe(self, seen: Record, shown: Facts) -> Record:
-        """Return the record ``seen`` with the outputs of one more step."""
+        """Return the record ``seen``, extended by the outputs of one step."""
         return extend_record(seen, shown.outputs, shown.after, self._facets)
 
     def broken(self, seen: Sequence[Record], *, stuck: bool) -> Sequence[str]:
@@ -104,8 +102,8 @@ class RecordObserver:
 
         Args:
             seen: the record of each node, honest nodes first.  Faulty nodes are ignored.
-            stuck: whether no honest node can do anything more.  If True, only properties about the
-                end of runs are judged.  If False, only the other properties are judged.
+            stuck: True if no honest node can make progress.  Properties about the end of runs are
+                checked only if True, and all others only if False.
         """
         records = dict(zip(self._honest, seen, strict=False))
         for entry in self._properties:
@@ -123,7 +121,7 @@ Statements = frozenset[Message]
 
 
 class SignedObserver:
-    """An observer that collects the messages of each honest node, and judges one property on them.
+    """An observer that collects each honest node's messages, and checks one property on them.
 
     The :class:`.PoqiSystem` must have been created with ``shows_sends=True``.
     """
@@ -135,15 +133,12 @@ class SignedObserver:
 
     @property
     def properties(self) -> Sequence[str]:
-        """A sequence with the name of the only property that this observer judges."""
+        """The name of the observer's only property, as a sequence."""
         return (self._name,)
 
     @property
     def could_fail(self) -> Sequence[str]:
-        """The names of the properties that some run could violate.
-
-        The result always has the only property that this observer judges.
-        """
+        """The name of the observer's only property, which never counts as vacuous."""
         return self.properties
 
     def start(self) -> Statements:
@@ -151,7 +146,7 @@ class SignedObserver:
         return frozenset()
 
     def observe(self, seen: Statements, shown: Facts) -> Statements:
-        """Add the messages that a node sends in one step to the messages ``seen`` before."""
+        """Return ``seen``, extended by the messages that the node sends in one step."""
         sent = [
             without_reward(output.message) for output in shown.outputs if isinstance(output, Send)
         ]

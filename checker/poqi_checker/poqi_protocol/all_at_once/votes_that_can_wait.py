@@ -1,8 +1,8 @@
-"""Decide which votes of liars a search puts off until the votes can complete a quorum.
+"""Defer liars' votes until they can complete a quorum.
 
-Votes are prepares and commits.  Until they form a quorum, a node does nothing with them except
-count them.  So it makes no difference if a faulty node sends its vote only when the vote can
-complete a quorum.  The search then has fewer states to explore (``docs/reductions.md``, section 4).
+Votes are prepares and commits.  A node only counts them until they form a quorum, so nothing is
+lost by delaying a liar's vote until it can complete a quorum.  The search then has fewer states
+(``docs/reductions.md``, section 4).
 """
 
 from poqi_core.config import Config
@@ -14,10 +14,10 @@ from poqi_core.node.state import NodeState
 
 
 def can_wait(config: Config, faulty: int, state: NodeState, event: Received) -> bool:
-    """Return whether the vote ``event`` cannot complete a quorum, even if all liars vote the same.
+    """Return whether ``event`` is a vote that falls short of a quorum even if all liars join it.
 
-    ``faulty`` is a bit mask of the faulty nodes, and ``state`` is the state of the node that
-    receives the vote.  Only prepares and commits are votes that can wait.
+    ``faulty`` is a bit mask of the faulty nodes, and ``state`` is the receiver's state.  Only
+    prepares and commits count as votes.
     """
     message, log = event.message, state.log
     match message:
