@@ -1,1 +1,1 @@
-"""Random runs of PoQI's protocol, for questions too large for a full search: ``poqi simulate``."""
+"""``poqi simulate``: random runs, for questions too large for exhaustive search."""

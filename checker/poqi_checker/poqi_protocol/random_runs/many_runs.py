@@ -1,8 +1,7 @@
-"""How many random runs to draw, how to count violations, and which violating run to show.
+"""How many random runs to draw, how violations are counted, and which run is shown.
 
-Each run depends only on the seed and on the number of the run.  So the results are the same for any
-number of processes.  If there is a time limit, the number of runs depends on the speed of the
-machine.
+Each run depends only on the seed and the run's number, so results do not depend on the number of
+processes.  With a time limit, the number of runs depends on the speed of the machine.
 """
 
 import time
@@ -28,17 +27,17 @@ from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Run
 
 USUAL_RUNS = 1_000
-"""The number of random runs if the user chooses neither a number nor a time limit."""
+"""The default number of random runs, if the user gives neither a count nor a time limit."""
 
 
 @dataclass(frozen=True)
 class Campaign:
-    """The task to draw a series of random runs.
+    """The settings for a series of random runs.
 
     Attributes:
         first: the number of the first run.  A run depends only on the question, the seed and the
             number of the run.
-        runs: how many runs to draw; None to go on until the time is over.
+        runs: how many runs to draw; None to continue until the time limit.
         seconds: the time limit; None for no limit.
     """
 
@@ -132,7 +131,7 @@ def simulate(campaign: Campaign, report: Callable[[int], None] | None = None) ->
 
 
 def _draw(question: Question, seed: int, deadline: float | None, number: int) -> RandomRun | None:
-    """Draw the run with the given ``number``; return None if the time is over before it ends."""
+    """Draw run ``number``; return None if the deadline passes before it ends."""
     try:
         return random_run(question, seed, number, deadline)
     except OutOfTimeError:
@@ -148,13 +147,13 @@ def _in_order(
             yield from map(draw, numbers)
             return
         while batch := list(islice(numbers, 16 * workers)):
-            # If the series ends early, pool.map would cancel runs, which breaks the pool.
+            # Not pool.map: it cancels pending runs on an early exit, which breaks the pool.
             for drawn in [pool.submit(draw, number) for number in batch]:
                 yield drawn.result()
 
 
 def _cut_off(result: SimulatedProperty, entry: Property) -> SimulatedProperty:
-    """Return ``result`` with its run cut off after the first violation of ``entry``."""
+    """Return ``result`` with its run truncated at the first violation of ``entry``."""
     run = result.run
     if run is None:
         return result
@@ -162,8 +161,8 @@ def _cut_off(result: SimulatedProperty, entry: Property) -> SimulatedProperty:
     asked = True
     for steps, delivery in enumerate(run.deliveries):
         if entry.when_stuck:
-            # The run has not ended here if the next event concerns only honest nodes and cannot be
-            # lost.
+            # Skip the check if the next event involves only honest nodes and cannot be lost: the
+            # run cannot end here.
             sender = delivery.event.sender if isinstance(delivery.event, Received) else None
             asked = run.losses > 0 or not {delivery.node, sender} <= {None, *run.honest}
         if asked and is_violated(execution, entry):

@@ -1,8 +1,8 @@
-"""All probabilities of random runs: of predictions, faults, delays, and what faulty nodes send.
+"""Probabilities in random runs: of predictions, faults, delays and lies.
 
-If all runs had the same probabilities, they would look alike.  So each run draws its own
-probabilities.  In some runs, one type of message never occurs, messages to one node are slow, or
-votes arrive late (A. Groce et al., "Swarm testing", 2012).
+Runs with the same probabilities look alike, so each run draws its own.  For example, one type of
+message may never occur, one node may be slow, or votes may arrive late (A. Groce et al., "Swarm
+testing", 2012).
 """
 
 from collections.abc import Mapping
@@ -21,16 +21,18 @@ FOR_CURRENT_BALLOT = 0.9
 KNOWN_EVIDENCE = 0.7
 """Probability that a faulty node uses evidence that an honest node has signed, if there is any."""
 OWN_LABEL_PROPOSED = 0.5
-"""Probability that a faulty primary proposes the label that the receiver itself predicts.  The
-receiver rejects all other labels."""
+"""Probability that a faulty primary proposes the receiver's own prediction.
+
+The receiver rejects any other label.
+"""
 AGAINST_PRIMARY = 0.8
 """Probability that a faulty node's view change is a vote against the primary."""
 WITH_LOCK = 0.5
 """Probability that a faulty node shows a lock in a ballot change or a proposal, if it can."""
 BALLOTS_AHEAD = (0, 0, 0, 1)
-"""Numbers to draw from: by how many ballots a faulty node's message is ahead of its receiver."""
+"""How many ballots a faulty node's message is ahead of its receiver; one value is drawn."""
 UNSURE_IS_LOST = 0.5
-"""Probability that a message does not arrive if its sender crashed while it sent the message."""
+"""Probability that a message is lost if its sender crashed while sending it."""
 
 
 class RunProbabilities(NamedTuple):
@@ -39,28 +41,25 @@ class RunProbabilities(NamedTuple):
     byzantine: float
     """Probability that the next event is a message from a faulty node."""
     byzantine_messages: int
-    """Limit on the number of messages that faulty nodes send in the run."""
+    """The maximum number of messages that faulty nodes send in the run."""
     kinds: Mapping[type[Message], float]
-    """How often each type of message from faulty nodes occurs, relative to the other types."""
+    """Message type -> its relative weight among the messages of faulty nodes."""
     usual_lies: Mapping[int, Label]
-    """For each honest node, the label that faulty nodes mostly tell it."""
+    """Honest node -> the label that faulty nodes usually tell it."""
     repeats_own: bool
-    """True if faulty nodes mostly tell each honest node the label that the honest node predicts."""
+    """True if the usual lie to each honest node is that node's own prediction."""
     consistent: float
-    """Probability that a faulty node's message contains the usual lie, and not a random label.  The
-    usual lie is one label for each receiver, which stays the same for the whole run."""
+    """Probability that a lie uses its receiver's label from ``usual_lies``, not a random one."""
     timers: float
-    """Probability that a timer runs out although other events are possible."""
+    """Probability that a timer expires early, while other events are still pending."""
     slowness: Mapping[int, float]
-    """Largest delay of an event at each node.  Delays have no unit, as they only decide the order
-    of the events."""
+    """Node number -> the maximum delay of its events; unitless, since delays only order events."""
     late: Mapping[type[Message], float]
-    """For each type of message, the probability that a message arrives only after all others."""
+    """Message type -> the probability that such a message arrives after all others."""
     crashes: float
     """Probability that a faulty node crashes in a round, if it can crash."""
     loses: float
-    """Probability that the network loses a message.  It stops losing messages when it reaches the
-    limit of the question."""
+    """Probability that the network loses a message, until the question's loss limit is reached."""
 
 
 def draw_probabilities(instance: Instance, random: Random) -> RunProbabilities:
@@ -95,10 +94,10 @@ def draw_probabilities(instance: Instance, random: Random) -> RunProbabilities:
 
 
 def draw_instance(question: Question, random: Random) -> Instance:
-    """Draw the faulty nodes and the predictions of the others, unless ``question`` gives them.
+    """Draw the faulty nodes and the honest predictions, unless ``question`` fixes them.
 
-    Every set of faulty nodes is equally likely.  The predictions are not: runs in which most nodes
-    agree are as frequent as runs in which they are split, and in some runs all agree.
+    The faulty nodes are drawn uniformly.  The predictions are biased: near-unanimous runs are about
+    as frequent as split ones, and some runs are unanimous.
     """
     if question.predictions is not None:
         return question.instance(question.predictions)

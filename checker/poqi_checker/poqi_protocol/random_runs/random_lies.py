@@ -1,7 +1,7 @@
-"""Put together the messages that liars send in a random run.
+"""Generate the messages that liars send in a random run.
 
-The messages are drawn one at a time, mostly for the current view or ballot of the receiver.  With
-many nodes, a list of all possible messages, as in :mod:`.byzantine_messages`, would be too long.
+Messages are drawn one at a time, mostly for the receiver's current view or ballot.  With many
+nodes, there are too many to enumerate as :mod:`.byzantine_messages` does.
 """
 
 from itertools import islice
@@ -52,7 +52,7 @@ from poqi_core.runs.possible_events import Execution
 
 
 class Forger:
-    """A source of random messages that the faulty nodes of a run send."""
+    """A generator of random messages from the faulty nodes of a run."""
 
     def __init__(
         self, instance: Instance, chances: RunProbabilities, random: Random, execution: Execution
@@ -67,11 +67,10 @@ class Forger:
         self._listed: dict[int, list[Evidence]] = {}
 
     def draw(self, state: NodeState) -> Received | None:
-        """Draw a message from a faulty node to the node whose state is ``state``.
+        """Draw a message from a faulty node to the node in ``state``.
 
-        The result is None if no faulty node can send the drawn type of message.  The message can
-        contain signatures that honest nodes have not given.  The caller must check them, and drop
-        the message if a signature is false.
+        Return None if no faulty node can send the drawn type of message.  The message may quote
+        signatures that honest nodes never made, in which case the caller must drop it.
         """
         (kind,) = self._random.choices(self._kinds, self._weights)
         sender = self._random.choice(self._instance.byzantine)
@@ -96,10 +95,10 @@ class Forger:
         return self._random.randrange(self._instance.labels)
 
     def _own(self, receiver: NodeState) -> Label | None:
-        """Return the label that the receiver's own network predicts, so that a lie can repeat it.
+        """Return the receiver's own predicted label, so that a lie can echo it.
 
-        The result is None if the network has not answered yet or abstains, or if faulty nodes may
-        not send this label.
+        Return None if the receiver has not predicted yet or abstains, or if faulty nodes may not
+        send that label.
         """
         if receiver.prediction is None or isinstance(receiver.prediction, Batch):
             return None
@@ -123,7 +122,7 @@ class Forger:
         return message_of(content, primary if is_from_primary(kind) else sender, primary, view)
 
     def _of_ballot(self, kind: type[Message], sender: int, state: NodeState) -> Message | None:
-        """Draw a message of the protocol whose nodes agree on evidence in ballots."""
+        """Draw a message of the protocol with ballots."""
         random, last = self._random, self._instance.ballots - 1
         sample = self._sample(state)
         if kind is SignedPrediction:
@@ -146,16 +145,13 @@ class Forger:
         return DecisionProof(self._instance.byzantine[0], sample, ballot, evidence, signers)
 
     def _sample(self, state: NodeState) -> int:
-        """Return the sample that a message should be about: the one that the receiver works on.
-
-        If the receiver has finished all samples, this is the last sample.
-        """
+        """Return the receiver's current sample, or the last sample if it has finished them all."""
         return min(state.sample, len(self._instance.predicted) - 1)
 
     def _lock(self, sample: int, below: int) -> PreparedCertificate | None:
         """Draw a lock: a proof that a quorum prepared evidence in a ballot before ``below``.
 
-        The result is None in half of the cases, and if the drawn evidence is not valid.
+        Return None half of the time, and always if ``below`` is 0 or the drawn evidence is invalid.
         """
         evidence = self._evidence(sample) if below and self._random.random() < WITH_LOCK else None
         if evidence is None:
@@ -171,10 +167,10 @@ class Forger:
         ballot: int,
         evidence: Evidence,
     ) -> int:
-        """Return a quorum as a bit mask: all faulty nodes, and honest signers of ``evidence``.
+        """Return a bit mask of all faulty nodes, plus enough honest signers to make a quorum.
 
-        ``kind`` is the type of the message that these honest nodes have signed.  If there are too
-        few of them, the result has fewer nodes than a quorum.
+        The honest signers must have signed a ``kind`` message for ``evidence`` in this sample and
+        ballot.  If too few have, the result is smaller than a quorum.
         """
         signed = self._execution.signed
         helpers = [
@@ -219,10 +215,10 @@ class Forger:
         return evidence if is_valid_evidence(self._config, sample, evidence) else None
 
     def _relay(self, state: NodeState) -> Relay:
-        """Draw a signed prediction that a faulty node passes on.
+        """Draw a prediction relayed by a faulty node.
 
-        All faulty nodes have signed the prediction.  The message also has some signatures of honest
-        nodes, if they have signed the prediction in this run.
+        The message is signed by all faulty nodes, and by some of the honest nodes that have already
+        signed the prediction in this run.
         """
         sample, broadcast = self._sample(state), BroadcastAdversary(self._instance)
         if self._instance.adversary_evidence is None:

@@ -1,8 +1,9 @@
-"""Draw one random run: the order of its events, when timers run out, and when the run is over.
+"""Draw one random run: event order, when timers expire, and when it ends.
 
-Messages arrive after random delays, with messages of faulty nodes in between.  In the asynchronous
-network, timers run out when no message is on its way, and every message arrives eventually.  In
-lock-step rounds, :mod:`poqi_core.runs.lock_step_rounds` says what arrives in each round.
+Messages arrive after random delays, interleaved with messages of faulty nodes.  In the asynchronous
+network, every message arrives eventually, and timers expire when no message is in transit, or
+occasionally earlier.  In lock-step rounds, :mod:`poqi_core.runs.lock_step_rounds` determines what
+arrives in each round.
 """
 
 import time
@@ -33,14 +34,17 @@ from poqi_core.runs.run import Delivery, Run
 _LAST = 1_000.0
 """Delay that makes a message arrive after all others."""
 _DRAWS = 8
-"""How many messages may be drawn to find one message of a faulty node that has an effect."""
+"""The number of draws allowed, on average, per effective message of a faulty node."""
 _QUIET_ROUNDS = 3
-"""Number of rounds without an event after which a run ends.  One round would be too few: if all
-messages of a round are lost, nothing happens in it, but a timer runs out in the next round."""
+"""The number of consecutive rounds without an event that ends a run.
+
+One is not enough: if all messages of a round are lost, that round is empty, but a timer expires in
+the next.
+"""
 
 
 class OutOfTimeError(Exception):
-    """Time ran out before a random run ended, so the run has no result."""
+    """The deadline passed before a random run ended, so the run has no result."""
 
 
 class RandomRun(NamedTuple):
@@ -63,7 +67,7 @@ def random_run(
 ) -> RandomRun:
     """Draw a random run, which depends only on ``question``, ``seed`` and ``number``.
 
-    ``deadline`` is the time of :func:`time.monotonic` at which to give up; None for no limit.
+    ``deadline`` is a :func:`time.monotonic` value, or None for no limit.
 
     Raises:
         OutOfTimeError: the deadline came before the run ended.
@@ -75,7 +79,7 @@ def random_run(
 
 
 class _Schedule(ABC):
-    """A random run in progress.  Subclasses decide what happens when no event is waiting."""
+    """A random run in progress.  Subclasses decide what happens when the event queue is empty."""
 
     def __init__(
         self, question: Question, instance: Instance, random: Random, deadline: float | None
@@ -86,8 +90,7 @@ class _Schedule(ABC):
         self.deliveries: list[Delivery] = []
         self.round = 0
         self.early: dict[int, list[Event]] = {node: [] for node in self.execution.states}
-        """For each node, messages that came too early.  They are delivered again when the node
-        reaches another view, sample or ballot."""
+        """Node number -> premature messages, retried when its view, sample or ballot changes."""
         self._properties, predicted = question.properties, instance.predicted_by_honest
         self._asked = [entry for entry in question.properties if entry.premise(predicted)]
         self._violated: set[str] = set()
@@ -152,8 +155,8 @@ class _Schedule(ABC):
     def deliver(self, node: int, event: Event) -> bool:
         """Deliver ``event`` if it is possible and has an effect; return whether it was delivered.
 
-        In lock-step rounds, it counts as an effect if the node sends a message again, because the
-        network may have lost the first one.
+        In lock-step rounds, resending a message counts as an effect, because the network may have
+        lost the original.
         """
         if self._deadline is not None and time.monotonic() > self._deadline:
             raise OutOfTimeError
@@ -177,7 +180,7 @@ class _Schedule(ABC):
         return True
 
     def retry(self, node: int) -> None:
-        """Schedule once more the messages that came too early for the node."""
+        """Reschedule the messages that reached ``node`` too early."""
         early, self.early[node] = self.early[node], []
         for event in early:
             self.schedule(node, event)
@@ -197,13 +200,13 @@ class _Schedule(ABC):
         return True
 
     def check_end(self) -> Delivery | None:
-        """Judge the properties about the end of runs, such as that every sample is decided.
+        """Record violations of properties about the end of runs, such as termination.
 
         A violation counts only if no honest node can take another step.
 
         Returns:
-            A step that an honest node can still take, if a property is violated so far and there is
-            such a step; otherwise None.
+            A remaining honest step, if that is all that keeps a violation from counting; otherwise
+            None.
         """
         suspects = [
             entry
@@ -221,11 +224,11 @@ class _Schedule(ABC):
 def is_violated(execution: Execution, entry: Property) -> bool:
     """Return whether the run so far violates ``entry``.
 
-    A property about the end of runs is judged as if the run ended here.
+    A property about the end of runs is checked as if the run ended here.
     """
     if entry.of_signed is not None:
         return execution.violation(entry) is not None
-    # Properties compare at most two nodes, so two nodes with the same record are enough.
+    # Properties compare at most two nodes, so keep at most two nodes per distinct record.
     holders: dict[Record, list[int]] = {}
     for node, record in execution.records.items():
         holders.setdefault(record, []).append(node)
@@ -247,7 +250,7 @@ class _Asynchronous(_Schedule):
             self._schedule_sample(node)
 
     def _schedule_sample(self, node: int) -> None:
-        """Schedule the next answer of the node's own network, if a sample is left."""
+        """Schedule the node's prediction for its next sample, if one is left."""
         index = awaited_sample(self.execution.states[node])
         predicted = self.instance.predicted_by_honest
         if index is not None and index < len(predicted):
@@ -264,7 +267,7 @@ class _Asynchronous(_Schedule):
             self._schedule_sample(node)
 
     def go_on(self) -> bool:
-        """Continue the run when no message is on its way; return False if the run is over."""
+        """Continue the run when no message is in transit; return False if the run is over."""
         states = self.execution.states
         followed = [
             node for node, state in states.items() if self.execution.run.is_within_limits(state)
@@ -309,7 +312,7 @@ class _LockStep(_Schedule):
         super().schedule(node, event)
 
     def _begin_round(self) -> None:
-        """Schedule the events of the round that begins, except for messages that are lost."""
+        """Schedule the events of the new round, except for lost messages."""
         losses = self._rounds.losses
         for node, event, sure in self._rounds.due():
             if isinstance(event, Received):
