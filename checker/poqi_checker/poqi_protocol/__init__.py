@@ -1,1 +1,1 @@
-"""Checks of PoQI itself, not of a user's own protocol: searches, random runs and proofs."""
+"""Searches, random runs and proofs for PoQI itself, not a user's own protocol."""

@@ -1,10 +1,9 @@
-"""List every message that liars can send, for searches that try all runs.
+"""Enumerate every message that liars can send, for exhaustive searches.
 
-A faulty node can send anything that it could sign, to any node and at any time.  The list has every
-message whose view, sample and labels are within the bounds of the question.  Faulty nodes also use
-one label that no honest node predicts.  They cannot forge signatures.  But some messages contain
-statements that other nodes have signed, so each message comes with the honest nodes' statements
-that must have been signed before.
+A faulty node can send anything that it could sign, to any node at any time.  The enumeration covers
+all views, samples and labels within the question's bounds, including one label that no honest node
+predicts.  Signatures cannot be forged, so each message is paired with the honest statements that it
+quotes, which must be signed before it can be sent.
 """
 
 from collections.abc import Iterator
@@ -39,13 +38,13 @@ from poqi_core.messages.quoted_signatures import Statement, quoted
 from poqi_core.messages.valid_evidence import is_valid_evidence
 
 QUOTED_REWARDS = (Fraction(0), Fraction(1), Fraction(1000))
-"""The rewards to try in messages of faulty nodes, if nodes do not ignore rewards in messages."""
+"""The reward values that liars try in messages, if the protocol does not ignore that field."""
 
 
 class QuotingMessage(NamedTuple):
-    """A faulty node's message, with the honest nodes' signed statements in it.
+    """A faulty node's message, with the signed statements of honest nodes that it quotes.
 
-    The statements must have been signed before the message can be sent.
+    The message can be sent only after these statements have been signed.
     """
 
     received: Received
@@ -60,11 +59,7 @@ def with_quoted_statements(instance: Instance, received: Received) -> QuotingMes
 
 
 class EvidenceAdversary:
-    """The messages that faulty nodes can send in the protocol that uses ballots.
-
-    In this protocol, nodes use ballots to agree on *evidence*, which is a set of signed
-    predictions.
-    """
+    """The messages that faulty nodes can send when nodes agree on evidence by ballots."""
 
     def __init__(self, instance: Instance) -> None:
         self._instance = instance
@@ -73,8 +68,7 @@ class EvidenceAdversary:
     def messages(self) -> Iterator[QuotingMessage]:
         """Yield every message within the bounds of the question.
 
-        If it makes no difference which faulty node sends a message, only the first faulty node
-        sends it.
+        A message whose sender is irrelevant is sent only by the first faulty node.
         """
         for sample in range(len(self._instance.predicted)):
             evidence = list(islice(self.evidence(sample), self._instance.adversary_evidence))
@@ -87,7 +81,7 @@ class EvidenceAdversary:
         """Yield all valid evidence for ``sample``: sets of predictions that could be signed.
 
         An honest node signs only the label that it predicts, and a faulty node signs any label.  If
-        predictions are broadcast, the evidence has the prediction of every honest node.
+        predictions are broadcast, the evidence includes every honest node.
         """
         config, row = self._config, self._instance.predicted[sample]
         if self._instance.chosen_evidence is not None:
@@ -143,7 +137,7 @@ class EvidenceAdversary:
                     yield PreparedCertificate(ballot, locked, signers)
 
     def _quorums(self) -> Iterator[int]:
-        """Yield each quorum with all faulty nodes and the fewest honest ones, as a bit mask."""
+        """Yield, as bit masks, the quorums made of all faulty nodes and the fewest honest ones."""
         lacking = max(0, self._config.quorum - len(self._instance.byzantine))
         return _with_helpers(self._instance, lacking)
 
@@ -156,8 +150,8 @@ class BroadcastAdversary:
     first faulty node sends it.
 
     Attributes:
-        authors: the nodes whose predictions are sent.  These are the faulty ones, since the
-            prediction of an honest node reaches everybody in the first round anyway.
+        authors: the nodes whose predictions are relayed: only the faulty ones, since honest
+            predictions reach every node in the first round anyway.
         most_helpers: the number of honest signatures that a message needs in the last round.
     """
 
@@ -190,8 +184,8 @@ class BroadcastAdversary:
     def _signers(self) -> Iterator[int]:
         """Yield each set of nodes that can have signed a message, as a bit mask.
 
-        Each set has all faulty nodes.  It also has up to ``most_helpers`` honest nodes, whose
-        earlier signatures a faulty node can pass on.
+        Each set contains all faulty nodes, plus up to ``most_helpers`` honest nodes whose earlier
+        signatures a faulty node can reuse.
         """
         for number in range(self.most_helpers + 1):
             yield from _with_helpers(self._instance, number)
@@ -205,8 +199,8 @@ def _with_helpers(instance: Instance, number: int) -> Iterator[int]:
 
 def label_messages(instance: Instance) -> Iterator[Received]:
     """Yield the messages that faulty nodes can send in the published protocol."""
-    # Nodes ignore the reward in a message, and in a commit the label that the sender has predicted.
-    # So a single value is enough, unless somebody has edited the protocol.
+    # Nodes ignore a message's reward and a commit's own prediction, so one value for each is
+    # enough, unless the protocol's code was edited.
     heeded = not ignores_quotes(instance.config)
     for node in instance.byzantine:
         for view in range(instance.start_view, instance.last_view + 1):
@@ -218,7 +212,7 @@ def label_messages(instance: Instance) -> Iterator[Received]:
 def _with_different_rewards(message: Message, instance: Instance) -> Iterator[Message]:
     """Yield copies of ``message`` with different rewards.
 
-    Copies of a commit also differ in the label that the sender says it has predicted.
+    Copies of a commit also vary the sender's claimed prediction.
     """
     labels = range(instance.labels) if isinstance(message, Commit) else (None,)
     for reward in QUOTED_REWARDS if hasattr(message, "reward") else (None,):

@@ -1,15 +1,13 @@
-"""What can happen while members change: votes, late nodes, the moment when a key is stolen.
+"""Model of a change of members: votes, lagging nodes, and when a key is stolen.
 
-In sample 0, the old members vote on whether other nodes take part from now on.  Sample 1 belongs to
-the new members.  The time before and after the change are the old and the new *epoch*.  A node
-enters the new epoch when it decides the change, or when f+1 members tell it how the epoch began.
-So a late node can still work in the old epoch while others are in the new one.
-:func:`poqi_core.protocols.new_members.next_epoch` computes the first state of the new epoch, and
-:func:`poqi_core.step.step` everything else.
+In sample 0 (the old *epoch*), the old members vote on the change.  Sample 1 (the new epoch) belongs
+to the new members.  A node enters the new epoch when it decides the change, or catches up when f+1
+members announce the epoch's initial state.  A lagging node can therefore still be in the old epoch
+while others are in the new one.  :func:`poqi_core.protocols.new_members.next_epoch` computes the
+first state of the new epoch, and :func:`poqi_core.step.step` everything else.
 
-Nodes are sure to agree if liars never have more than f keys of an epoch while an honest node is
-still in this epoch.  :attr:`.MembersChange.stolen` gives liars more keys, to show what can go
-wrong.
+Agreement is guaranteed if liars hold at most f keys of an epoch for as long as any honest node is
+in it.  :attr:`.MembersChange.stolen` gives liars more keys, to show what can go wrong.
 
 To keep the search small, the first leader waits for every prediction, and liars use only two sets
 of signed predictions.
@@ -56,12 +54,11 @@ class MembersChange:
     """The members before and after a change.
 
     Attributes:
-        faults: how many faulty nodes the old epoch tolerates, and how many the new one.
+        faults: for each epoch (old, new), the number of faulty nodes tolerated.
         patterns: for each epoch, the label that each member predicts; None for a faulty member.
         stays: for each member of the new epoch, its number in the old epoch; None for a new node.
-        ballots: for each epoch, how many ballots there can be.
-        stolen: honest members whose old keys liars steal as soon as the members have left the old
-            epoch.
+        ballots: for each epoch, the maximum number of ballots.
+        stolen: honest members whose old keys are stolen as soon as they leave the old epoch.
     """
 
     faults: tuple[int, int]
@@ -71,9 +68,9 @@ class MembersChange:
     stolen: tuple[int, ...] = ()
 
     def instance(self, epoch: int, keys: Collection[int] = ()) -> Instance:
-        """Return an epoch as a case for the checker.
+        """Return the instance for ``epoch``, treating the members in ``keys`` as faulty.
 
-        ``keys`` has the honest members whose keys liars can use.
+        ``keys`` lists the honest members whose keys the liars hold.
         """
         pattern = self.patterns[epoch]
         known = tuple(None if node in keys else label for node, label in enumerate(pattern))
@@ -84,10 +81,9 @@ class MembersChange:
 
 
 class MemberState(NamedTuple):
-    """The epoch in which a process is, and its state there.
+    """The state of a process: its epoch, and the number of its protocol state.
 
-    ``state`` is the number of the process's state; None if the process takes no part in the epoch,
-    or not yet.
+    ``state`` is None if the process has left the cluster or has not joined yet.
     """
 
     epoch: int
@@ -95,10 +91,7 @@ class MemberState(NamedTuple):
 
 
 class EpochPacket(NamedTuple):
-    """A message, with the epoch that its signatures name.
-
-    ``packet`` is the number that stands for the message in this search.
-    """
+    """A protocol message, identified by its number ``packet``, and the epoch it was signed for."""
 
     epoch: int
     packet: int
@@ -117,14 +110,13 @@ class StolenKey:
 
 @dataclass(frozen=True, slots=True)
 class EpochStart:
-    """A message that tells late nodes how the new epoch begins.
+    """An announcement of the new epoch's initial state, with which lagging nodes catch up.
 
     Each old member that stays sends this message when it decides the change.
 
     Attributes:
         member: the number of the sender in the new epoch.
-        state: the state in which nodes begin the epoch, as a number from
-            :attr:`ChangingMembers.states`.
+        state: the epoch's initial state, as a number in :attr:`ChangingMembers.states`.
     """
 
     member: int
@@ -148,10 +140,10 @@ class EpochEvent(NamedTuple):
 
 
 class EpochChange(NamedTuple):
-    """The entry of a node into the new epoch, after f+1 members said how this epoch begins.
+    """The event in which a node catches up to the new epoch, after f+1 matching announcements.
 
     Attributes:
-        announced: the messages of the honest ones among these members.
+        announced: those of the announcements that come from honest members.
     """
 
     announced: tuple[EpochStart, ...]
@@ -167,8 +159,8 @@ class SettledSample(NamedTuple):
     Attributes:
         label: the label; None if the nodes have agreed that there is none.
         evidence: the signed predictions, as text.
-        keeps_rewards: whether all nodes that stay members take their rewards into the new epoch.
-            This is also True if the sample does not begin a new epoch.
+        keeps_rewards: True if every remaining member carries its reward into the new epoch, or if
+            the sample does not start a new epoch.
     """
 
     sample: int
@@ -178,15 +170,14 @@ class SettledSample(NamedTuple):
 
     def __str__(self) -> str:
         label = "no label" if self.label is None else f"label {letter(self.label)}"
-        # The only sample of an epoch has the same number as the epoch.
+        # Each epoch has one sample, with the epoch's number, so sample ``OLD`` is the vote.
         if self.sample == OLD:
             label += ": the members change" if self.label == YES else ": no change of members"
         return f"{label}, decided for sample {self.sample} by evidence {self.evidence}"
 
 
 Step: TypeAlias = Outcome[MemberState, Message, SettledSample]
-"""The result of an event: the next state, the messages sent, and the result of a sample if the node
-has just finished one."""
+"""The result of an event: the next state, the messages sent, and any sample just settled."""
 
 
 class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
@@ -195,8 +186,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
     Attributes:
         numbers: for each process, its number in the old and in the new epoch; None if the process
             is faulty or not a member there.
-        states: the states of the protocol's code, with the number that stands for each in the
-            search.
+        states: the numbering of protocol states that the search uses.
     """
 
     def __init__(self, change: MembersChange) -> None:
@@ -294,18 +284,15 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
         return event.announced if isinstance(event, EpochChange) else event.needed
 
     def is_progress(self, event: Event) -> bool:
-        """Return whether ``event`` must happen at some time, unlike messages of faulty nodes."""
+        """Return whether ``event`` must happen eventually; messages of faulty nodes need not."""
         return isinstance(event, EpochChange) or self._possible_events.values[event.possible].sure
 
     def accepts(self, event: EpochEvent) -> bool:
-        """Return whether a node accepts the signatures in ``event``.
-
-        The signatures must name the epoch in which the event happens.
-        """
+        """Return whether ``event`` was signed for the epoch in which it arrives."""
         return event.signed == event.epoch
 
     def step(self, process: int, state: MemberState, event: Event) -> Step | Ignored | None:
-        """Let the protocol's own code handle ``event``, or move the node to the new epoch."""
+        """Run the protocol's code on ``event``, or move the node to the new epoch."""
         epoch, number = state
         if isinstance(event, EpochChange):
             new = self.numbers[process][NEW]
@@ -335,7 +322,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
         return Outcome(after, sends, settled)
 
     def _stolen_key(self, process: int) -> tuple[Message, ...]:
-        """Return the message that gives a node's old key to the liars, if they steal the key."""
+        """Return the message that leaks the node's old key, or ``()`` if the key is not stolen."""
         old = self.numbers[process][OLD]
         return (StolenKey(old),) if old is not None and old in self.change.stolen else ()
 
@@ -418,7 +405,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
     def slots(self, process: int, state: MemberState) -> Collection[Hashable]:
         """Return the ballots, with their epochs, whose events can have an effect now.
 
-        The result also has None, which stands for a change of epoch: it can happen at any time.
+        The result also contains None, the slot of a change of epoch, which can happen at any time.
         """
         if state.state is None:
             return (None,)
@@ -428,10 +415,9 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
         return (None, *((state.epoch, slot) for slot in inner))
 
     def stage(self, process: int, state: MemberState) -> Hashable:
-        """Return the epoch of the node, with its view, sample and ballot there.
+        """Return the node's epoch, together with its view, sample and ballot.
 
-        Until the result changes, the search does not repeat certain events that the node has
-        ignored (:attr:`.Ignored.LASTING`).
+        An event whose result was :attr:`.Ignored.LASTING` is not retried until the stage changes.
         """
         if state.state is None:
             return state
@@ -461,7 +447,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
 
 
 def _evidence_in(possible: PossibleEvent) -> set[Evidence]:
-    """Return the evidence in a message, and in the certificate that the message contains."""
+    """Return the evidence in the event's message and in that message's lock."""
     message = getattr(possible.event, "message", None)
     named = (getattr(one, "evidence", None) for one in (message, getattr(message, "lock", None)))
     return {evidence for evidence in named if evidence is not None}

@@ -1,6 +1,6 @@
-"""Check that nodes still agree, and keep their rewards, when the members of a cluster change.
+"""Check that nodes agree and keep their rewards when a cluster's members change.
 
-The user can name the faulty nodes.  Otherwise every choice of faulty nodes is checked.
+Every choice of faulty nodes is checked, unless the user names them.
 """
 
 from collections.abc import Sequence
@@ -25,10 +25,7 @@ from poqi_traces.text.lists_in_words import node_names
 
 
 def _agree(part: str) -> Predicate[SettledSample]:
-    """Return a function that says whether all nodes have the same result for each sample.
-
-    The results are compared by their field ``part``.
-    """
+    """Return a predicate: for each sample, all nodes' results agree in the field ``part``."""
 
     def holds(seen: Sequence[EverSeen[SettledSample]]) -> bool:
         found = {(one.sample, getattr(one, part)) for shown in seen for one in shown}
@@ -44,8 +41,7 @@ PROPERTIES: EverShown[SettledSample] = EverShown(
         "rewards-stay": lambda seen: all(one.keeps_rewards for shown in seen for one in shown),
     }
 )
-"""Properties of a change of members: honest nodes have the same result for each sample, and members
-that stay keep their rewards."""
+"""The properties of a change of members: agreement on labels and evidence, and kept rewards."""
 
 
 def member_changes(
@@ -57,19 +53,18 @@ def member_changes(
     stolen: tuple[int, ...] = (),
     ballots: int = 1,
 ) -> tuple[MembersChange, ...]:
-    """List the cases to check: the same change of members, with every choice of faulty nodes.
+    """List the cases to check: one change of members, with every choice of faulty nodes.
 
-    A faulty node that stays remains faulty.  If the new cluster tolerates more faulty nodes than
-    stay, some new members are faulty, too.
+    A faulty node that stays remains faulty.  New members are then made faulty too, up to the number
+    that the new cluster tolerates.
 
     Args:
         nodes: the number of nodes before the change.
         faults: f, the number of faulty nodes before the change.
         stays: for each member after the change, its number before the change; None for a new node.
         byzantine: the faulty nodes before the change; None to check every choice.
-        stolen: honest nodes whose old keys liars steal as soon as these nodes have completed the
-            change.
-        ballots: the greatest number of attempts to agree on the change.
+        stolen: honest nodes whose old keys are stolen as soon as they complete the change.
+        ballots: the maximum number of attempts to agree on the change.
 
     Raises:
         QuestionError, ConfigError: the numbers contradict each other.
@@ -105,11 +100,10 @@ def member_changes(
 def check_changes(
     changes: Sequence[MembersChange], asked: Sequence[str], engine: str, budget: Budget
 ) -> Findings:
-    """Check one change of members after another, as long as all properties hold.
+    """Check ``changes`` in order, stopping at the first for which a property does not hold.
 
-    ``asked`` has the names of the properties to check.  If it is empty, all properties are checked.
-    There is one exception: if liars steal keys (:attr:`.MembersChange.stolen`), an empty ``asked``
-    stands for agreement alone.
+    ``asked`` names the properties to check.  If it is empty, all are checked, or only ``agreement``
+    if keys are stolen (:attr:`.MembersChange.stolen`).
 
     Returns:
         The findings for the last change that was checked.  The numbers of states and transitions

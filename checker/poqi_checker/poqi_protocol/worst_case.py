@@ -1,4 +1,4 @@
-"""Compute the worst that liars can do to one sample: a wrong label, different labels, or none.
+"""The worst that liars can do to a sample: a wrong label, disagreement, or no label.
 
 ``poqi certify`` prints the result.  It covers everything that faulty nodes can send, and every
 order of messages in the asynchronous network.  Faulty nodes cannot do more in lock-step rounds.
@@ -8,9 +8,9 @@ is a conflict.  How a conflict ends depends on rewards and on the next sample.  
 a node has proposed counts as possible.
 
 *Repaired protocol* (profile ``hardened``): all honest nodes compute the label from the same
-evidence, which is proved for N >= 3f+1 (``docs/hardened.md``).  Evidence has signed predictions of
-at least N-f nodes.  Honest nodes sign what their networks answered.  Faulty nodes sign any label,
-abstain or are absent.  The label is computed for every possible set of evidence.
+evidence, which is proved for N >= 3f+1 (``docs/hardened.md``).  Evidence contains signed
+predictions of at least N-f nodes.  Honest nodes sign their true predictions.  Faulty nodes sign any
+label, abstain or are absent.  The label is computed for every possible set of evidence.
 """
 
 from collections import Counter
@@ -39,16 +39,15 @@ class WorstCase:
     """The worst that faulty nodes can do to a sample.
 
     Attributes:
-        labels: the labels that an honest node can be made to decide, among those that honest nodes
-            predict.
-        every_label: True if an honest node can be made to decide even a label that no honest node
+        labels: the labels that an honest node can be made to decide, among the honest predictions.
+        every_label: True if an honest node can even be made to decide a label that no honest node
             predicts.
-        differ: True if two honest nodes can end up with different labels, at once, or after every
-            primary was rejected.
-        blocked: True if an honest node can stay undecided in a view for ever, although all messages
-            of honest nodes arrive.
-        conflict: True if an honest node can be made to reject every primary, so that the sample has
-            no label at first.
+        differ: True if two honest nodes can end up with different labels, either directly or after
+            a conflict.
+        blocked: True if an honest node can stay undecided in a view forever, although all honest
+            messages arrive.
+        conflict: True if an honest node can be made to reject every primary, which leaves the
+            sample without a label at first.
     """
 
     labels: frozenset[Label] = frozenset()
@@ -63,7 +62,7 @@ class WorstCase:
 
 
 def combined(choices: Collection[WorstCase]) -> WorstCase:
-    """Return what faulty nodes can do if they can choose one of several cases."""
+    """Return the union of ``choices``: the worst case if faulty nodes can pick any of them."""
     return WorstCase(
         frozenset().union(*(one.labels for one in choices)),
         any(one.every_label for one in choices),
@@ -74,10 +73,11 @@ def combined(choices: Collection[WorstCase]) -> WorstCase:
 
 
 def by_frequency(pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
-    """Return ``pattern`` with new labels: 0 for the most frequent label, 1 for the next, and so on.
+    """Renumber the labels of ``pattern`` by frequency, with 0 for the most frequent.
 
-    Also returns the old label for each new one.  For example, ``BBA`` becomes ``AAB``, and the old
-    labels are B and A.  Patterns that differ only in the names of labels can then share a result.
+    Return ``(new pattern, names)``, where ``names[new]`` is the old label.  For example, ``BBA``
+    becomes ``AAB`` with the names ``(B, A)``.  Patterns that differ only in label names can then
+    share a result.
     """
     counts = Counter(label for label in pattern if label is not None and label != ABSTAINS)
     names = tuple(label for label, _ in counts.most_common())
@@ -86,31 +86,31 @@ def by_frequency(pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
 
 
 def rotations(pattern: Pattern) -> list[tuple[Pattern, tuple[Label, ...]]]:
-    """Return every rotation of ``pattern``, with its labels renamed by :func:`by_frequency`.
+    """Return ``(pattern, names)`` from :func:`by_frequency` for every rotation of ``pattern``.
 
-    For example, the rotations of ABB are ABB, BBA and BAB.  The most frequent label becomes A, so
-    the results are BAA, AAB and ABA.  Each result also has the old label for each new one.
+    For example, the rotations of ABB are ABB, BBA and BAB, which are renumbered to BAA, AAB and
+    ABA.
     """
-    # If a sample begins in view 2, its first primary is node 2.  So the pattern begins there.
+    # Beginning a sample in view v is equivalent to rotating the pattern by v nodes.
     return [by_frequency((*pattern[view:], *pattern[:view])) for view in range(len(pattern))]
 
 
 def canonical_rotation(pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
-    """Return the pattern that stands for all rotations of ``pattern``.
+    """Return the canonical representative of ``pattern`` under rotation and label renaming.
 
-    The result also stands for patterns that differ only in the names of labels.  For example, ABB,
-    BBA and AAB have the same result.  Also returns the old label for each label in the new pattern.
+    For example, ABB, BBA and AAB have the same representative.  The result is
+    ``(representative, names)``, where ``names[new]`` is the old label.
     """
     return min(rotations(pattern), key=lambda start: [*map(_faulty_first, start[0])])
 
 
 def _faulty_first(label: Label | None) -> int:
-    """Return a sort key for the label of a node: None, for a faulty node, comes first."""
+    """Return a sort key for predictions that puts faulty nodes (None) first."""
     return ABSTAINS - 1 if label is None else label
 
 
 class PublishedProtocol:
-    """The published protocol, for computing the worst that faulty nodes can do to a sample."""
+    """Worst-case analysis of single samples under the published protocol."""
 
     def __init__(self, nodes: int, faults: int, readings: Readings = PAPER) -> None:
         """Prepare to compute worst cases for a cluster of ``nodes`` nodes.
@@ -129,21 +129,20 @@ class PublishedProtocol:
             )
         self._config = question.config
         self._known: dict[int, tuple[ExploredViews, BlockedNodes]] = {}
-        """For each number of labels, the views explored so far."""
+        """Number of labels -> the cached views and the search for blocked nodes."""
 
     def canonical(self, pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
-        """Return the pattern that stands for all patterns with the same worst case as ``pattern``.
+        """Return the canonical representative of ``pattern``, and the old label for each new one.
 
-        Patterns have the same worst case if they differ only by a rotation or by the names of
-        labels.  Also returns the old label for each label in the new pattern.
+        Patterns that differ only by rotation or label names have the same worst case.
         """
         return canonical_rotation(pattern)
 
     def worst_case(self, pattern: Pattern) -> WorstCase:
-        """Return all that faulty nodes can do to a sample.
+        """Return the worst that faulty nodes can do to a sample, whichever view it begins in.
 
-        ``pattern`` has the label that each node predicts; None for faulty nodes.  The number of
-        faulty nodes can be greater or smaller than the number that quorums tolerate.
+        ``pattern`` gives each node's prediction, with None for faulty nodes.  There may be more or
+        fewer faulty nodes than the quorums tolerate.
         """
         everything = WorstCase(_predicted(pattern), True, True, True, True)
         worst = WorstCase()
@@ -156,8 +155,8 @@ class PublishedProtocol:
     def worst_case_from_view_0(self, pattern: Pattern) -> WorstCase:
         """Return what faulty nodes can do if the sample begins in view 0.
 
-        ``pattern`` has the label that each node predicts, numbered by :func:`by_frequency`; None
-        for faulty nodes.
+        ``pattern`` gives each node's prediction, numbered by :func:`by_frequency`, with None for
+        faulty nodes.
         """
         after = self._config.conflict_after
         instance = Instance(self._config, (pattern,), after)
@@ -167,7 +166,7 @@ class PublishedProtocol:
         explored_views, undecided = self._known[instance.labels]
         search = OneSampleSearch(explored_views, instance)
         decided: set[Label] = set()
-        # Nothing is worse than a conflict: a faulty node can tell each honest node any label.
+        # If all nodes can reach a conflict, skip the search: a liar can then give each any label.
         conflict = differ = None in pattern and len(instance.honest) > 1 and search.all_can_reject()
         for pair in () if conflict else search.ending_pairs():
             ends = [end for end in (pair.first, pair.second) if end is not None]
@@ -194,9 +193,9 @@ class PublishedProtocol:
 def labels_after_conflict(pattern: Pattern) -> frozenset[Label]:
     """Return the labels that can be decided after a conflict, in which every primary was rejected.
 
-    The protocol then takes the label of one node.  Which node depends on rewards and on the next
-    primary, so it can be any node.  A faulty node can say any label.  In the result, a single label
-    stands for all labels that no honest node predicts.
+    The protocol then adopts one node's label.  The choice depends on rewards and on the next
+    primary, so it can be any node, including a faulty one with any label.  One extra label in the
+    result stands for all labels that no honest node predicts.
     """
     predicted = _predicted(pattern)
     return frozenset(range(2 + max(predicted))) if None in pattern else predicted
@@ -207,7 +206,7 @@ def _predicted(pattern: Pattern) -> frozenset[Label]:
 
 
 class RepairedProtocol:
-    """A repaired protocol, for computing the worst that faulty nodes can do to a sample."""
+    """Worst-case analysis of single samples under the repaired protocol."""
 
     def __init__(self, nodes: int, faults: int, readings: Readings = HARDENED) -> None:
         """Prepare to compute worst cases for a cluster of ``nodes`` nodes.
@@ -232,10 +231,9 @@ class RepairedProtocol:
         self._outcomes = lru_cache(maxsize=None)(partial(possible_outcomes, self._config))
 
     def canonical(self, pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
-        """Return the pattern that stands for all patterns with the same worst case as ``pattern``.
+        """Return the canonical representative of ``pattern``, and the old label for each new one.
 
-        Patterns have the same worst case if they differ only by the order of the nodes or by the
-        names of labels.  Also returns the old label for each label in the new pattern.
+        Patterns that differ only in node order or label names have the same worst case.
         """
         if not counts_answers(self._config):
             return canonical_rotation(pattern)
@@ -264,10 +262,7 @@ class RepairedProtocol:
         )
 
     def _evidence(self, pattern: Pattern) -> Iterator[Pattern]:
-        """Yield every possible set of evidence: the label that each node has signed.
-
-        The label is None for a node without a signed prediction.
-        """
+        """Yield all possible evidence as patterns of signed labels; None marks an absent node."""
         predicted = _predicted(pattern)
         # One label that no honest node predicts stands for all such labels.
         anything = None, ABSTAINS, *predicted, 1 + max(predicted)
