@@ -1,4 +1,4 @@
-"""Checks for a user's own protocol (:class:`.Protocol`).
+"""Model checking of a user's own protocol (:class:`.Protocol`).
 
-A few files here also serve protocols that are written as a :class:`.System`.
+A few modules here also serve protocols that are written as a :class:`.System`.
 """

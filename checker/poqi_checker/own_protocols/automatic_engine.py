@@ -1,10 +1,9 @@
-"""Choose the fastest search engine for a user's own protocol, or let two engines take turns.
+"""Choose the fastest engine for a user's own protocol, or alternate between two.
 
-The engine ``reduced`` (:mod:`poqi_checker.engine.macro_steps`) leaves out orders of events that
-make no difference.  It is the fastest engine for the smallest protocols.  For larger ones it seldom
-leaves out enough to be worth its cost, so an engine that follows every order of events does the
-*main search*.  The engine ``reduced`` still gets some time now and then, and if it finishes first,
-its answer counts.
+The ``reduced`` engine (:mod:`poqi_checker.engine.macro_steps`) uses partial-order reduction.  It is
+fastest on the smallest protocols, but on larger ones the reduction seldom pays off.  So an engine
+that explores every interleaving does the *main search*, and the ``reduced`` engine gets occasional
+time slices.  The first to finish provides the answer.
 """
 
 import time
@@ -16,26 +15,29 @@ from typing import Generic, TypeVar
 from poqi_checker.budget import Budget, Resource
 
 ENGINES = ("full", "reduced", "fast")
-"""The engines that a user can name.
+"""The engines that a user can select.
 
-- ``full`` follows every order of events, in plain Python.
-- ``reduced`` leaves out orders of events that make no difference.
-- ``fast`` follows every order of events, in compiled functions.
+- ``full`` explores every interleaving, in plain Python.
+- ``reduced`` skips equivalent interleavings (partial-order reduction).
+- ``fast`` explores every interleaving, in compiled code.
 
-A user can also write ``auto`` for the engine that is likely to be the fastest.
+``auto`` is also accepted, and selects the engine that is likely to be fastest.
 """
 
 _FIRST_TRY = 0.05
-"""The seconds that the engine ``reduced`` gets before another engine begins."""
+"""Seconds for which the ``reduced`` engine runs before the main search starts."""
 _SECOND_TRY, _LATER_TRIES = 0.6, 4
-"""The seconds until the engine ``reduced`` gets its second try, and the factor for the time of each
-later try: after about 0.6, 2.4 and 9.6 seconds."""
+"""Schedule of the ``reduced`` engine: seconds until its second try, and the backoff factor.
+
+The tries start after about 0.6, 2.4, 9.6, ... seconds.
+"""
 _SHARE = 0.15
-"""The time that the engine ``reduced`` gets in each try after the first one, as a share of the time
-that the whole search has taken so far."""
+"""Time limit of each retry of the ``reduced`` engine, as a fraction of the search time so far."""
 _FEW = 20_000
-"""The number of states below which a limit counts as low.  If the main search stops at a low limit,
-the engine ``reduced`` searches as well, because it needs fewer states."""
+"""Threshold below which a limit on the number of states counts as low.
+
+If the main search hits a low limit, the ``reduced`` engine takes over, as it needs fewer states.
+"""
 
 Found = TypeVar("Found")
 
@@ -45,7 +47,7 @@ class EngineError(Exception):
 
 
 def require_full(engine: str) -> None:
-    """Check that the user has chosen the engine ``full``, or leaves the choice to the checker.
+    """Check that ``engine`` is ``full`` or ``auto``.
 
     Raises:
         EngineError: the user has chosen another engine.
@@ -58,9 +60,9 @@ def require_full(engine: str) -> None:
 
 
 def require_fast_to_save(engine: str, *, is_supported: bool) -> None:
-    """Check that a search can be saved: only the engine ``fast`` can do so.
+    """Check that the search will use the ``fast`` engine, the only one that can save checkpoints.
 
-    ``is_supported`` says whether the engine ``fast`` can check the protocol.
+    ``is_supported`` says whether that engine can check the protocol.
 
     Raises:
         EngineError: the search cannot be saved.
@@ -75,10 +77,10 @@ def require_fast_to_save(engine: str, *, is_supported: bool) -> None:
 def explored_by(
     engine: str, budget: Budget, explore: Callable[[str, Budget], Found], *, reduces: bool = True
 ) -> Found:
-    """Search with the engine that the user has named, or with the fastest one for ``auto``.
+    """Search with the named engine, or with the fastest one if ``engine`` is ``auto``.
 
-    ``explore`` searches with an engine, given its name and the limits.  ``reduces`` says whether
-    the engine ``reduced`` can answer the question.
+    ``explore(engine, budget)`` runs one search.  ``reduces`` says whether the ``reduced`` engine
+    can check the properties in question.
 
     Raises:
         EngineError: there is no such engine, or ``fast`` needs numba, which is not installed.
@@ -96,31 +98,24 @@ def explored_by(
 
 
 class ReducedSearch(Generic[Found]):
-    """A search by the engine ``reduced`` that gets some time now and then during the main search.
-
-    The main search is that of another engine, which follows every order of events.
+    """A search with the ``reduced`` engine that gets time slices during another engine's search.
 
     Attributes:
-        answer: the result of the engine ``reduced`` and the budget that it has used; None until it
-            has finished.
+        answer: ``(result, used budget)`` of the ``reduced`` engine; None until it has finished.
     """
 
     def __init__(self, explore: Callable[[Budget], Found], main: Budget) -> None:
-        """Prepare a search by the engine ``reduced``, beside the search by another engine.
-
-        ``main`` has the limits and the progress of the search by the other engine.
-        """
+        """Prepare the search; ``main`` holds the limits and progress of the other engine."""
         self._explore, self._main, self._budget = explore, main, replace(main)
         self.answer: tuple[Found, Budget] | None = None
         self._began, self._due = time.thread_time(), _SECOND_TRY
 
     def explore_for(self, seconds: float, if_ahead: float) -> tuple[Found, Budget]:
-        """Search with the engine ``reduced`` for a limited time; return the result and its budget.
+        """Run the ``reduced`` engine for a limited time, and return ``(result, used budget)``.
 
         Args:
-            seconds: the usual time limit, in seconds.
-            if_ahead: the time limit while this search has followed longer runs than the main
-                search, in seconds.
+            seconds: the normal time limit.
+            if_ahead: the time limit in seconds while this search is deeper than the main search.
         """
         start, part, main = time.thread_time(), replace(self._budget), self._main
         part.is_settled = lambda: (
@@ -132,9 +127,9 @@ class ReducedSearch(Generic[Found]):
         return self._explore(part), part
 
     def search_if_due(self) -> bool:
-        """Search with the engine ``reduced`` if enough time has passed since its last turn.
+        """Give the ``reduced`` engine a time slice if one is due.
 
-        Returns whether the engine has finished its search, now or in an earlier turn.
+        Return whether the engine has finished its search, now or earlier.
         """
         spent = time.thread_time() - self._began
         if self.answer is None and spent > self._due:
@@ -145,10 +140,10 @@ class ReducedSearch(Generic[Found]):
         return self.answer is not None
 
     def should_take_over(self) -> bool:
-        """Return whether the engine ``reduced`` should search with the whole budget.
+        """Return whether the ``reduced`` engine should search with the whole budget.
 
-        This is worthwhile if the main search has stopped at a low limit on the number of states.
-        The engine ``reduced`` needs fewer states, and may finish within the limit.
+        A takeover is worthwhile if the main search has hit a low limit on the number of states: the
+        ``reduced`` engine needs fewer states, and may finish within the limit.
         """
         is_short = self._main.exhausted is Resource.STATES and self._main.used < _FEW
         return self.answer is None and is_short
@@ -157,9 +152,9 @@ class ReducedSearch(Generic[Found]):
 def _explored_by_both(
     unreduced: str, budget: Budget, explore: Callable[[str, Budget], Found]
 ) -> Found:
-    """Search with the engine ``reduced`` and a second engine; return the result of the faster one.
+    """Alternate between two engines, and return the result of the first to finish.
 
-    ``unreduced`` is the name of the second engine: ``full`` or ``fast``.
+    One engine is ``reduced``; ``unreduced`` names the other, ``full`` or ``fast``.
     """
     main, is_settled = replace(budget), budget.is_settled
     reduced = ReducedSearch(lambda part: explore("reduced", part), main)

@@ -1,8 +1,4 @@
-"""The verdicts on a user's own protocol, joined from several searches, with reasons and notes.
-
-This module says when a property holds, joins the results of several searches, and says in a
-sentence which runs were searched.
-"""
+"""Verdicts on a user's own protocol, merged across searches, with reasons, notes and scope."""
 
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -15,10 +11,10 @@ from poqi_checker.verdict import Verdict
 from poqi_traces.own_protocols.own_run import ToldRun
 
 BEYOND = "some run leaves the bounds; what happens beyond was not explored"
-"""The note on verdicts that only hold within the bounds of the search."""
+"""Note on verdicts that hold only within the bounds of the search."""
 
 LEAVES_BOUNDS = "some run leaves the bounds"
-"""The reason why a property is undetermined if a violation could lie beyond the bounds."""
+"""Reason for an undetermined verdict when a violation could lie beyond the bounds."""
 
 
 @dataclass(frozen=True)
@@ -26,9 +22,8 @@ class ModelResult:
     """The verdict on one property of a user's own protocol.
 
     Attributes:
-        run: a shortest run that violates the property; None if none is known.
-        reason: why the property is undetermined, or why it means little that the property holds;
-            None if neither is the case.
+        run: a shortest counterexample; None if none is known.
+        reason: why the property is undetermined, or why it holds only vacuously; otherwise None.
     """
 
     name: str
@@ -44,10 +39,9 @@ class ModelResult:
 
         Args:
             name: the name of the property.
-            run: a run that violates the property; None if none was found.
-            complete: whether the search has reached all states.
-            unknown: the reason why there could be a violation although the search has found none;
-                None if there is no such reason.
+            run: a counterexample; None if none was found.
+            complete: whether the search visited all states.
+            unknown: why even a complete search may have missed a violation; None if it cannot have.
         """
         if run is not None:
             return ModelResult(name, Verdict.VIOLATED, run)
@@ -58,12 +52,12 @@ class ModelResult:
 
     @property
     def length(self) -> int:
-        """The number of steps of the violating run; 0 if there is none."""
+        """The number of steps in the counterexample; 0 if there is none."""
         return 0 if self.run is None else len(self.run.steps)
 
     @staticmethod
     def of_random_runs(found: RandomRunResults) -> "tuple[ModelResult | None, int]":
-        """Return the violation that random runs have found, or None, and the number of runs."""
+        """Return ``(violation, number of runs)``; the violation is None if no run found one."""
         if found.violated is None:
             return None, found.runs
         return ModelResult(found.violated, Verdict.VIOLATED, found.run), found.runs
@@ -74,19 +68,16 @@ class Findings:
     """The verdicts on all properties of a user's own protocol, and the size of the search.
 
     Attributes:
-        states: the number of different states that were reached.  The engine ``reduced`` needs
-            fewer states than other engines.
+        states: the number of distinct states visited; lower with the ``reduced`` engine.
         transitions: the number of steps from these states.
-        depth: the largest distance of a state from an initial one, in steps.
-        complete: whether the search has finished, so that a longer one would change no verdict.
-        covered: a number of steps; the search has judged every run with fewer steps, even if it has
-            not finished.
+        depth: the maximum distance of a state from an initial state, in steps.
+        complete: whether the search finished, so that the verdicts are final.
+        covered: all runs with fewer steps than this were checked, even in an incomplete search.
         exhausted: the resource that ran out before the search could finish; None if none did.
-        notes: sentences on why the verdicts may say less than they seem to.
-        instances: the number of choices of faulty processes.  The runs for each choice are searched
-            separately.
-        finished: the number of these choices whose search has finished.
-        scope: a sentence on the runs that the verdicts cover.
+        notes: warnings that the verdicts may mean less than they seem to.
+        instances: the number of choices of faulty processes, each of which is searched separately.
+        finished: the number of instances whose search finished.
+        scope: a sentence that describes the runs covered by the verdicts.
         messages: the messages that were sent in some run.
     """
 
@@ -127,17 +118,12 @@ class Findings:
 
     @property
     def verdict(self) -> Verdict:
-        """The verdict on all properties together.
-
-        The verdict is "violated" if any property is violated.  Otherwise, it is "undetermined" if
-        any property is undetermined.
-        """
+        """The worst verdict on any property: violated, else undetermined, else holds."""
         return Verdict.of_all(result.verdict for result in self.results)
 
     def without_proofs(self, reason: str | None = None) -> "Findings":
-        """Return these findings with "undetermined" in place of each verdict "holds".
+        """Return a copy for an unfinished search, with each "holds" replaced by "undetermined".
 
-        Use this method for an unfinished search, which has not proved that any property holds.
         ``reason`` says why these properties are undetermined.
         """
         results = [
@@ -162,7 +148,7 @@ class Findings:
 
 
 def merged(parts: Sequence[Findings]) -> Findings:
-    """Combine the findings of several searches, with a shortest violating run for each property."""
+    """Merge the findings of several searches, keeping each property's shortest counterexample."""
     results: dict[str, ModelResult] = {}
     order = (Verdict.VIOLATED, Verdict.UNDETERMINED, Verdict.HOLDS)
     for result in (result for part in parts for result in part.results):
@@ -198,7 +184,7 @@ def scope_of_search(
 ) -> str:
     """Return a sentence that says which runs were searched.
 
-    ``crashes`` and ``liars`` say how many processes can crash or lie.
+    ``crashes`` and ``liars`` are the maximum numbers of crashing and lying processes.
     """
     lying = f"; up to {liars} of them {'lies' if liars == 1 else 'lie'}"
     if restarts:

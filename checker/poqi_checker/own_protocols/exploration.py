@@ -61,9 +61,8 @@ class ProtocolSettings(NamedTuple):
     """The settings that are the same for every choice of faulty processes.
 
     Attributes:
-        histories: the properties of the events that processes record, such as "a term never
-            falls".
-        abstraction: the simpler process that the protocol must refine; None if there is none.
+        histories: the rules for recorded events, such as "a term never decreases".
+        abstraction: the abstract process that the protocol must refine; None if there is none.
     """
 
     network: NetworkKind
@@ -73,7 +72,7 @@ class ProtocolSettings(NamedTuple):
 
     @property
     def has_common_part(self) -> bool:
-        """Whether a state includes more than the processes, such as messages in transit."""
+        """Whether global states include messages in transit or a history, besides the processes."""
         return not self.network.is_default or bool(self.history_properties)
 
     @property
@@ -84,14 +83,14 @@ class ProtocolSettings(NamedTuple):
 
 
 class _Facts(NamedTuple):
-    """What the checker has found out about a protocol by running it; a saved search keeps it.
+    """What the checker has learnt about a protocol by running it; saved with each checkpoint.
 
     Attributes:
-        order: for each class, the attributes in the order in which they were first set.
+        order: for each class, its attributes in order of first assignment.
         read: for each process, the attributes that properties read.
-        in_order: whether a step depends on the order of the pairs in a dictionary.
-        failure: the first error in a method, as text; empty if there was none.
-        results: the greatest number of possible results of a method that makes random choices.
+        in_order: whether some step depends on the order of keys in a dictionary.
+        failure: the first error that a method raised, as text; empty if there was none.
+        results: the maximum number of results of a method that calls ``choose``.
     """
 
     order: tuple[tuple[str, ...], ...]
@@ -102,7 +101,7 @@ class _Facts(NamedTuple):
 
 
 class ProtocolRuns(Generic[Kind]):
-    """All runs of a protocol in which certain processes can crash or lie."""
+    """The runs of a protocol for one choice of the processes that can crash or lie."""
 
     def __init__(
         self,
@@ -142,9 +141,9 @@ class ProtocolRuns(Generic[Kind]):
         return self._system(network, self.faults)
 
     def learn_lies(self) -> None:
-        """Collect messages from some random runs, so that liars can send the same messages.
+        """Collect the messages of a few random runs, so that liars can send them too.
 
-        Call this method only if no process lies in these runs.
+        Call this method only for a choice of faults without liars.
         """
 
         def sent() -> Collection[Packet]:
@@ -158,7 +157,7 @@ class ProtocolRuns(Generic[Kind]):
     ) -> TransitAndHistoryRules | None:
         """Return the rules for messages in transit and recorded events.
 
-        Returns None if a state only includes the processes.
+        Return None if a global state consists of process states alone.
         """
         if not self._settings.has_common_part:
             return None
@@ -175,9 +174,9 @@ class ProtocolRuns(Generic[Kind]):
         )
 
     def run_setup(self) -> ProcessRunSetup:
-        """Return the protocol and its properties, as needed to follow a single run.
+        """Return the system and the properties, bundled for executing a single run.
 
-        Call this method, and follow the run, inside :func:`.repeat_while_learning`.
+        Both this call and the run must be inside :func:`.repeat_while_learning`.
         """
         observer = self._observer()
         return self._run_setup(self._honest_system(), observer)
@@ -222,8 +221,8 @@ class ProtocolRuns(Generic[Kind]):
     def check(self, engine: str, budget: Budget, folder: "SearchFolder | None" = None) -> Findings:
         """Search all runs, and return the verdicts.
 
-        Each violating run is also stored in :attr:`.Budget.violated` as soon as it is found.  The
-        search is saved in ``folder``, or not at all if there is none.
+        Each counterexample is also stored in :attr:`.Budget.violated` as soon as it is found.  If
+        ``folder`` is given, the search is checkpointed there.
         """
         self._folder = folder
         if folder is not None and folder.about is not None:
@@ -245,17 +244,17 @@ class ProtocolRuns(Generic[Kind]):
     def _restore(self, facts: "_Facts") -> None:
         tracker, method_facts = self._tracker, self._method_facts
         for order, names in zip(tracker.order.values(), facts.order, strict=True):
-            # Other objects refer to this dictionary, so it must not be replaced.
+            # Update in place, because the tracker's closures refer to this dictionary.
             order.update(dict.fromkeys(names))
         tracker.read = list(map(set, facts.read))
         tracker.in_order = facts.in_order
         method_facts.failure, method_facts.results = facts.failure, facts.results
 
     def _search(self, engine: str, budget: Budget) -> tuple[Findings, HandlerSystem]:
-        """Search all runs; return the verdicts, and the system that was searched.
+        """Search all runs, and return ``(verdicts, searched system)``.
 
-        The search begins again after a :class:`LearnedError`.  For example, when a property reads
-        an attribute for the first time, the search must distinguish states by this attribute, too.
+        The search restarts after each :class:`LearnedError`.  For example, when a property first
+        reads an attribute, the search must distinguish states by that attribute too.
         """
         used = budget.used
         while True:
@@ -282,10 +281,9 @@ class ProtocolRuns(Generic[Kind]):
         )
 
     def _is_reported(self, result: ModelResult) -> bool:
-        """Return whether to report a result: the user has named the property, or it is violated.
+        """Return whether to report a result: its property is user-defined, or is violated.
 
-        For example, every protocol has the property that no method raises an error.  It is only
-        reported if it is violated.
+        The implicit property that no method raises an error is thus reported only if violated.
         """
         names = *self._conditions.never, *self._settings.history_properties
         return result.name in names or result.verdict is Verdict.VIOLATED
@@ -298,7 +296,7 @@ class ProtocolRuns(Generic[Kind]):
         engine: str,
         budget: Budget,
     ) -> Findings:
-        """Search every order of events once, for all properties together."""
+        """Check safety and liveness properties together, in one search of all interleavings."""
         guarded, guarded_observer = GuardedSystem(system), GuardedObserver(observer)
         rules, model = self._common_rules(system, observer), Model(system, observer)
         names = [*filter(None, observer.properties), *self._settings.history_properties]
@@ -312,12 +310,12 @@ class ProtocolRuns(Generic[Kind]):
             whole.store_violation(found.property_name, told_run)
 
         whole, tables = replace(budget), Tables(guarded, cycles=True)
-        # The engine reduced may find out earlier that the properties in ``never`` hold.
+        # The ``reduced`` engine may prove the ``never`` properties before the main search ends.
         only_never = self._without_liveness()
         reduced = ReducedSearch(lambda part: only_never._search("reduced", part), whole)
         saved, uses_reduced = None, engine == "auto" and any(observer.properties) and rules is None
         if self._folder is not None:
-            # This import takes time, and only saving a search needs it.
+            # Lazy import: the module is slow to load, and only checkpointing needs it.
             from poqi_checker.own_protocols.saved_search import SavedSearch
 
             saved = SavedSearch(self._folder, self._facts(), guarded, guarded_observer, whole)
@@ -387,13 +385,13 @@ def explore_every_choice(
     budget: Budget,
     folder: "Callable[[str], SearchFolder] | None",
 ) -> Findings:
-    """Search all runs for each choice of faulty processes, and join the verdicts.
+    """Search all runs for each choice of faulty processes, and merge the verdicts.
 
-    Liars can send every message that is sent in some run.  So whenever a search finds further
-    messages, the runs with liars are searched again.
+    Liars can send any message that is sent in some run.  So newly found messages are added to
+    ``lies``, and the choices with liars are then searched again.
 
-    Further messages are added to ``lies``.  The search ends once all ``properties`` are violated.
-    ``folder`` opens a folder in which a part of the search is saved; None to save nothing.
+    The search ends early once all ``properties`` are violated.  ``folder(name)`` opens the
+    checkpoint folder for one part of the search; None disables checkpoints.
     """
     parts: dict[Faults, tuple[int, Findings]] = {}
     wanted = set(properties) or {NO_ERROR}
@@ -412,6 +410,6 @@ def explore_every_choice(
         if any(runs.faults.lying for runs in several):
             lies.learn(cast("tuple[Packet, ...]", part.messages))
     found = merged([part for _, part in parts.values()])
-    # A property can only hold if no run is left.
+    # A property is proved only if every choice of faults was searched to the end.
     is_whole = len(parts) == len(several) and budget.exhausted is None
     return replace(found if is_whole else found.without_proofs(), instances=len(several))

@@ -1,4 +1,4 @@
-"""List every choice of the processes that can crash or lie in a user's own protocol."""
+"""Enumerate the choices of crashing and lying processes in a user's own protocol."""
 
 from collections.abc import Callable, Iterator
 from itertools import combinations
@@ -14,16 +14,16 @@ class Faults(NamedTuple):
     lying: tuple[int, ...] = ()
 
     def told(self, name: Callable[[int], str]) -> str:
-        """Return as text which processes can crash or lie; ``name`` returns a process's name."""
+        """Describe the faults, such as "voter 0 can crash"; ``name`` gives a process's name."""
         kinds = (self.crashing, "can crash"), (self.lying, "can lie")
         return ", ".join(f"{name(one)} {fault}" for faulty, fault in kinds for one in faulty)
 
 
 def check_faults(processes: int, crashes: int, liars: int, *, restarts: bool) -> None:
-    """Check the numbers of processes that can crash and that can lie.
+    """Validate the numbers of crashing and lying processes.
 
     Raises:
-        ModelError: the numbers do not make sense.
+        ModelError: a number is out of range, or ``restarts`` is False without any crashes.
     """
     if not restarts and not crashes:
         raise ModelError("restarts=False is for processes that crash; crashes=1 lets one crash")
@@ -34,8 +34,8 @@ def check_faults(processes: int, crashes: int, liars: int, *, restarts: bool) ->
 def every_choice(processes: int, crashes: int, liars: int) -> Iterator[Faults]:
     """Yield each choice of ``crashes`` crashing processes and up to ``liars`` lying processes."""
     everybody = range(processes)
-    # Choices with fewer liars are necessary, too: properties only look at processes that do not
-    # lie, and some violations need all processes.
+    # Choices with fewer liars are needed too: properties see only honest processes, and some
+    # violations involve every process.
     for number in range(liars, -1, -1):
         for lying in combinations(everybody, number):
             honest = [one for one in everybody if one not in lying]

@@ -1,4 +1,4 @@
-"""What processes of a user's own protocol can do: send, choose an option, use timers, record."""
+"""The ``Process`` base class for a user's own protocol: send, choose, timers, record."""
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from typing import NamedTuple, TypeVar, cast
@@ -14,7 +14,7 @@ class Packet(NamedTuple):
     """A message with its sender and its recipients.
 
     Attributes:
-        message: the message, in the form that :func:`.freeze` returns.
+        message: the message, made immutable by :func:`.freeze`.
     """
 
     sender: int
@@ -23,14 +23,14 @@ class Packet(NamedTuple):
 
 
 class Turn:
-    """One call of a process's method: what the method can use, and what it has done so far.
+    """The context of one call of a process's method, which collects the effects of the call.
 
     Attributes:
         me: the number of the process.
-        chosen: for each call of :meth:`Process.choose`, the index of the option that it returned,
-            and the number of options.
-        options: for each call of :meth:`Process.choose`, the option that it returned.
-        in_order: whether dictionaries with the same pairs in another order count as different.
+        chosen: ``(index of the returned option, number of options)`` for each call of
+            :meth:`Process.choose`.
+        options: the option returned by each call of :meth:`Process.choose`.
+        in_order: whether frozen dictionaries preserve the order of their keys.
     """
 
     def __init__(
@@ -47,8 +47,10 @@ class Turn:
         self.chosen: list[tuple[int, int]] = []
         self.options: list[object] = []
         self._script = script
-        """The indices of the options that the first calls of :meth:`Process.choose` return.  Later
-        calls return their first option."""
+        """Indices of the options that successive calls of :meth:`Process.choose` return.
+
+        Any further calls return their first option.
+        """
         self.in_order = in_order
 
 
@@ -57,31 +59,29 @@ class Process:
 
     The methods of a process are:
 
-    - ``start(self)`` sets the attributes that the process has in the beginning,
+    - ``start(self)`` sets the initial attributes,
     - ``receive(self, sender, message)`` handles a message,
-    - methods with :func:`timer` can run at any time.
+    - methods decorated with :func:`timer` can run at any time.
 
-    Messages can be late and arrive several times.  So a process that must answer only once has to
-    remember that it has answered.
+    By default, messages can be delayed and duplicated.  So a process that must answer only once has
+    to remember that it has answered.
     """
 
     keeps: Collection[str] = ()
-    """The names of the attributes that the process keeps on its disk, so that they survive a
-    restart."""
+    """Names of the attributes that the process keeps on disk, so that they survive a restart."""
 
     crashed: bool = False
-    """True if the process has crashed for good; properties can read this attribute."""
+    """True if the process has crashed permanently; properties can read this attribute."""
 
     _turn: Turn
 
     def start(self) -> None:
-        """Set the attributes that the process has at first; the method can also send messages."""
+        """Set the initial attributes, and optionally send messages."""
 
     def restart(self) -> None:
-        """Continue after a crash.
+        """Recover from a crash.
 
-        Before this call, ``start`` runs again, and the attributes in ``keeps`` are read from the
-        disk.
+        Before this call, ``start`` runs again and the attributes in ``keeps`` are restored.
         """
 
     @property
@@ -119,15 +119,15 @@ class Process:
         self._turn.sent.append(Packet(self.me, tuple(sorted(recipients)), said))
 
     def record(self, *event: object) -> None:
-        """Add an event to the common history of all processes.
+        """Append an event to the history shared by all processes.
 
-        The rules for this history are in the argument ``history`` of :class:`.Protocol`.
+        The rules in ``Protocol(history=...)`` are checked against this history.
         """
         said = freeze(event, in_order=self._turn.in_order)
         self._turn.recorded.append(cast("tuple[Hashable, ...]", said))
 
     def choose(self, *options: Option) -> Option:
-        """Return one of ``options``, such as one side of a coin; the checker tries each of them."""
+        """Return one of ``options`` nondeterministically; the checker tries each of them."""
         if not options:
             raise ModelError("self.choose() has nothing to choose from")
         turn = self._turn
@@ -139,12 +139,12 @@ class Process:
 
 
 def timer(method: Method | None = None, **times: object) -> Method:
-    """Mark a method as a timer, which can run at any time; write ``@timer`` above the method.
+    """Mark a method as a timer, which can run at any time; use as the decorator ``@timer``.
 
-    For example, a timer can be a timeout or the request of a user.
+    A timer can model a timeout or a user's request, for example.
 
     Raises:
-        ModelError: the decorator is given a time, which a timer does not need.
+        ModelError: the decorator was given a duration, which timers do not have.
     """
     if method is None and not times:
         return cast("Method", timer)  # The user wrote @timer() in place of @timer.
@@ -157,7 +157,7 @@ def timer(method: Method | None = None, **times: object) -> Method:
 
 
 def timer_methods(kind: type[Process]) -> tuple[str, ...]:
-    """Return the names of the methods that have the decorator :func:`timer`."""
+    """Return the names of the methods that are decorated with :func:`timer`."""
     return tuple(
         name for name in dir(kind) if getattr(getattr(kind, name, None), "is_timer", False)
     )

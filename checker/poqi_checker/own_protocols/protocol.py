@@ -1,4 +1,4 @@
-"""Define a user's own protocol with ``Protocol(...)``: its settings, and methods to check it."""
+"""``Protocol(...)``: the settings of a user's own protocol, and methods to check it."""
 
 import math
 import time
@@ -89,37 +89,35 @@ class Protocol(Generic[Kind]):
         """Define a protocol.
 
         Args:
-            processes: for each process its class, or an object of the class.
-            never: for each name, a function that returns whether something bad is true of the
-                processes; this must never happen.
-            in_the_end: for each name, a function that must become true of the processes sooner or
-                later in every run; it may become false again.
-            leads_to: for each name, a pair of functions; whenever the first is true of the
-                processes, the second must be true then or later.
-            settles: for each name, a function that must become true of the processes for good,
-                sooner or later in every run.
-            crashes: how many processes can crash and restart; any processes can be among them.
-            liars: how many processes can lie; any processes can be among them.  A liar can send
-                every message that some process sends in some run, to any other process.
-            within: a function that returns whether a process is within the bounds of the search; a
-                process outside the bounds takes no more steps.
-            network: how messages arrive: ``repeats``: in any order, late and repeatedly; ``once``:
-                once, and in any order; ``fifo``: once, and in the order in which they were sent.
-            loses: whether messages can be lost for good; every run loses only finitely many.
-            capacity: the greatest number of messages in transit from one process to another; a run
-                with more leaves the bounds of the search.  The network ``repeats`` has no limit.
+            processes: the class of each process, or an instance of the class.
+            never: name -> condition on the list of processes that must never be true.
+            in_the_end: name -> condition that must eventually be true in every run; it may become
+                false again.
+            leads_to: name -> ``(cause, effect)``; whenever the condition ``cause`` is true,
+                ``effect`` must be true then or later.
+            settles: name -> condition that must eventually stay true forever, in every run.
+            crashes: how many processes can crash; every choice of them is checked.
+            liars: how many processes can lie; every choice of them is checked.  A liar can send any
+                message that is sent in some run, to any other process.
+            within: a predicate on one process that bounds the search; a process for which it is
+                false takes no more steps.
+            network: how messages arrive: ``repeats`` (in any order, late and repeatedly), ``once``
+                (once, in any order) or ``fifo`` (once, in the order of sending).
+            loses: whether messages can be lost; every run loses only finitely many.
+            capacity: the maximum number of messages in transit from one process to another; a run
+                with more leaves the bounds of the search.  The ``repeats`` network has no limit.
             restarts: whether a process restarts after a crash; if not, its attribute ``crashed``
-                becomes true for good.
-            history: for each name, a rule for the events that processes record:
+                becomes true permanently.
+            history: name -> rule for the events that processes record.  A rule is
                 :func:`.linearizable`, a function of the list of all events, or a class whose method
                 ``record(self, process, *event)`` is called for each event.
-            refines: a simpler process that the protocol must imitate, and a function that computes
-                the attributes of the simpler process from the processes of the protocol.  Each step
-                of the protocol must leave these attributes unchanged, or change them as a step of
-                the simpler process could.
+            refines: ``(abstract process class, refinement mapping)``.  The mapping computes the
+                attributes of the abstract process from the list of processes.  Each step of the
+                protocol must leave these attributes unchanged, or change them as a step of the
+                abstract process could.
 
         Raises:
-            ModelError: the arguments do not make sense.
+            ModelError: an argument is invalid.
         """
         check_list(processes)
         given = {
@@ -152,10 +150,10 @@ class Protocol(Generic[Kind]):
         )
 
     def only(self, names: Collection[str]) -> "Protocol[Kind]":
-        """Return the protocol with only the properties ``names``.
+        """Return a copy of the protocol that has only the properties in ``names``.
 
         Raises:
-            ModelError: the protocol has no property with such a name.
+            ModelError: a name is unknown.
         """
         require_known(set(names) - {NO_ERROR}, self.properties)
         alone = copy(self)
@@ -192,8 +190,7 @@ class Protocol(Generic[Kind]):
         Args:
             engine: one of :data:`.ENGINES`, or ``auto`` for the fastest.
             budget: the limits of the search.
-            save: a folder in which to save a long search; if the folder already has a saved search,
-                that search continues.
+            save: a folder for checkpoints of the search; an existing checkpoint is resumed.
 
         Raises:
             EngineError: there is no such engine, or it cannot check this protocol.
@@ -227,16 +224,14 @@ class Protocol(Generic[Kind]):
         )
 
     def _saving(self, path: Path, engine: str) -> Callable[[str], "SearchFolder"]:
-        """Return a function that opens a folder in ``path``, in which a search is saved.
-
-        The function gets the name of the folder.
+        """Return a function that opens a subfolder of ``path`` for checkpoints, given its name.
 
         Raises:
             EngineError: the search cannot be saved.
         """
         is_supported = self._network.is_default and not (self.history or self.refines)
         require_fast_to_save(engine, is_supported=is_supported)
-        # This import takes time, and only saving a search needs it.
+        # Lazy import: the module is slow to load, and only checkpointing needs it.
         from poqi_checker.own_protocols.saved_search import SearchFolder, hash_of_protocol
 
         functions = [*self.never.values(), *self.in_the_end.values(), self._within]
@@ -246,7 +241,7 @@ class Protocol(Generic[Kind]):
         return lambda name: SearchFolder(path / name, digest)
 
     def _remarks(self, results: Sequence[ModelResult]) -> Iterator[str]:
-        """Yield a sentence for each likely mistake in the definition of the protocol."""
+        """Yield a warning for each likely mistake in the definition of the protocol."""
         yield from missing_properties(self.properties)
         violated_at_once = [
             one.name for one in results if one.run is not None and not one.run.every
@@ -263,19 +258,19 @@ class Protocol(Generic[Kind]):
         workers: int = 1,
         handled: Counter[str] | None = None,
     ) -> tuple[ModelResult | None, int]:
-        """Draw random runs, for a protocol that has too many states to search all runs.
+        """Simulate random runs, for a protocol that is too large for an exhaustive search.
 
-        Returns two values: the first violation with a shortened run (None if there was none), and
-        the number of runs.
+        Return ``(violation, number of runs)``.  The violation is the first one found, with a shrunk
+        counterexample, or None.
 
         Args:
-            runs: the greatest number of runs.
-            seed: the seed of the random numbers.
-            steps: the greatest number of steps in a run.
+            runs: the maximum number of runs.
+            seed: the random seed.
+            steps: the maximum number of steps per run.
             seconds: the time after which no further run begins; None for no limit.
-            progress: called with the number of runs so far, from time to time.
-            workers: the number of processes that draw runs.
-            handled: gets the number of times that each timer ran and each kind of message arrived.
+            progress: called periodically with the number of runs so far.
+            workers: the number of worker processes.
+            handled: updated with how often each timer and each kind of message had an effect.
 
         Raises:
             ModelError: the protocol has a mistake.
@@ -291,33 +286,33 @@ class Protocol(Generic[Kind]):
         return ModelResult.of_random_runs(found)
 
     def shrink(self, run: ToldRun, name: str) -> ToldRun:
-        """Return ``run`` without the steps that its violation does not need.
+        """Return ``run`` without the steps that are not needed to violate the property ``name``.
 
         Raises:
-            DepartureError: the protocol cannot repeat the run.
+            DepartureError: the protocol cannot replay the run.
             ModelError: the protocol has a mistake, or has no property with this name.
         """
         return self.only([name])._first_of(lambda setup: shorten_told_run(setup, run, name))
 
     def replay(self, run: ToldRun, name: str = "") -> None:
-        """Repeat ``run``; if ``name`` is given, the run must violate that property at its end.
+        """Replay ``run``; if ``name`` is given, check that the run violates that property.
 
         Raises:
-            DepartureError: the protocol cannot repeat the run, or the property is not violated.
+            DepartureError: the protocol cannot replay the run, or the property is not violated.
             ModelError: the protocol has a mistake, or has no property with this name.
         """
         asked = self.only([name]) if name else self
         asked._first_of(lambda setup: replayed(setup, run, name))
 
     def assert_fixed(self, path: str | Path) -> None:
-        """Check that the run in a trace file no longer violates its property; for regression tests.
+        """Assert that the run in a trace file no longer violates its property (a regression test).
 
-        The events of the run happen again, but the protocol may react to them differently now.
+        The same events are replayed, but the protocol may now react to them differently.
 
         Raises:
             AssertionError: the run still violates the property.
-            ValueError: the file does not have a violation, or has other processes or timers than
-                the protocol.
+            ValueError: the file contains no violation, or its processes or timers do not match the
+                protocol.
             OSError: the file cannot be read.
         """
         trace = own_from_text(Path(path).read_text("utf-8"))
@@ -338,10 +333,9 @@ class Protocol(Generic[Kind]):
             raise ValueError(f"{path} does not fit the protocol: {reason}; record it again")
 
     def _first_of(self, work: Callable[[ProcessRunSetup], Result]) -> Result:
-        """Call ``work`` for each choice of faulty processes until it succeeds; return its result.
+        """Try ``work`` with each choice of faulty processes, and return the first result.
 
-        For example, ``work`` repeats a saved run in which voter 2 lies.  It fails if the chosen
-        liar is voter 0 or 1.
+        For example, replaying a run in which voter 2 lies fails until voter 2 is the chosen liar.
 
         Raises:
             DepartureError: ``work`` fails with every choice.  The error is from the attempt that
@@ -360,10 +354,10 @@ class Protocol(Generic[Kind]):
         raise max(departures, key=lambda error: error.step)
 
     def run_setups(self) -> Mapping[str, Callable[[], ProcessRunSetup]]:
-        """Return for each choice of faulty processes a function that prepares a single run.
+        """Return a factory of :class:`.RunSetup` objects for each choice of faulty processes.
 
-        The keys say as text which processes can crash or lie.  If the function or the run raises
-        a :class:`.LearnedError`, call the function again.
+        The keys describe the faults, such as "voter 0 can crash".  If a factory or its run raises
+        :class:`.LearnedError`, call the factory again.
         """
         return {
             runs.faults_in_words or ("nobody lies" if self.liars else ""): runs.run_setup

@@ -1,9 +1,9 @@
-"""Save a long search in a folder every 30 seconds, so that it can go on after a stop.
+"""Checkpoint a long search on disk every 30 seconds, and resume it (``--save``).
 
-The folder has all states as numbers, and tables that say which state, message or observation each
-number stands for.  These values are objects of the user's own classes, so they are stored with
-:mod:`pickle`.  Anybody who can write to the folder can therefore run programs here, as with the
-Python file of the protocol.
+The folder contains the visited states as numbers, and tables that map the numbers back to states,
+messages and observations.  These values are instances of the user's classes, so they are stored
+with :mod:`pickle`.  Anybody who can write to the folder can therefore execute code here, just as
+with the protocol's Python file.
 """
 
 import json
@@ -40,25 +40,28 @@ if TYPE_CHECKING:
     from poqi_traces.own_protocols.own_run import ToldRun
 
 _EVERY = 30.0
-"""The seconds after which a search is saved again."""
+"""Seconds between two checkpoints."""
 _ABOUT = "search.json"
 FACTS, _VALUES = "facts", "values"
-"""The names of two files.  The first has what the checker has found out about the protocol, such as
-which attributes the properties read.  The second says what the numbers in the saved states stand
-for."""
+"""Base names of two pickle files in a checkpoint.
+
+- "facts": what the checker has learnt about the protocol, such as the attributes that properties
+  read.
+- "values": the tables that decode the saved states (:class:`_Values`).
+"""
 
 Result = TypeVar("Result")
 
 
 class _Values(NamedTuple):
-    """What the numbers in a saved search stand for.
+    """Tables that map the numbers in a checkpoint back to their values.
 
     Attributes:
-        messages: all messages; the number of a message is the position of its bit in masks.
+        messages: all messages; the index of a message is its bit position in masks.
         states: for each process, its states.
-        seen: for each process, everything that properties have read of it.
-        locals: for each process, its local states.  Each has three numbers: for a state, for the
-            set of messages sent, and for an element of ``seen``.
+        seen: for each process, its observations: the attribute values that properties have read.
+        locals: for each process, its local states, as ``(index in states, bit mask of sent
+            messages, index in seen)``.
     """
 
     messages: list[Hashable]
@@ -69,10 +72,10 @@ class _Values(NamedTuple):
 
 
 class SearchFolder:
-    """The folder of a saved search.
+    """The folder that holds the checkpoint of a search.
 
-    The name of each file has the number of a *generation*.  If a search cannot continue from the
-    files, it writes a new generation, and the old files stay until the new ones are complete.
+    The names of the data files include a *generation* number.  A search that cannot append to the
+    existing files writes a new generation, and deletes the old one once the new one is complete.
     """
 
     def __init__(self, path: Path, protocol: str) -> None:
@@ -94,7 +97,7 @@ class SearchFolder:
             self.generation = cast("int", self.about["generation"])
 
     def read(self, work: Callable[[], Result]) -> Result:
-        """Call ``work`` to read files of the folder, and explain errors to the user.
+        """Return the result of ``work``, which reads from the folder, and translate its errors.
 
         Raises:
             ModelError: a file cannot be read.
@@ -109,14 +112,14 @@ class SearchFolder:
             raise ModelError(f"the search in {self._path} is damaged: {error}") from None
 
     def pickled(self, name: str) -> object:
-        """Return the object that is stored in the file ``name``."""
+        """Return the object that is pickled under ``name`` in the current generation."""
         path = self._path / f"{name}-{self.generation}.pickle"
         return self.read(lambda: pickle.loads(path.read_bytes()))
 
     def level(self, number: int) -> Numbers:
-        """Return the states at the distance ``number`` from the initial ones.
+        """Return the saved states at depth ``number`` of the breadth-first search.
 
-        Each state is a row with the number of every process's local state.
+        Each row is a state, and holds the number of every process's local state.
         """
         path = self._path / f"level-{self.generation}-{number}.npy"
         return cast("Numbers", self.read(lambda: np.load(path)))
@@ -127,12 +130,12 @@ class SearchFolder:
         objects: Mapping[str, object],
         levels: Mapping[int, Numbers],
     ) -> None:
-        """Write states and other data of a search to the folder.
+        """Write a checkpoint, and delete the files of other generations.
 
         Args:
-            about: the counts of the search, and other short facts.
-            objects: further data, by the name of the file.
-            levels: the states to add, by their distance from the initial ones.
+            about: metadata for ``search.json``, such as the counts of the search.
+            objects: base name of a file -> object to pickle.
+            levels: search depth -> new states to save.
 
         Raises:
             ModelError: a value cannot be stored, or the disk is full.
@@ -154,7 +157,7 @@ class SearchFolder:
             raise ModelError(f"the search cannot be saved in {self._path}: {error}") from None
 
     def _replace(self, name: str, content: bytes) -> None:
-        """Write a file in such a way that a crash cannot leave it incomplete."""
+        """Write a file atomically, so that a crash cannot leave it incomplete."""
         new = self._path / f"{name}.new"
         with new.open("wb") as file:
             file.write(content)
@@ -166,7 +169,7 @@ class SearchFolder:
 class SavedSearch(
     SavedStates[int, int, int, Shown, int], Generic[State, Event, Message, Shown, Seen]
 ):
-    """An object that saves the states of a search in a folder, and loads them again."""
+    """A store that checkpoints the visited states of a search in a folder, and loads them again."""
 
     def __init__(
         self,
@@ -178,20 +181,19 @@ class SavedSearch(
     ) -> None:
         """Prepare to load the search from ``folder``, and to save it there.
 
-        The saved search only continues if it was saved with the same ``facts``: what the checker
-        has found out about the protocol so far, such as which attributes the properties read.
+        ``facts`` is what the checker has learnt about the protocol so far, such as the attributes
+        that properties read.  A checkpoint is resumed only if it was saved with the same facts.
         """
         self._folder, self._facts, self._budget = folder, facts, budget
         self._system, self._observer = system, observer
         self._written = 0
-        """The number of levels in the folder.  A level has all states at the same distance from the
-        initial ones."""
+        """The number of breadth-first levels that are already saved in the folder."""
         self._due = time.monotonic() + _EVERY
 
     def load(
         self, tables: Tables[int, int, int, Shown], processes: Processes[int, int, int, Shown, int]
     ) -> UnfinishedSearch[int, int, int, Shown, int] | None:
-        """Return the saved search; None if there is no search that can continue.
+        """Return the checkpointed search; None if there is none that can be resumed.
 
         Raises:
             ModelError: a file cannot be read.
@@ -232,10 +234,9 @@ class SavedSearch(
         tables: Tables[int, int, int, Shown],
         processes: Processes[int, int, int, Shown, int],
     ) -> list[Numbers]:
-        """Return for each process an array with the new number of each saved local state.
+        """Return, for each process, an array that maps saved local-state numbers to current ones.
 
-        The index in the array is the saved number.  Each search numbers local states in the order
-        in which it meets them, so the old and the new number can differ.
+        The two can differ, because each search numbers local states in order of discovery.
         """
         system, observer = self._system, self._observer
         messages = [system.number_of_message(cast("Message", it)) for it in values.messages]
@@ -263,7 +264,7 @@ class SavedSearch(
         return found
 
     def is_due(self) -> bool:
-        """Return whether enough time has passed to save the search again."""
+        """Return whether it is time for the next checkpoint."""
         return time.monotonic() >= self._due
 
     def save(
@@ -274,13 +275,12 @@ class SavedSearch(
         level: Callable[[int], Numbers],
         found: Exploration[int],
     ) -> None:
-        """Save the states that the search has reached, and what their numbers stand for.
+        """Checkpoint the visited states, with the tables that decode their numbers.
 
         Args:
             tables: the steps of the processes, and all messages.
             processes: the local states of the processes.
-            levels: the number of levels to save.  A level has all states at the same distance from
-                the initial ones.
+            levels: the number of breadth-first levels to save.
             level: returns the states of a level, given its number.
             found: the result of the search so far.
 
@@ -309,9 +309,10 @@ class SavedSearch(
 def hash_of_protocol(
     settings: str, kinds: Collection[type[Process]], functions: Collection[object]
 ) -> str:
-    """Return a hash of a protocol, by which a search notices that the protocol has changed.
+    """Hash a protocol's settings and source files, to detect changes since a checkpoint.
 
-    ``functions`` has the functions of the user, such as the properties.
+    The hashed files are those that define the process classes ``kinds`` and the user's
+    ``functions``, such as properties.
     """
     digest = sha256(settings.encode())
     for source in sorted(_sources(kinds, functions)):

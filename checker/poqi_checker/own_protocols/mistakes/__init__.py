@@ -1,1 +1,1 @@
-"""Errors and warnings about mistakes in a user's own protocol, with the file and the line."""
+"""Errors and warnings about mistakes in a user's own protocol, with file and line."""

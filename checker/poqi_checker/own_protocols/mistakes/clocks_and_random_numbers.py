@@ -1,4 +1,4 @@
-"""Warn of methods that call Python's ``random`` or ``time``: their runs cannot be repeated."""
+"""Warn about methods that use ``random`` or ``time``, which makes runs irreproducible."""
 
 from collections.abc import Collection, Iterator
 from types import FunctionType

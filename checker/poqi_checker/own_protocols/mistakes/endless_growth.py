@@ -1,6 +1,6 @@
-"""Warn of attributes and messages that grow for ever, and suggest a bound.
+"""Warn about attributes and messages that grow forever, and suggest a bound.
 
-A search never ends if a value grows for ever, because there are always new states.
+Unbounded growth makes the state space infinite, so the search never ends.
 """
 
 import re
@@ -15,18 +15,17 @@ from poqi_checker.own_protocols.steps.names_and_values_as_text import message_as
 from poqi_checker.system import LearnedError, ModelError, Outcome
 
 _PARTS, _STEPS = 7, 100
-"""The number of parts of a random run, and the number of steps in the first part.
+"""Length of the random run that detects growth: its number of parts, and the steps in the first.
 
-The second part has twice as many steps, the third part three times as many, and so on.  If the
-value of an attribute grows from part to part, the value seems to grow for ever.
+Part ``k`` has ``k * _STEPS`` steps.  A value that grows from each part to the next counts as
+unbounded.
 """
 
 
 def what_grows(system: HandlerSystem) -> Iterator[str]:
-    """Yield a warning for each attribute that seems to grow for ever.
+    """Yield a warning for each attribute that grows steadily during a random run.
 
-    If there is no such attribute, but messages seem to grow for ever, yield a warning about them.
-    The function makes a random run to find out.
+    If no attribute grows but the messages do, yield a warning about the messages instead.
     """
     random = Random(0)
     states = {one: system.initial(one)[0] for one in system.processes}
@@ -71,10 +70,10 @@ def what_grows(system: HandlerSystem) -> Iterator[str]:
 
 
 def _bound(attribute: str, first: object, last: object) -> str:
-    """Return a bound for an attribute that grows, as Python code such as ``one.count <= 2``.
+    """Suggest a bound for a growing attribute, as Python code such as ``one.count <= 2``.
 
-    The value ``first`` is within the bound.  The value ``last``, which the attribute had later, is
-    not.
+    ``first`` and ``last`` are its earliest and latest values.  The bound allows a little growth
+    beyond ``first``.
     """
     if isinstance(first, int | float) and isinstance(last, int | float):
         return f"{attribute} <= {first + 2}" if last > first else f"{attribute} >= {first - 2}"
@@ -88,7 +87,7 @@ def _grows(values: Collection[Hashable]) -> bool:
 
 
 def _size(value: object) -> int:
-    """Return the size of a value: the sum of all numbers in it and of the lengths of its parts."""
+    """Return a measure of growth: the sum of all integers and container lengths in ``value``."""
     if isinstance(value, int):
         return abs(value)
     if isinstance(value, str):

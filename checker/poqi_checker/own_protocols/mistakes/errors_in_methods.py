@@ -1,4 +1,4 @@
-"""The text of errors that a user's methods raise, with the file and the line."""
+"""Format the errors that a user's methods raise, with file and line."""
 
 import traceback
 from pathlib import Path
@@ -11,9 +11,9 @@ NO_ERROR = "no error"
 """The name of the property that every protocol has: no method of a process raises an error."""
 
 _OWN_FILES = Path(__file__).parents[1]
-"""The folder of the checker's own code that calls a user's functions.
+"""The folder of the checker code that calls a user's functions.
 
-An error message names the last line of the traceback that is not in this folder.
+Error messages cite the innermost traceback frame outside this folder.
 """
 
 
@@ -44,9 +44,6 @@ def line_of_function(code: CodeType) -> str:
 
 
 def possible_error(error: str) -> str:
-    """Return a warning that a method can raise ``error``, but that perhaps no run gets that far.
-
-    ``error`` is the text of the error.
-    """
-    # A search also tries messages in situations in which they cannot arrive.
+    """Return a warning that a method raised ``error``, but possibly in an unreachable state."""
+    # A search also tries messages in states in which they cannot arrive, hence the doubt.
     return f"{error}; it is not known whether a run gets that far"

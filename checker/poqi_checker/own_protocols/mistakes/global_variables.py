@@ -1,4 +1,4 @@
-"""Find global variables and class attributes with which processes could share memory."""
+"""Detect global variables and class attributes through which processes share memory."""
 
 from collections.abc import Collection, Hashable, Iterator, Mapping
 from contextlib import suppress
@@ -10,7 +10,7 @@ from poqi_checker.system import ModelError
 
 
 def global_values(kinds: Collection[type[Process]]) -> dict[str, Hashable]:
-    """Return the values of all global variables and class attributes that methods use, by name."""
+    """Return a frozen snapshot of the class attributes and globals that methods use, by name."""
     functions, found = list[FunctionType](), dict[str, object]()
     for kind in kinds:
         for base in kind.__mro__[: kind.__mro__.index(Process)]:

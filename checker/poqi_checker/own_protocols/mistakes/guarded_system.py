@@ -1,7 +1,7 @@
-"""Refuse mistakes in a protocol that is written as a :class:`.System`, such as lists in states.
+"""Detect mistakes in a protocol written as a :class:`.System`, such as lists in states.
 
-The search gets a number for each state, event and message.  ``1`` and ``True`` get different
-numbers, although they are equal in Python
+The wrappers here also intern states, events and messages as numbers for the search.  ``1`` and
+``True`` get different numbers, although they are equal in Python
 (:mod:`poqi_checker.own_protocols.steps.strict_equality`).
 """
 
@@ -35,12 +35,12 @@ Value = TypeVar("Value", bound=Hashable)
 
 
 def collection(found: Iterable[Value], where: Callable[[], str], thing: str) -> Collection[Value]:
-    """Check that a user's method has returned a collection, and return this collection.
+    """Check that a user's method has returned a collection, and return it.
 
     Args:
         found: the result of the method.
-        where: returns the call of the method as text for an error message, such as "initial(0)".
-        thing: the word for one element in an error message, such as "state".
+        where: returns a description of the call for error messages, such as "initial(0)".
+        thing: what to call an element in error messages, such as "state".
 
     Raises:
         ModelError: ``found`` is a single value, most likely because a comma is missing.
@@ -56,12 +56,12 @@ def collection(found: Iterable[Value], where: Callable[[], str], thing: str) -> 
 
 
 def hashable(value: Value, thing: str) -> Value:
-    """Check that ``value`` has a hash, and return ``value``.
+    """Check that ``value`` is hashable, and return it.
 
-    ``thing`` is the word for the value in an error message, such as "state".
+    ``thing`` is what to call the value in error messages, such as "state".
 
     Raises:
-        ModelError: ``value`` has no hash, such as a list.
+        ModelError: ``value`` is unhashable, like a list.
     """
     try:
         hash(value)
@@ -89,21 +89,21 @@ class _GuardedListener(Generic[State, Event]):
     def add(self, number: int, event: int) -> None:
         """Add an event under ``number``, which must be greater than all numbers so far.
 
-        ``event`` is the index of the event in the list that the constructor got.
+        ``event`` is an index into the constructor's ``events``.
         """
         self._listener.add(number, self._events[event])
 
     def heeded(self, state: int, events: range) -> Iterable[int]:
-        """Return the numbers in the range ``events``, without events known to have no effect."""
-        # The first steps are made twice to find mistakes, also those without an effect.
+        """Return the numbers in ``events``, except those known to have no effect in ``state``."""
+        # Filter nothing at first, so that the determinism check also covers ignored events.
         return self._listener.heeded(self._states[state], events) if self._is_asked() else events
 
 
 class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message, Shown]):
-    """A wrapper that checks what the methods of a user's :class:`.System` return.
+    """A wrapper that validates what the methods of a user's :class:`.System` return.
 
-    A search gets a number for each state, event and message of the system.  Each method raises a
-    :class:`ModelError` if the system breaks a rule of the interface.
+    States, events and messages are interned, so the search sees only their numbers.  Each method
+    raises :class:`ModelError` if the system violates the interface.
     """
 
     def __init__(self, system: System[State, Event, Message, Shown]) -> None:
@@ -116,15 +116,14 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         self._sent: set[int] = set()
         self._sent_by: dict[int, set[int]] = {}
         self._needing: dict[int, Event] = {}
-        """For each message: an event that can only happen after the message was sent."""
+        """Message number -> an event that needs the message, for error reports."""
         self._offered: dict[int, set[int]] = {}
-        """For each process: the messages that were passed to :meth:`events` so far."""
+        """Process -> numbers of the messages passed to :meth:`events` so far."""
         self._events_of: dict[int, set[Event]] = {}
         self._collections: dict[object, Callable[[], str]] = {}
-        """The tuples and sets of messages that the user's methods have returned.
+        """Tuple or frozenset of messages returned by a user's method -> description of that call.
 
-        Each comes with a function that returns the call of the method as text, such as
-        "needs('vote')".  An error message quotes this text.
+        The description is a function that returns text such as "needs('vote')" for error messages.
         """
         self._steps = 0
         self._happened: set[int] = set()
@@ -148,11 +147,11 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return [self._states.number(hashable(state, "state")) for state in states]
 
     def events(self, process: int, sent: Collection[int]) -> Iterable[int]:
-        """Yield every event that can happen at a process once the messages ``sent`` were sent.
+        """Yield every event that can happen at a process, given the ``sent`` messages.
 
         Raises:
-            ModelError: an event only became possible once another process had sent a message, but
-                the user's method ``needs`` does not name this message.
+            ModelError: another process's message enables an event, but the user's ``needs`` method
+                does not list that message.
         """
         system = self._system
         if process not in self._offered:
@@ -161,7 +160,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
                 hashable(event, "event") for event in system.events(process, ())
             }
         known, new = self._events_of[process], set(sent) - self._offered[process]
-        # An event need not name the messages that its own process has sent.
+        # ``needs`` may omit a process's own messages, so check only if none of these is new.
         from_others = new.isdisjoint(self._sent_by.get(process, ()))
         for event in system.events(process, tuple(self._messages.values[one] for one in sent)):
             numbered = self._events.number(hashable(event, "event"))
@@ -197,8 +196,8 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         """Return the result of an event; None or :class:`.Ignored` if the event has no effect.
 
         Raises:
-            ModelError: the system made the same step twice, with two different results.  Only the
-                first steps of a search are made twice.
+            ModelError: the step is not deterministic.  Only the first steps of a search are run
+                twice to test this.
         """
         system = self._system
         before, occurs = self._states.values[state], self._events.values[event]
@@ -225,14 +224,14 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         )
 
     def check_messages(self) -> None:
-        """Check that events do not confuse messages of different classes that are equal in Python.
+        """Check that events do not confuse messages that have different classes but compare equal.
 
-        For example, an event needs ``Prepare(0, 1)``, but only ``Commit(0, 1)`` was sent.  Python
-        considers these two named tuples equal, because their elements are equal.
+        For example, an event needs ``Prepare(0, 1)``, but only the equal named tuple ``Commit(0,
+        1)`` was sent.
 
         Raises:
-            ModelError: an event confuses two messages in this way, or a method of the user has
-                returned a single message in place of a tuple of messages.
+            ModelError: an event confuses two messages, or a user's method returned a single message
+                instead of a tuple of messages.
         """
         for message, value in enumerate(self._messages.values):
             if type(value) in (tuple, frozenset) and value in self._collections:
@@ -254,28 +253,25 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return self._system.name(process)
 
     def shown_at_first(self, process: int, state: int) -> Shown | None:
-        """Return what properties can see of a process that begins in ``state``, such as a decision.
-
-        The result is None if properties can see nothing of the process.
-        """
+        """Return what properties see of a process in its initial ``state``; None for nothing."""
         return self._system.shown_at_first(process, self._states.values[state])
 
     def is_progress(self, event: int) -> bool:
-        """Return whether ``event`` must eventually happen if it stays possible (fairness)."""
+        """Return whether ``event`` must eventually happen if it stays enabled (weak fairness)."""
         return self._system.is_progress(self._events.values[event])
 
     def occurrence(self, event: int) -> Hashable:
-        """Return a number that identifies the random choice to which ``event`` belongs.
+        """Return a number that is shared by all branches of the same nondeterministic choice.
 
-        For example, if a process tosses a coin, heads and tails are two events with the same
-        number.  Fairness demands only that one of the two events happens.
+        For example, heads and tails of a coin toss are two events with the same number.  Fairness
+        requires only one of them to happen.
         """
         return self._occurrences.number(self._system.occurrence(self._events.values[event]))
 
     def slot(self, event: int) -> Hashable:
         """Return the group to which an event belongs, such as the view of a message.
 
-        In each state, a search skips the groups that :meth:`slots` leaves out.
+        In each state, a search tries only the groups that :meth:`slots` returns.
         """
         return self._system.slot(self._events.values[event])
 
@@ -284,10 +280,10 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return self._system.slots(process, self._states.values[state])
 
     def stage(self, process: int, state: int) -> Hashable:
-        """Return the stage of the protocol that a process has reached in ``state``.
+        """Return the stage that a process has reached in ``state``, such as its view.
 
-        :meth:`step` can say that an event has no effect until the process reaches another stage.  A
-        search then does not try the event again in this stage.
+        If :meth:`step` returns :class:`.Ignored` for an event, the search skips that event until
+        the stage changes.
         """
         return self._system.stage(process, self._states.values[state])
 
@@ -298,10 +294,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         )
 
     def listener(self, process: int) -> Listener[int, int] | None:
-        """Return an object that quickly finds the events that can have an effect on a process.
-
-        The result is None if the user's system has no such object.
-        """
+        """Return a fast filter for the events that can affect a process; None if there is none."""
         its = self._system.listener(process)
         if its is None:
             return None
@@ -314,7 +307,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return self._system.in_scope(process, self._states.values[state])
 
     def alike(self) -> Alike[int] | None:
-        """Return which processes look interchangeable, for the search to test; None if none do."""
+        """Return the candidates for symmetry reduction; None if there are none."""
         its = self._system.alike()
         if its is None:
             return None
@@ -322,11 +315,11 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return Alike(its.kinds, lambda message: address(messages[message]))
 
     def number_of_message(self, message: Message) -> int:
-        """Return the number that stands for ``message`` in the search."""
+        """Return the number under which ``message`` is interned."""
         return self._messages.number(message)
 
     def number_of_state(self, state: State) -> int:
-        """Return the number that stands for ``state`` in the search."""
+        """Return the number under which ``state`` is interned."""
         return self._states.number(state)
 
     def state(self, number: int) -> State:
@@ -338,7 +331,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return tuple(self._messages.values[number] for number in numbers)
 
     def notes(self) -> Sequence[str]:
-        """Return a warning for each likely mistake in the system, once all states were searched."""
+        """Return warnings about likely mistakes in the system; call after a complete search."""
         events, messages = self._events.values, self._messages.values
         return tuple(
             self._system.remarks(
@@ -353,7 +346,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return self._events.values[number]
 
     def handled(self, happened: Mapping[ProcessDelivery[int], int]) -> Counter[str]:
-        """Return how often each kind of event happened, with 0 for kinds that never happened."""
+        """Sum the event counts in ``happened`` by handler name, with 0 for unused handlers."""
         names = self._system.handlers([self._messages.values[one] for one in sorted(self._sent)])
         found = Counter(dict.fromkeys(names, 0))
         for (process, event), times in happened.items():
@@ -381,9 +374,9 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
 
 
 class GuardedObserver(Generic[Shown, Seen]):
-    """A wrapper that checks what the methods of a user's :class:`.Observer` return.
+    """A wrapper that validates a user's :class:`.Observer`, and interns its observations.
 
-    Each method raises a :class:`ModelError` if the observer breaks a rule of the interface.
+    Each method raises :class:`ModelError` if the observer violates the interface.
     """
 
     def __init__(self, observer: Observer[Shown, Seen]) -> None:
@@ -394,24 +387,23 @@ class GuardedObserver(Generic[Shown, Seen]):
         if isinstance(observer, EverShown):
             self._in_the_end.update(observer.in_the_end)
         self._moves: set[tuple[int, int]] = set()
-        """Pairs of numbers for what the observer remembers of a process: before a step, and after
-        it.  Steps that change nothing are left out."""
+        """Changes in what the observer remembers of a process, as interned ``(before, after)``."""
 
     @property
     def properties(self) -> Sequence[str]:
-        """The names of the properties; no two may be the same."""
+        """The names of the properties, which must be unique."""
         names = tuple(self._observer.properties)
         check_names(names)
         return names
 
     def start(self) -> int:
-        """Return what the observer remembers of a process at first, as a number."""
+        """Return what the observer initially remembers of a process, as an interned number."""
         return self._seen.number(hashable(self._observer.start(), "observation"))
 
     def observe(self, seen: int, shown: Shown) -> int:
-        """Return what the observer remembers of a process after a step, as a number.
+        """Return what the observer remembers of a process after a step that shows ``shown``.
 
-        ``seen`` is what the observer remembers of the process before the step.
+        ``seen`` is what it remembered before.  Both values are interned numbers.
         """
         self._shown.number(hashable(shown, "shown value"))
         twins = self._shown.equals(shown)
@@ -428,10 +420,10 @@ class GuardedObserver(Generic[Shown, Seen]):
         return after
 
     def broken(self, seen: Sequence[int], *, stuck: bool) -> Sequence[str]:
-        """Return the names of the properties that are violated in a state of all processes.
+        """Return the names of the violated properties, given each process's observation number.
 
-        ``stuck`` is True if the run can end in this state.  Only then are properties about the end
-        of a run judged.
+        ``stuck`` is True if the run can end in this state.  Only then are the properties about the
+        end of a run checked.
         """
         names = self._observer.broken(self.decoded(seen), stuck=stuck)
         if stuck:
@@ -439,24 +431,21 @@ class GuardedObserver(Generic[Shown, Seen]):
         return names
 
     def number(self, seen: Seen) -> int:
-        """Return the number that stands for ``seen``, a value that the user's observer returned."""
+        """Return the number under which the observation ``seen`` is interned."""
         return self._seen.number(seen)
 
     def decoded(self, seen: Sequence[int]) -> list[Seen]:
-        """Return what the observer remembers of each process, given the number for each."""
+        """Return the observations that are interned under the numbers ``seen``."""
         return [self._seen.values[one] for one in seen]
 
     @property
     def in_the_end(self) -> Collection[str]:
         """The names of properties about the end of runs, such as "everybody decides"."""
-        # Only some observers say which properties these are.  Otherwise a name is missing until a
-        # run violates the property.
+        # Only ``EverShown`` declares these names.  For other observers, a name is added when its
+        # property is first violated.
         return self._in_the_end
 
     @property
     def only_grows(self) -> bool:
-        """True if the observer's memory of a process never returns to an earlier value.
-
-        This is judged by all steps so far.
-        """
+        """True if the observer's memory of a process has never reverted to an earlier value."""
         return acyclic(self._moves)

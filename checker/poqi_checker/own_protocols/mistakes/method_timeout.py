@@ -1,4 +1,4 @@
-"""Stop a user's methods that take too long, such as one with an endless loop."""
+"""Timeout for a user's methods, to stop endless loops."""
 
 import signal
 import threading
@@ -7,9 +7,9 @@ from contextlib import contextmanager
 from types import FrameType
 
 _CHECK_EVERY = 5.0
-"""The number of seconds between two checks whether a user's function is running.
+"""Seconds between two checks for a stuck call of a user's function.
 
-If two checks in a row find the same call of a function, the call is stopped.
+A call is interrupted if two consecutive checks find it running.
 """
 
 _CALLERS = tuple(
@@ -33,10 +33,10 @@ def _users_call(frame: FrameType | None) -> FrameType | None:
 
 @contextmanager
 def method_timeout() -> Iterator[None]:
-    """While the block runs, stop each call of a user's function that takes 10 seconds.
+    """Interrupt any call of a user's function in the ``with`` block after 5 to 10 seconds.
 
-    The function is stopped by a ``TimeoutError``.  There is no timeout on Windows, outside the main
-    thread, or if the program already handles the signal ``SIGALRM``.
+    The call gets a ``TimeoutError``.  There is no timeout on Windows, outside the main thread, or
+    if the program already handles ``SIGALRM``.
     """
     is_free = (
         hasattr(signal, "setitimer")  # Windows has no alarm signal.

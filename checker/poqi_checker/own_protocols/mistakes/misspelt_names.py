@@ -1,14 +1,14 @@
-"""Suggest the right name if a user has misspelt the name of an attribute or a method."""
+"""Suggest the intended name for a misspelt attribute or method."""
 
 from collections.abc import Iterable
 from difflib import get_close_matches
 
 
 def suggestion(name: str, known: Iterable[str], *, quoted: bool = True) -> str:
-    """Return the end of an error message that asks whether another name is meant.
+    """Return a suffix for an error message, such as ``"; is 'votes' meant?"``.
 
-    The result is empty if no name in ``known`` is similar to ``name``.  ``quoted`` says whether to
-    write the other name in quotes.
+    The suffix is empty if no name in ``known`` is similar to ``name``.  ``quoted`` says whether to
+    quote the suggested name.
     """
     similar = get_close_matches(name, list(known), 1)
     if not similar:

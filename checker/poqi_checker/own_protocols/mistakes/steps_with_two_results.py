@@ -1,4 +1,4 @@
-"""Report methods that do two different things when the same step is made twice."""
+"""Report nondeterministic methods, which give different results for the same step."""
 
 from collections import Counter
 from collections.abc import Hashable, Sequence
@@ -7,16 +7,16 @@ from poqi_checker.own_protocols.network.network_kinds import NetworkKind
 from poqi_checker.own_protocols.process import Packet
 
 TRIED_TWICE = 500
-"""The number of steps at the beginning of a search that the checker makes twice.
+"""Number of steps at the start of a search that are run twice, to test determinism.
 
-If the two results of a step differ, the user's protocol has a mistake, such as a random number.
+Different results reveal a mistake in the protocol, such as the use of random numbers.
 """
 
 
 def comparable_messages(sends: Sequence[Packet], network: NetworkKind) -> Hashable:
-    """Return a value that is equal for two steps that send the same messages.
+    """Return a key that is equal for two steps if they send the same messages.
 
-    The order of the messages only counts if they also arrive in this order.
+    Order matters only in the ``fifo`` network.
     """
     if not network.arrives_once:
         return frozenset(sends)
@@ -27,7 +27,7 @@ def comparable_messages(sends: Sequence[Packet], network: NetworkKind) -> Hashab
 
 
 def difference_as_text(name: str, doing: str, first: str, second: str) -> str:
-    """Return the error message for a method that ran twice and did two different things.
+    """Return the error message for a method that gave different results when run twice.
 
     Args:
         name: the name of the process, such as "voter 0".

@@ -1,7 +1,7 @@
-"""Warn of timers, messages and other parts of a protocol that never have an effect.
+"""Warn about timers, messages and other parts of a protocol that never have an effect.
 
-A part without any effect is probably a mistake of the author.  For example, a protocol that ignores
-all messages may fulfil its properties only because nothing ever happens.
+Such a part is probably a mistake.  For example, a protocol that ignores all messages may satisfy
+its properties only because nothing ever happens.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -17,7 +17,7 @@ from poqi_checker.own_protocols.steps.states_and_events import START
 from poqi_traces.text.lists_in_words import joined
 
 _MOST = 4
-"""The greatest number of kinds of messages that one warning names."""
+"""Maximum number of message kinds to list in one warning."""
 
 
 def idle_timers(
@@ -80,10 +80,9 @@ def ignored_messages(
 
 
 def unused_disk(kinds: Collection[type[Process]]) -> Iterator[str]:
-    """Yield a warning for each class that defines ``keeps`` or ``restart``.
+    """Yield a warning for each class that needlessly defines ``keeps`` or ``restart``.
 
-    Both say what happens when a process restarts after a crash.  Call this function only for a
-    protocol without crashes, in which ``keeps`` and ``restart`` have no effect.
+    Call this function only for a protocol without crashes, in which neither has an effect.
     """
     for kind in kinds:
         if kind.keeps or kind.restart is not Process.restart:
@@ -97,12 +96,10 @@ def unused_records() -> Iterator[str]:
 
 
 def container_choices(chosen: Mapping[tuple[type[Process], str], object]) -> Iterator[str]:
-    """Yield a warning for each call ``self.choose(several)`` whose only option is a container.
-
-    The user probably means ``self.choose(*several)``.
+    """Yield a warning for each ``self.choose(several)`` that should be ``self.choose(*several)``.
 
     Args:
-        chosen: for the class and the name of each method with such a call: the container.
+        chosen: ``(class, method name)`` -> the container that was passed as the only option.
     """
     for (kind, method), option in chosen.items():
         yield (

@@ -1,4 +1,4 @@
-"""Refuse processes that cannot work, such as a class whose methods have the wrong arguments."""
+"""Reject invalid process classes, such as those with wrong method signatures."""
 
 from collections.abc import Iterable
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, signature
@@ -25,7 +25,7 @@ def check_list(processes: object) -> None:
 
 
 def created_processes(processes: Iterable[type[Kind] | Kind]) -> list[Kind]:
-    """Return an object for each process; ``processes`` has classes, or objects.
+    """Return an instance for each element of ``processes``, which is a class or an instance.
 
     Raises:
         ModelError: a class is not a :class:`.Process`, or the checker cannot call its methods.
@@ -51,8 +51,8 @@ def check_methods(kind: type[Process]) -> None:
     For example, ``receive`` must have the form ``def receive(self, sender, message)``.
 
     Raises:
-        ModelError: a method has other arguments, is async, has a ``yield``, or is a timer although
-            its name is ``start``, ``restart`` or ``receive``.
+        ModelError: a method has the wrong signature, is async or is a generator; or ``start``,
+            ``restart`` or ``receive`` is marked as a timer.
     """
     for name in dict.fromkeys((*_ARGUMENTS, *timer_methods(kind))):
         method = getattr(kind, name, None)

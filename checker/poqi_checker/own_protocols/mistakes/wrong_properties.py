@@ -1,7 +1,7 @@
-"""Find mistakes in properties, such as a missing ``return`` or a value that never changes.
+"""Detect mistakes in properties, such as a missing ``return`` or a constant attribute.
 
-A property that cannot work, such as a function without a ``return``, is refused.  A property that
-says little about the protocol gets a warning: for example, it is already true in the beginning.
+A broken property, such as a function without a ``return``, is rejected.  A vacuous one, such as a
+goal that is already true initially, gets a warning.
 """
 
 import dis
@@ -17,30 +17,30 @@ from poqi_checker.own_protocols.steps.names_and_values_as_text import value_as_t
 from poqi_checker.system import Event, Message, ModelError, Shown, State, System
 
 _BEGINNINGS = 100
-"""The greatest number of initial states that :func:`holds_at_first` tests."""
+"""Maximum number of initial states that :func:`holds_at_first` tests."""
 
 NOTHING_RECORDED = "no process records anything"
-"""The remark on a rule for recorded events if no process has recorded any."""
+"""Reason why a ``history`` rule holds vacuously: no event was ever recorded."""
 
 TRUE_AT_FIRST = "it is true in the beginning"
-"""The remark on a property ``in_the_end`` that is already true in every initial state."""
+"""Reason why an ``in_the_end`` property holds trivially: it is true in every initial state."""
 
 CAUSE_NEVER_TRUE = "what it begins with never occurs"
-"""The remark on a property ``leads_to`` whose first condition is never true."""
+"""Reason why a ``leads_to`` property holds vacuously: its cause is never true."""
 
 
 def check_conditions(argument: str, given: object) -> None:
-    """Check an argument of :class:`.Protocol` that defines properties, such as ``never``.
+    """Validate an argument of :class:`.Protocol` that defines properties, such as ``never``.
 
-    The argument must be a dictionary that maps the name of each property to a function.  Only the
-    argument ``leads_to`` differs: it maps each name to a pair of functions.
+    The argument must map each property name to a function, or for ``leads_to`` to a pair of
+    functions.
 
     Args:
         argument: the name of the argument.
-        given: the value of the argument; None if the user has left it out.
+        given: its value; None if it was omitted.
 
     Raises:
-        ModelError: ``given`` has another form, or one of its functions always returns None.
+        ModelError: ``given`` has the wrong form, or one of its functions always returns None.
     """
     pairs = argument == "leads_to"
     form = '{"a name": (function, function)}' if pairs else '{"a name": function}'
@@ -57,7 +57,7 @@ def check_conditions(argument: str, given: object) -> None:
 def check_return(name: str, function: object) -> None:
     """Check that a user's function can return something other than None.
 
-    ``name`` says in the error message what the function is, such as "the property 'a leader'".
+    ``name`` describes the function in the error message, such as "the property 'a leader'".
 
     Raises:
         ModelError: the function always returns None, most likely because a ``return`` is missing.
@@ -89,7 +89,7 @@ def check_names(names: Sequence[str]) -> None:
 
 
 def missing_properties(names: Collection[str]) -> Iterator[str]:
-    """Yield a warning if ``names``, the names of all properties, is empty."""
+    """Yield a warning if the protocol has no properties, that is, if ``names`` is empty."""
     if not names:
         yield (
             "the protocol has no properties to check; add some with never, in_the_end, "
@@ -100,7 +100,7 @@ def missing_properties(names: Collection[str]) -> Iterator[str]:
 def true_at_first(never: Collection[str], violated_at_once: Collection[str]) -> Iterator[str]:
     """Yield a warning for each condition in ``never`` that is true before the first step.
 
-    The user probably means that the condition must always be true.
+    The user has probably written an invariant instead of its negation.
     """
     for name in violated_at_once:
         if name in never:
@@ -122,7 +122,7 @@ def constant_attributes(tracker: AttributeTracker) -> Iterator[str]:
 def holds_at_first(
     system: System[State, Event, Message, Shown], holds: Callable[[Sequence[Shown | None]], bool]
 ) -> bool:
-    """Return whether a condition is true in every initial state."""
+    """Return whether ``holds`` is true in all initial states, testing at most ``_BEGINNINGS``."""
     beginnings = product(
         *(
             [system.shown_at_first(one, state) for state in system.initial(one)]

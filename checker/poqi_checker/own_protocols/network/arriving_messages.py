@@ -1,7 +1,7 @@
-"""Find the messages that can arrive at a process, including those of liars.
+"""Enumerate the messages that can arrive at a process, including those of liars.
 
-By default, a message that was sent can arrive at any later time, again and again.  It cannot be
-delayed for ever while its arrival would have an effect (fairness).
+By default, a sent message can arrive at any later time, any number of times.  Fairness rules out
+delaying it forever while its arrival would have an effect.
 """
 
 from collections.abc import Collection, Hashable, Iterator
@@ -12,7 +12,7 @@ from poqi_checker.own_protocols.steps.states_and_events import ProcessEvent
 
 
 class MessageNetwork:
-    """The network between the processes, which finds the messages that can arrive at a process.
+    """The network between the processes, which determines the messages that can arrive.
 
     Attributes:
         lying: the numbers of the processes that lie.
@@ -32,8 +32,8 @@ class MessageNetwork:
     def arrivals(self, process: int, sent: Collection[Packet]) -> Iterator[ProcessEvent]:
         """Yield an event for each message that can arrive at ``process`` or be lost on the way.
 
-        ``sent`` has the messages in the network.  Messages of lying processes can always arrive,
-        and need not be in ``sent``.
+        ``sent`` contains the messages in the network.  Lies can always arrive, and need not be in
+        ``sent``.
         """
         for packet in sent:
             if process in packet.to:

@@ -17,7 +17,7 @@ from poqi_checker.own_protocols.steps.method_calls import HandlerSystem
 from poqi_checker.own_protocols.steps.strict_equality import StrictNumbering
 
 _RUNS, _STEPS = 10, 200
-"""The number of random runs in :func:`sent_at_random`, and of the steps in each run."""
+"""The number of random runs in :func:`sent_at_random`, and the maximum steps per run."""
 
 
 class Lies:
@@ -35,7 +35,7 @@ class Lies:
         return tuple(self._said.values)
 
     def learn(self, packets: Iterable[Packet]) -> None:
-        """Add messages that were sent in some run, so that a lying process can send them."""
+        """Add messages that were sent in some run, so that liars can send them too."""
         for packet in packets:
             self._said.number(packet.message)
 
@@ -45,7 +45,7 @@ def sent_at_random(
 ) -> Collection[Packet]:
     """Return the messages that processes send in a few random runs.
 
-    ``rules`` is None if a state has neither messages in transit nor a history of recorded events.
+    ``rules`` is None if states include neither messages in transit nor a history.
     """
     guarded, observer = GuardedSystem(system), ConditionObserver[Process](tracker, {})
     if rules is not None:

@@ -1,8 +1,8 @@
-"""The networks to choose from: how messages arrive, and how many can be in transit at once.
+"""Network models (``repeats``, ``once``, ``fifo``): ordering, loss, and channel capacity.
 
-In the default network, a message that was sent can arrive at any later time, again and again.  In
-all other networks, a state includes a list of the messages in transit.  This module says how each
-step changes the list.
+In the default network, a sent message can arrive at any later time, any number of times.  In all
+other networks, a state includes the messages in transit; this module defines how a step changes
+them.
 """
 
 from collections.abc import Iterable, Iterator
@@ -16,9 +16,9 @@ class MessageCopy(NamedTuple):
     """A message in transit to one of its recipients.
 
     Attributes:
-        sender: the number of the process that sent it.
-        recipient: the number of the process to which it is sent.
-        message: the number that stands for the message.
+        sender: the number of the sending process.
+        recipient: the number of the receiving process.
+        message: the number under which the message is interned.
     """
 
     sender: int
@@ -27,10 +27,9 @@ class MessageCopy(NamedTuple):
 
 
 Transit: TypeAlias = tuple[MessageCopy, ...]
-"""A list of messages in transit, sorted by sender and recipient.
+"""The messages in transit, sorted by sender and recipient.
 
-If messages arrive in the order in which they were sent, the list keeps this order between any two
-processes.
+In the ``fifo`` network, the messages from one process to another stay in the order of sending.
 """
 
 NETWORKS = {
@@ -38,20 +37,20 @@ NETWORKS = {
     "once": "once, late and in any order",
     "fifo": "once, late and in the order in which they were sent",
 }
-"""The networks that a user can choose, by name, each with a text that says how messages arrive."""
+"""Network name -> description of how messages arrive."""
 
 CAPACITY = 4
-"""The default for the greatest number of messages in transit from one process to another."""
+"""Default for the maximum number of messages in transit from one process to another."""
 
 
 @dataclass(frozen=True)
 class NetworkKind:
-    """How messages travel between processes.
+    """A network model: the ordering, duplication and loss of messages.
 
     Attributes:
         name: one of :data:`NETWORKS`.
-        capacity: the greatest number of messages in transit from one process to another.  The
-            search does not follow runs with more.  There is no limit if ``name`` is "repeats".
+        capacity: the maximum number of messages in transit from one process to another.  Runs that
+            exceed it are not explored further.  Ignored if ``name`` is "repeats".
     """
 
     name: str = "repeats"
@@ -67,8 +66,7 @@ class NetworkKind:
     def is_default(self) -> bool:
         """True for the default network: messages arrive repeatedly, and none is lost.
 
-        A search then needs no list of the messages in transit, because every message that was sent
-        can always arrive.
+        A search then need not track messages in transit, since a sent message can always arrive.
         """
         return not (self.arrives_once or self.loses)
 
@@ -89,7 +87,7 @@ class NetworkKind:
             if len(new) == len(known):
                 return transit
             on_the_way = [*new]
-        # Sorting keeps the order between two processes, and no other order matters.
+        # The stable sort preserves FIFO order per channel; no other order matters.
         return tuple(sorted(on_the_way, key=lambda one: one[:2] if self.name == "fifo" else one))
 
     def deliverable(self, transit: Transit) -> Iterator[MessageCopy]:
@@ -115,9 +113,9 @@ class NetworkKind:
 
 
 def chosen_network(name: str, capacity: int, *, loses: bool) -> NetworkKind:
-    """Return the network that a user has chosen for a protocol.
+    """Validate a user's network settings, and return them as a :class:`NetworkKind`.
 
-    ``capacity`` is the greatest number of messages in transit from one process to another.
+    ``capacity`` is the maximum number of messages in transit from one process to another.
 
     Raises:
         ModelError: there is no such network, or ``capacity`` is too small.
@@ -133,10 +131,7 @@ def chosen_network(name: str, capacity: int, *, loses: bool) -> NetworkKind:
 
 
 def too_many_in_transit(capacity: int) -> str:
-    """Return a warning that more than ``capacity`` messages were in transit between two processes.
-
-    The search does not follow such runs.
-    """
+    """Return the warning that some run was cut off because a channel exceeded ``capacity``."""
     return (
         f"in some run there is no room for {capacity + 1} messages from one process to another; "
         "let the process wait for an answer before it sends more, or set capacity=..."

@@ -1,11 +1,11 @@
-"""The steps of a protocol if messages arrive only once or get lost, or if it has ``history``.
+"""State space for protocols with ``history``, or whose messages arrive once or get lost.
 
-A state of all processes is a tuple of numbers.  There is one number for each process, which stands
-for its attributes and for the messages in transit to it.  So the next steps of a process depend on
-a single number, and are computed once for each number.
+A global state is a tuple of interned numbers.  Each process has one number, which encodes its
+attributes and the messages in transit to it.  The steps of a process thus depend on a single
+number, and are computed once per number.
 
-The last number in the tuple stands for the history: what the user's rules in
-``Protocol(history=...)`` remember of the events that processes have recorded.
+The last number encodes the history: what the rules in ``Protocol(history=...)`` remember of the
+recorded events.
 """
 
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
@@ -37,15 +37,15 @@ GuardedProcesses: TypeAlias = GuardedSystem[ProcessState, ProcessEvent, Packet, 
 Result = TypeVar("Result")
 
 _HISTORY = -1
-"""The index of the history of recorded events in the tuple for a state of all processes."""
+"""Index of the history of recorded events in a global state tuple."""
 
 
 class _LocalState(NamedTuple):
     """The state of a single process and its inbox.
 
     Attributes:
-        state: the number that stands for the state of the process.
-        seen: the number that stands for those attributes of the process that properties read.
+        state: the interned number of the process's state.
+        seen: the interned number of its observation: the attributes that properties read.
         inbox: the messages in transit to the process.
     """
 
@@ -55,7 +55,7 @@ class _LocalState(NamedTuple):
 
 
 class _Cache(dict[int, Result]):
-    """A cache for the results of a function: a dictionary that computes a missing result itself."""
+    """A dictionary that memoizes a function, by computing missing entries on access."""
 
     def __init__(self, function: Callable[[int], Result]) -> None:
         super().__init__()
@@ -67,11 +67,10 @@ class _Cache(dict[int, Result]):
 
 
 Change: TypeAlias = _Cache[int]
-"""A dictionary from old to new numbers, which says how a step changes one number in a state.
+"""A lazily computed map ``old number -> new number`` for one component of a global state.
 
-A state has a number for each process, which also stands for the messages in transit to the process.
-For example, if process 0 sends a message to process 1, the number for process 1 changes.  The
-dictionary computes each new number when it is first needed.
+Each process's component also encodes the messages in transit to it.  So a step that sends a message
+to process 1 applies a ``Change`` to the component of process 1.
 """
 
 
@@ -79,13 +78,13 @@ class _Effect(NamedTuple):
     """The result of an event at a process.
 
     Attributes:
-        occurrence: a number that identifies the random choice to which the event belongs.  For
-            example, heads and tails of a coin are two events with the same ``occurrence``.
-        progress: whether fairness demands one of the events with this ``occurrence``, as long as
-            they stay possible.
-        state: the number that stands for the state of the process after the event.
-        seen: the number that stands for those attributes that properties read, after the event.
-        sends: the messages that the process sends, by the index of the recipient.
+        occurrence: a number shared by all branches of one nondeterministic choice, such as heads
+            and tails of a coin toss.
+        progress: whether weak fairness applies to this ``occurrence``.
+        state: the interned number of the process's state after the event.
+        seen: the interned number of its observation (the attributes that properties read) after the
+            event.
+        sends: recipient index -> messages sent to that recipient.
         records: the events that the process records in the history.
     """
 
@@ -100,20 +99,18 @@ class _Effect(NamedTuple):
 
 
 class _Step(NamedTuple):
-    """A possible step of a process, and how the step changes a state of all processes.
+    """An enabled step of a process, and its effect on the global state.
 
-    A state of all processes is a tuple of numbers: one for each process, and one for the history.
+    A global state is a tuple of interned numbers: one per process, and one for the history.
 
     Attributes:
-        occurrence: a number that identifies the random choice to which the event belongs.  For
-            example, heads and tails of a coin are two events with the same ``occurrence``.
-        progress: whether fairness demands one of the events with this ``occurrence``, as long as
-            they stay possible.
-        target: the number that stands for the process after the step.
-        others: how the step changes the rest of the tuple.  Each element has the index of a number,
-            and a dictionary from the old number to the new one.
-        seen: the number that stands for the attributes of the process after the step, to check
-            ``Protocol(refines=...)``; None if the step needs no such check.
+        occurrence: a number shared by all branches of one nondeterministic choice, such as heads
+            and tails of a coin toss.
+        progress: whether weak fairness applies to this ``occurrence``.
+        target: the number of the process's :class:`_LocalState` after the step.
+        others: the updates to the rest of the tuple, as ``(index, old number -> new number)``.
+        seen: the number of the process's observation after the step, for the refinement check; None
+            if the step needs no check.
     """
 
     process: int
@@ -126,20 +123,20 @@ class _Step(NamedTuple):
 
 
 class PropertyNames(NamedTuple):
-    """The names of all properties, in an object that can take the place of an observer.
+    """A stand-in for an observer that provides only the property names.
 
-    :class:`.Search` reads only the attribute ``properties`` of an observer.
+    :class:`.Search` reads nothing else from its observer.
     """
 
     properties: Sequence[str]
 
 
 class StatesWithTransit(JudgedStateSpace[int]):
-    """The possible steps of a protocol whose states include messages in transit or a history.
+    """The state space of a protocol whose states include messages in transit or a history.
 
-    A state of all processes is called ``world``.  It is a tuple with a number for each process,
-    which stands for the process and for the messages in transit to it.  The last number stands for
-    the history: what the user's rules remember of the events that processes have recorded.
+    A global state, called ``world``, is a tuple of interned numbers.  Each process has one, which
+    encodes its state and the messages in transit to it.  The last number encodes the history: what
+    the user's rules remember of the recorded events.
 
     Attributes:
         sent: the numbers of the messages that were sent in some run.
@@ -162,27 +159,22 @@ class StatesWithTransit(JudgedStateSpace[int]):
         self.sent: set[int] = set()
         self.has_records = False
         self._timers: dict[int, list[int]] = {}
-        """For the index of each process: the events that need no message, such as a timeout."""
+        """Process index -> events that need no message, such as timers."""
         self._effects: dict[tuple[int, int, int, MessageCopy | None], list[_Effect]] = {}
         """A cache for :meth:`_effects_of`, by its arguments."""
         self._changes: dict[tuple[int, Hashable], Change] = {}
-        """Dictionaries that say how a step changes one number in a state.
+        """Cache of :data:`Change` maps, by ``(index in the global state, cause of the change)``.
 
-        Each key is a pair: the index of the number, and the cause of the change.  The cause is
-        either new messages to a process, or events that a process records.
+        The cause is either the messages sent to a process, or the events that a process records.
         """
         self._steps = [self._steps_at(index) for index in range(len(self._processes))]
-        """For each process: its possible steps, by the number of its :class:`_LocalState`."""
+        """For each process: :class:`_LocalState` number -> enabled steps."""
         self._full: set[tuple[int, int]] = set()
-        """The states in which too many messages are in transit to a process.
-
-        Each is a pair: the index of the process, and the number of its :class:`_LocalState`.
-        """
+        """Local states whose inbox exceeds the capacity, as ``(process index, state number)``."""
         self._outside: set[tuple[int, int]] = set()
-        """The states in which a process is outside the bounds of the search.
+        """Local states outside the bounds of the search, as ``(process index, state number)``.
 
-        The bounds are those that the user has set, and the greatest number of messages in transit.
-        Each state is a pair: the index of the process, and the number of its :class:`_LocalState`.
+        The bounds are the user's ``within`` function and the channel capacity.
         """
         self._refinement_checks: dict[tuple[int, tuple[int, ...], tuple[int, ...]], int] = {}
         """A cache for :meth:`_check_refinement`, by its arguments."""
@@ -191,10 +183,9 @@ class StatesWithTransit(JudgedStateSpace[int]):
 
     @property
     def observer(self) -> PropertyNames:
-        """An object with the names of all properties, for :class:`.Search`.
+        """A stand-in observer with the names of all properties, for :class:`.Search`.
 
-        If there are no properties, the object has one empty name.  Without any name, the search
-        would end at once.
+        Without properties it has one empty name, because the search would otherwise end at once.
         """
         return PropertyNames([*self._observer.properties, *self._rules.names] or [""])
 
@@ -235,10 +226,9 @@ class StatesWithTransit(JudgedStateSpace[int]):
     def _effects_of(
         self, index: int, state: int, seen: int, copy: MessageCopy | None
     ) -> list[_Effect]:
-        """Return the results of all events at a process in which the message ``copy`` takes part.
+        """Return the effects on a process of receiving or losing the message ``copy``.
 
-        The message arrives or is lost.  If ``copy`` is None, return the results of all events that
-        need no message, such as a timeout.
+        If ``copy`` is None, return the effects of the events that need no message, such as timers.
         """
         key = index, state, seen, copy
         if key not in self._effects:
@@ -282,10 +272,7 @@ class StatesWithTransit(JudgedStateSpace[int]):
         )
 
     def _recording(self, process: int, events: tuple[Event, ...]) -> Change:
-        """Return how the history changes when ``process`` records ``events``.
-
-        The result maps the number that stands for the old history to the number for the new one.
-        """
+        """Return the map from old to new history numbers when ``process`` records ``events``."""
 
         def after(history: int) -> int:
             told = self._rules.history_after(self._histories.values[history], process, events)
@@ -294,10 +281,9 @@ class StatesWithTransit(JudgedStateSpace[int]):
         return self._changes.setdefault((_HISTORY, (process, events)), _Cache(after))
 
     def _arriving(self, index: int, copies: tuple[MessageCopy, ...]) -> Change:
-        """Return how the state of a process changes when ``copies`` are sent to the process.
+        """Return the map that adds the messages ``copies`` to the inbox of process ``index``.
 
-        The result maps the number of the old :class:`_LocalState` to the number of the new one,
-        which has more messages in transit.
+        The map takes the old :class:`_LocalState` number to the new one.
         """
 
         def after(local: int) -> int:
@@ -347,10 +333,7 @@ class StatesWithTransit(JudgedStateSpace[int]):
         return [step for index, its in enumerate(self._steps) for step in its[world[index]]]
 
     def _following(self, world: Vector) -> list[Vector]:
-        """Return the state after each step that is possible in the state ``world``.
-
-        The states have the same order as the steps that :meth:`_possible` returns.
-        """
+        """Return the successors of ``world``, in the order of the steps from :meth:`_possible`."""
         worlds, observed = list[Vector](), tuple[int, ...]()
         for index, _, _, _, target, others, seen in self._possible(world):
             after = [*world]
@@ -367,11 +350,10 @@ class StatesWithTransit(JudgedStateSpace[int]):
     def _check_refinement(
         self, history: int, before: tuple[int, ...], after: tuple[int, ...]
     ) -> int:
-        """Return ``history``, with a mark if a step violates ``Protocol(refines=...)``.
+        """Return ``history``, marked as violating if a step breaks ``Protocol(refines=...)``.
 
-        ``history`` and the result are numbers that stand for a :class:`.HistoryState`.  ``before``
-        and ``after`` have a number for each process, which stands for those attributes that
-        properties read.
+        ``history`` and the result are interned :class:`.HistoryState` numbers.  ``before`` and
+        ``after`` contain each process's observation number before and after the step.
         """
         key = history, before, after
         if key not in self._refinement_checks:
@@ -383,11 +365,10 @@ class StatesWithTransit(JudgedStateSpace[int]):
         return self._refinement_checks[key]
 
     def moves(self, world: Vector) -> list[Move]:
-        """Return every step that is possible in the state ``world``, even if it has no effect.
+        """Return every enabled step in ``world``, including steps without effect.
 
-        :attr:`.Move.progress` is True for the steps that fairness demands.  If one option of a
-        random choice has no effect, ``progress`` is False for all options of this choice.  The
-        reason is that a fair run can choose the option without effect every time.
+        :attr:`.Move.progress` is True for the steps that fairness requires.  It is False for all
+        branches of a choice if one branch has no effect, since a fair run can always take that one.
         """
         steps, worlds = self._possible(world), self._following(world)
         idle = {
@@ -407,9 +388,9 @@ class StatesWithTransit(JudgedStateSpace[int]):
         ]
 
     def successors(self, world: Vector, events: int) -> Successors[Vector]:
-        """Return the states that can follow the state ``world`` after one step.
+        """Return the successors of ``world`` that take at most ``events`` events to reach.
 
-        Here each step is a single event, so the result is empty if ``events`` is 0.
+        Every step here is one event, so the result is empty if ``events`` is 0.
         """
         if not events:
             return Successors((), more=True)
@@ -421,15 +402,15 @@ class StatesWithTransit(JudgedStateSpace[int]):
     def violations(
         self, world: Vector, cost: int, bounds: Mapping[str, int]
     ) -> Iterator[tuple[str, int]]:
-        """Yield the names of the properties that the state ``world`` violates, each with ``cost``.
+        """Yield ``(property name, cost)`` for each property that ``world`` violates.
 
-        ``cost`` is the least number of events that lead to the state.
+        ``cost`` is the minimum number of events that lead to ``world``.
         """
         for name in self.broken(world).always:
             yield name, cost
 
     def broken(self, world: Vector) -> BrokenProperties:
-        """Return the properties that are violated in ``world``, a state of all processes."""
+        """Return the properties that are violated in the global state ``world``."""
         key = *self.seen(world), world[_HISTORY]
         if key not in self._judgements:
             names = self._observer.broken(key[:-1], stuck=False)
@@ -438,7 +419,7 @@ class StatesWithTransit(JudgedStateSpace[int]):
         return self._judgements[key]
 
     def seen(self, world: Sequence[int]) -> list[int]:
-        """Return for each process an ID of its attributes in the state ``world``."""
+        """Return, for each process, the interned number of the attributes that properties read."""
         return [
             one.values[local].seen for one, local in zip(self._local_states, world, strict=False)
         ]
@@ -446,7 +427,7 @@ class StatesWithTransit(JudgedStateSpace[int]):
     def in_scope(self, world: Vector) -> bool:
         """Return whether the state ``world`` is within the bounds of the search."""
         for its_steps, local in zip(self._steps, world, strict=False):
-            # Looking up the steps of a process also notes whether it is outside the bounds.
+            # The lookup has a side effect: it adds an out-of-bounds state to ``_outside``.
             its_steps[local]
         return self._outside.isdisjoint(enumerate(world[:_HISTORY]))
 
@@ -456,21 +437,21 @@ class StatesWithTransit(JudgedStateSpace[int]):
             yield too_many_in_transit(self._rules.network.capacity)
 
     def delivery(self, index: int, event: int) -> ProcessDelivery[int]:
-        """Return an event, given its number and the index of the process at which it occurs."""
+        """Return the event numbered ``event`` as a delivery to the process at ``index``."""
         return ProcessDelivery(self._processes[index], event)
 
     def states(self, world: Vector) -> list[int]:
-        """Return the number that stands for each process's state in the global state ``world``."""
+        """Return the interned number of each process's state in the global state ``world``."""
         return [
             one.values[local].state for one, local in zip(self._local_states, world, strict=False)
         ]
 
     def initial_states(self, world: Vector) -> Sequence[int]:
-        """Return the number that stands for each process's state in the initial state ``world``."""
+        """Return the interned number of each process's state in the initial state ``world``."""
         return self.states(world)
 
     def run(self, worlds: Sequence[Vector], violated: str = "") -> list[ProcessDelivery[int]]:
-        """Return an event for each step of a run, given the states ``worlds`` of the run."""
+        """Return the events that lead along the path of global states ``worlds``."""
         found = []
         for one, after in pairwise(worlds):
             step = self._possible(one)[self._following(one).index(after)]
@@ -479,11 +460,11 @@ class StatesWithTransit(JudgedStateSpace[int]):
 
 
 class TransitAndHistory(NamedTuple):
-    """The messages in transit in a single run, and what the checker has to remember of the run.
+    """The messages in transit and the history at one point of a single run.
 
     Attributes:
-        history: what the checker remembers of the earlier steps, to judge properties such as
-            "a term never falls".
+        history: what the rules remember of earlier steps, for properties such as "a term never
+            decreases".
     """
 
     rules: TransitAndHistoryRules
@@ -500,9 +481,7 @@ class TransitAndHistory(NamedTuple):
     ) -> "TransitAndHistory | None":
         """Return the messages in transit and the history after a step of a process.
 
-        The result is None if the step is not possible, because its message cannot arrive now.
-
-        ``number`` returns the number that stands for a message.
+        Return None if the step's message cannot arrive now.  ``number`` interns a message.
         """
         (process, event), (rules, transit, history) = delivery, self
         if event.packet is not None and not event.lie:
@@ -523,15 +502,12 @@ class TransitAndHistory(NamedTuple):
 
     @property
     def waiting(self) -> Collection[int]:
-        """The numbers that stand for the messages in transit, without repetitions."""
+        """The distinct interned numbers of the messages in transit."""
         return list(dict.fromkeys(copy.message for copy in self.transit))
 
     @property
     def broken(self) -> Sequence[str]:
-        """The names of the properties in ``history`` or ``refines`` that the run has violated.
-
-        ``history`` and ``refines`` are arguments of :class:`.Protocol`.
-        """
+        """The names of the ``history`` and ``refines`` properties that the run has violated."""
         return self.rules.broken(self.history)
 
     def states(
@@ -539,5 +515,5 @@ class TransitAndHistory(NamedTuple):
         system: GuardedSystem[ProcessState, ProcessEvent, Packet, Seen],
         observer: GuardedObserver[Seen, Seen | None],
     ) -> StatesWithTransit:
-        """Return an object that finds the possible steps in each state of all processes."""
+        """Return the state space of ``system`` under these rules for messages and history."""
         return StatesWithTransit(system, observer, self.rules, observer.decoded)

@@ -1,8 +1,7 @@
-"""Find out quickly which messages a process ignores, so that a search can skip them.
+"""Quickly detect the messages that a process ignores, so that a search can skip them.
 
-A complete step creates a process object from the stored state, lets it receive one message, and
-stores the new state.  Here a single object receives one message after another, until a message has
-an effect.
+A full step builds a process object from the stored state, delivers one message, and freezes the new
+state.  Here a single object is reused for message after message, until one has an effect.
 """
 
 from bisect import bisect_left
@@ -19,7 +18,7 @@ from poqi_checker.own_protocols.steps.states_and_events import ProcessEvent, Pro
 from poqi_checker.own_protocols.steps.strict_equality import same_types
 
 _CONTAINERS: tuple[type, ...] = (list, set, deque, dict, defaultdict, type({}.values()))
-"""The classes of containers.  A container has changed if it holds other objects than before."""
+"""Container types whose changes are detected by comparing their elements by identity."""
 
 
 def _parts(values: Iterable[object]) -> Iterator[object]:
@@ -44,16 +43,15 @@ class MessageListener:
     def __init__(self, create: Callable[[Memory], tuple[Process, Turn]], results: int) -> None:
         """Create a filter without any events; :meth:`add` adds the events of a process.
 
-        ``results`` is the number of events that stand for the arrival of one message.  There are
-        several if methods make random choices: each possible result is an event of its own.
+        ``results`` is the number of events per message arrival: one for each possible result of a
+        method that calls ``choose``.
         """
         self._create, self._results = create, results
         self._others: list[int] = []
         """The numbers of all events except the arrivals of messages."""
         self._numbers: list[int] = []
         self._messages: list[tuple[int, int, Hashable, bool]] = []
-        """For each message: the number of the event in which it arrives, the sender, the message,
-        and True if the message is mutable, such as a list."""
+        """For each message: ``(number of its arrival event, sender, message, is mutable)``."""
 
     def add(self, number: int, event: ProcessEvent) -> None:
         """Add an event under ``number``, which must be greater than all numbers so far."""
@@ -66,17 +64,15 @@ class MessageListener:
             self._messages.append((number, packet.sender, packet.message, changes))
 
     def heeded(self, state: ProcessState, events: range) -> Iterator[int]:
-        """Yield the numbers of the events that can have an effect on the process in ``state``.
+        """Yield the numbers in ``events`` of the events that can affect the process in ``state``.
 
-        ``events`` is the range of numbers to choose from.  Only the arrivals of messages are
-        tested.  All other events, such as timers, are always in the result.
+        Only message arrivals are filtered; timers and other events are always included.
         """
         first, end = (bisect_left(self._others, one) for one in (events.start, events.stop))
         yield from self._others[first:end]
         first, end = (bisect_left(self._numbers, one) for one in (events.start, events.stop))
         messages = iter(self._messages[first:end])
-        # Most messages have no effect, so the process object can receive the next one, too.  Only a
-        # message with an effect makes a new object necessary.
+        # Most messages have no effect, so the process object is reused until one does.
         while (number := self._next(messages, *self._create(state.memory))) is not None:
             yield from range(number, number + self._results)
 
@@ -86,8 +82,7 @@ class MessageListener:
     ) -> int | None:
         """Deliver ``messages`` to the process ``one`` until a message has an effect.
 
-        Return the number of the event in which this message arrives; None if no message has an
-        effect.
+        Return the number of that message's arrival event; None if no message has an effect.
         """
         receive = getattr(one, "receive", None)
         if receive is None:
@@ -101,7 +96,7 @@ class MessageListener:
             for part in parts
             if type(part) in _CONTAINERS and isinstance(part, Collection)
         ]
-        # Objects of other classes may have changed inside, so their frozen values are compared.
+        # Other objects may be mutated in place, so their frozen values are compared.
         others = [
             (part, was)
             for part in parts
@@ -123,6 +118,6 @@ class MessageListener:
                     now = freeze(part, in_order=True)
                     if now != was or not same_types(now, was):
                         return number
-        except Exception:  # The step itself reports the error.
+        except Exception:  # The full step will report the error.
             return number
         return None

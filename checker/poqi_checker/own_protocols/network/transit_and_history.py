@@ -1,7 +1,7 @@
-"""The part of a state that belongs to no single process: messages in transit and recorded events.
+"""The state that belongs to no single process: messages in transit and recorded events.
 
-A search needs this part if messages arrive only once or can be lost, or if the user has given the
-arguments ``history`` or ``refines`` to :class:`.Protocol`.
+A search needs this state if messages arrive only once or can be lost, or if the :class:`.Protocol`
+has ``history`` or ``refines``.
 """
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
@@ -15,13 +15,11 @@ from poqi_checker.own_protocols.properties.refinement import Refinement
 
 
 class HistoryState(NamedTuple):
-    """The past of a run, as far as the arguments ``history`` and ``refines`` of a protocol need it.
+    """What the ``history`` and ``refines`` properties need to remember about a run so far.
 
     Attributes:
-        histories: for each rule in ``history``, what it remembers of the recorded events, such as
-            the last term of each server.
-        departs: True if the processes did something that the simpler process in ``refines`` cannot
-            do.
+        histories: the state of each ``history`` rule, such as the last term of each server.
+        departs: True if the run did something that the abstract process in ``refines`` cannot do.
     """
 
     histories: tuple[Hashable, ...] = ()
@@ -38,20 +36,16 @@ class TransitAndHistoryRules:
         receiving: Collection[int],
         refinement: Refinement[Process] | None = None,
     ) -> None:
-        """Create the rules for the messages in transit and the recorded events of a protocol.
+        """Create the rules.
 
-        ``receiving`` has the numbers of the processes that do not lie.  Messages to liars are
-        dropped.
+        ``receiving`` contains the numbers of the honest processes; messages to liars are dropped.
         """
         self.network, self.histories, self._receiving = network, histories, receiving
         self.refinement = refinement
 
     @property
     def names(self) -> Sequence[str]:
-        """The names of the properties in ``history`` and ``refines``, two arguments of a protocol.
-
-        The name for ``refines`` comes last.
-        """
+        """The names of the protocol's ``history`` properties, followed by that of ``refines``."""
         refinement = self.refinement
         refined = [] if refinement is None else [refinement.abstraction.name]
         return [*self.histories.rules, *refined]
@@ -70,10 +64,9 @@ class TransitAndHistoryRules:
         return HistoryState(self.histories.start(), departs)
 
     def copies(self, packets: Iterable[tuple[int, Packet]]) -> tuple[MessageCopy, ...]:
-        """Return a separate message in transit for each recipient of the messages in ``packets``.
+        """Expand ``packets`` into one message in transit for each honest recipient.
 
-        For example, a message to three processes becomes three messages in transit.  Each element
-        of ``packets`` is a pair: the number that stands for a message, and the message.
+        Each element of ``packets`` is ``(interned number of the packet, packet)``.
         """
         return tuple(
             MessageCopy(packet.sender, recipient, number)
@@ -92,9 +85,9 @@ class TransitAndHistoryRules:
     def check_refinement(
         self, history: HistoryState, before: Sequence[Seen | None], after: Sequence[Seen | None]
     ) -> HistoryState:
-        """Return ``history``, with a mark if a step violates ``Protocol(refines=...)``.
+        """Return ``history``, with ``departs`` set if a step violates ``Protocol(refines=...)``.
 
-        ``refines`` has a simpler process, which must be able to do the same in one step.
+        ``before`` and ``after`` are the observed attributes of all processes around the step.
         """
         refinement = self.refinement
         if refinement is None or history.departs or refinement.allows(before, after):

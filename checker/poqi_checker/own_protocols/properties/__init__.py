@@ -1,1 +1,1 @@
-"""The properties of a user's own protocol: conditions on its states, and rules for its runs."""
+"""Properties of a user's own protocol: safety, liveness, history rules and refinement."""

@@ -1,4 +1,4 @@
-"""Remember the results of a user's conditions, so that they are seldom computed again."""
+"""Cache the results of a user's conditions, keyed by the attributes that they read."""
 
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass, field
@@ -10,14 +10,11 @@ from poqi_checker.own_protocols.steps.strict_equality import StrictNumbering
 
 @dataclass
 class _Read:
-    """A node of a decision tree that stores the results of a user's condition.
-
-    The condition reads some attributes of processes, one after the other.  Each node stands for one
-    attribute.
+    """A node in the decision tree that caches a condition's results; one attribute read.
 
     Attributes:
-        following: for each value of the attribute: the node of the attribute that the condition
-            reads next, or the result if the condition reads no other attribute.
+        following: value of the attribute -> node for the next read, or the condition's result if it
+            reads nothing more.
     """
 
     process: int
@@ -35,14 +32,14 @@ class ConditionCache:
         self._tracker = tracker
         self._values: StrictNumbering[Hashable] = StrictNumbering()
         self._numbers: dict[int, tuple[Hashable, int]] = {}
-        """For the ``id()`` of each value: the value and its number.
+        """Interning cache: ``id(value)`` -> ``(value, its number)``.
 
-        Python cannot give the same ``id()`` to another object as long as the value is stored here.
+        Storing the value keeps it alive, so that Python cannot reuse its ``id``.
         """
         self._first: dict[Hashable, _Read | bool] = {}
 
     def result(self, seen: Sequence[Seen], function: Callable[[], bool]) -> bool:
-        """Return the result of ``function``, or a cached one for the same attributes ``seen``."""
+        """Return ``function()``, or the cached result for the attribute values in ``seen``."""
         memories = {one.process: one.memory for one in seen}
         following, value = self._first, None
         while (known := following.get(value)) is not None:
@@ -56,7 +53,7 @@ class ConditionCache:
         for process, attribute in dict.fromkeys(self._tracker.reads):
             step = following.setdefault(value, _Read(process, attribute))
             if isinstance(step, bool) or (step.process, step.attribute) != (process, attribute):
-                # The function read the elements of a set, whose order can differ from call to call.
+                # The order of reads has changed, as it can with a set, so do not cache the result.
                 return answer
             following = step.following
             value = self._value(memories[process], attribute)
@@ -64,7 +61,7 @@ class ConditionCache:
         return answer
 
     def _value(self, memory: Memory, attribute: str) -> Hashable:
-        """Return a key that stands for the value of ``attribute``.
+        """Return a cache key for the value of ``attribute``.
 
         ``1`` and ``True`` get different keys, although they are equal in Python.
         """

@@ -1,4 +1,4 @@
-"""Judge the conditions that must never be true of a user's own protocol, such as "two leaders"."""
+"""Safety checking: evaluate the ``never`` conditions, such as "two leaders"."""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Generic, NamedTuple, TypeAlias, TypeVar, cast
@@ -13,21 +13,18 @@ from poqi_checker.system import ModelError, truth_value
 Kind = TypeVar("Kind", bound=Process)
 
 Condition: TypeAlias = Callable[[Sequence[Kind]], object]
-"""A function of the user that returns whether something is true of the processes.
-
-The argument is the list of the processes that do not lie.
-"""
+"""A user's predicate on the list of honest processes."""
 
 
 class Conditions(NamedTuple, Generic[Kind]):
-    """The functions that a user gave to :class:`.Protocol` as properties, by name.
+    """The conditions that a user passed to :class:`.Protocol`, by property name.
 
     Attributes:
-        never: functions that must never be true.
-        in_the_end: functions that must become true sooner or later in every run.
-        leads_to: pairs of functions: whenever the first function is true, the second one must be
-            true then or later.
-        settles: functions that must be true for ever from some time on, in every run.
+        never: conditions that must never be true.
+        in_the_end: conditions that must eventually be true in every run.
+        leads_to: ``(cause, effect)`` pairs: whenever ``cause`` is true, ``effect`` must be true
+            then or later.
+        settles: conditions that must eventually stay true forever, in every run.
     """
 
     never: Mapping[str, Condition[Kind]]
@@ -37,7 +34,7 @@ class Conditions(NamedTuple, Generic[Kind]):
 
 
 class ConditionObserver(Generic[Kind]):
-    """Judges the conditions that must never be true, such as "two leaders"."""
+    """An observer that checks the ``never`` conditions, such as "two leaders"."""
 
     in_the_end = ()
 
@@ -50,28 +47,28 @@ class ConditionObserver(Generic[Kind]):
     ) -> None:
         """Create an observer.
 
-        ``reports_errors`` is True to report errors in methods of processes, too.
+        With ``reports_errors``, an error in a method of a process also counts as a violation.
         """
         self._tracker, self._never, self._reports_errors = tracker, never, reports_errors
         self._caches: dict[Condition[Kind], ConditionCache] = {}
 
     @property
     def properties(self) -> Sequence[str]:
-        """The names of the properties to judge."""
-        # A search without any name would end at once, so it gets an empty one.
+        """The names of the properties to check."""
+        # Without properties a search would end at once, so fall back to an empty name.
         return (*[NO_ERROR] * self._reports_errors, *self._never) or ("",)
 
     def start(self) -> Seen | None:
-        """Return None, because a process has no attributes before it has begun."""
+        """Return None, because a process has no attributes before it starts."""
         return None
 
     def observe(self, seen: Seen | None, shown: Seen) -> Seen | None:
-        """Return ``shown``, the attributes of a process, without the events that it recorded."""
+        """Return the new observation of a process: ``shown`` without its recorded events."""
         return shown._replace(recorded=()) if shown.recorded else shown
 
     def broken(self, seen: Sequence[Seen | None], *, stuck: bool) -> Sequence[str]:
         """Return the names of the violated properties."""
-        if stuck:  # The caller asks for properties about the end of runs.  There are none.
+        if stuck:  # This observer has no properties about the end of a run.
             return ()
         if self.has_failed(seen):
             return [NO_ERROR]
@@ -99,7 +96,7 @@ class ConditionObserver(Generic[Kind]):
         """Return whether a condition is true of the processes, from a cache if possible.
 
         Raises:
-            ModelError: ``condition`` raises an error, or returns something like a generator.
+            ModelError: ``condition`` raises an error, or returns a generator or a function.
         """
         now = [one for one in seen if one is not None]
 

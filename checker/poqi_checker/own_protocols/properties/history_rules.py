@@ -1,7 +1,7 @@
-"""Rules for the order of events in a user's own protocol (``history``): functions or classes.
+"""Rules for the order of recorded events (``history``), written as functions or classes.
 
-For example, a rule can say that the term of a server never falls.  Such a rule only has to remember
-the last term of each server.  The less a rule remembers, the fewer states a search has.
+For example, the rule that a server's term never decreases only has to remember the last term of
+each server.  The less a rule remembers, the fewer states a search has.
 """
 
 from abc import ABC, abstractmethod
@@ -17,13 +17,11 @@ Event: TypeAlias = tuple[Hashable, ...]
 """An event that a process has recorded: the arguments of :meth:`.Process.record`."""
 
 Attributes: TypeAlias = tuple[tuple[str, Hashable], ...]
-"""The attributes of an object: pairs of a name and a hashable value."""
+"""The attributes of an object, as ``(name, frozen value)`` pairs."""
 
 
 class Broken(NamedTuple):
-    """The violation of a rule by the recorded events of a run.
-
-    The checker stores this object in place of what the rule remembers of earlier events.
+    """The state of a history rule once it has been violated.
 
     Attributes:
         reason: the message of the rule's ``AssertionError``; empty if the error has no message.
@@ -41,10 +39,10 @@ class Method(Protocol):
 
 
 class HistoryRule(ABC):
-    """An interface for a rule that the events recorded by all processes must keep.
+    """Interface for a rule that the recorded events of all processes must satisfy.
 
-    An object of this class does not change.  The checker stores what the rule has to remember of
-    earlier events, such as the last term of each server, and passes this to :meth:`after`.
+    A rule is immutable.  The checker stores what the rule remembers of earlier events, such as the
+    last term of each server, and passes that to :meth:`after`.
     """
 
     @abstractmethod
@@ -61,7 +59,7 @@ class HistoryRule(ABC):
 
 
 def attributes_of(one: object) -> Attributes:
-    """Return the attributes of an object, with each value converted to a hashable one."""
+    """Return the attributes of an object as ``(name, frozen value)`` pairs."""
     held = vars(one)
     return tuple(zip(held, freeze_together(list(held.values())), strict=True))
 
@@ -75,10 +73,7 @@ def object_with(kind: type, attributes: Attributes) -> object:
 
 
 class _Function(HistoryRule):
-    """A rule that a user has written as a function of the list of all recorded events.
-
-    The function returns whether the list is allowed.
-    """
+    """A history rule written as a predicate on the list of all recorded events."""
 
     def __init__(self, name: str, holds: Callable[[Sequence[Event]], object]) -> None:
         self._name, self._holds = name, holds
@@ -87,10 +82,10 @@ class _Function(HistoryRule):
         return ()
 
     def after(self, remembered: Hashable, process: int, event: Event) -> Hashable:
-        """Return the list of all events, with the new ``event`` at its end.
+        """Return the list of all events, with ``event`` appended.
 
         Raises:
-            AssertionError: the user's function does not allow the new list.
+            AssertionError: the user's predicate rejects the new list.
         """
         history = (*cast("tuple[Event, ...]", remembered), (process, *event))
         thawed = [cast("Event", thaw(one)) for one in history]
@@ -100,7 +95,7 @@ class _Function(HistoryRule):
 
 
 class _Monitor(HistoryRule):
-    """A rule that a user has written as a class, whose method ``record`` gets each event."""
+    """A history rule written as a class whose ``record`` method is called for each event."""
 
     def __init__(self, kind: type) -> None:
         self._kind = kind
@@ -109,12 +104,12 @@ class _Monitor(HistoryRule):
         return attributes_of(self._kind())
 
     def after(self, remembered: Hashable, process: int, event: Event) -> Hashable:
-        """Call ``record`` of the user's object with ``event``, and return the new attributes.
+        """Pass ``event`` to the monitor's ``record`` method, and return its new attributes.
 
-        ``remembered`` has the attributes of the user's object before the call.
+        ``remembered`` holds the monitor's attributes before the call.
 
         Raises:
-            AssertionError: the user's method does not allow the event.
+            AssertionError: ``record`` rejects the event.
         """
         one = object_with(self._kind, cast("Attributes", remembered))
         cast("Method", getattr(one, "record", None))(process, *cast("Event", thaw(event)))

@@ -1,10 +1,9 @@
 """Linearizability: a protocol must behave like a single queue, register or key-value store.
 
-Processes record when they call an operation of a shared object, such as a queue, and when the
-operation returns.  The checker always knows all states in which the object can be.  When an
-operation returns, the checker tries every order of the unfinished operations, and keeps the states
-that explain the result.  This is the search of J. M. Wing and C. Gong ("Testing and verifying
-concurrent objects", 1993), one return at a time.
+Processes record the call and the return of each operation on a shared object.  The checker tracks
+the set of states that the object can be in.  At each return, it tries every order of the pending
+operations, and keeps the states that explain the result.  This is the algorithm of J. M. Wing and
+C. Gong ("Testing and verifying concurrent objects", 1993), applied one return at a time.
 """
 
 from collections.abc import Hashable, Iterator
@@ -25,13 +24,13 @@ from poqi_checker.system import ModelError
 
 
 class Register:
-    """A register with one value, which can be read and written; the first value is None."""
+    """A read/write register that initially holds None."""
 
     def __init__(self) -> None:
         self.value: object = None
 
     def read(self) -> object:
-        """Return the present value of the register."""
+        """Return the current value of the register."""
         return self.value
 
     def write(self, value: object) -> None:
@@ -39,7 +38,7 @@ class Register:
         self.value = value
 
     def compare_and_set(self, expected: object, value: object) -> bool:
-        """Store ``value`` if the present value is ``expected``; return whether it was stored."""
+        """Store ``value`` if the current value is ``expected``; return whether it was stored."""
         was_expected = self.value == expected
         if was_expected:
             self.value = value
@@ -47,7 +46,7 @@ class Register:
 
 
 class Queue:
-    """A queue that returns values in the order in which they were added."""
+    """A first-in, first-out queue."""
 
     def __init__(self) -> None:
         self.values: list[object] = []
@@ -62,7 +61,7 @@ class Queue:
 
 
 class KeyValueStore:
-    """A store that has a value for each key."""
+    """A key-value store that is initially empty."""
 
     def __init__(self) -> None:
         self.values: dict[Hashable, object] = {}
@@ -84,9 +83,9 @@ class _Call(NamedTuple):
     """An operation that a process has called.
 
     Attributes:
-        process: the number of the process that waits for the result; -1 if the process has called
-            another operation since then, and no longer waits.
-        operation: the name of the method, and the arguments.
+        process: the number of the caller; -1 if it has since called another operation and no longer
+            waits for this result.
+        operation: ``(method name, *arguments)``.
     """
 
     process: int
@@ -94,15 +93,13 @@ class _Call(NamedTuple):
 
 
 class _Possibility(NamedTuple):
-    """A possible state of the shared object, with the operations that have not returned.
+    """A possible state of the shared object, with its pending operations.
 
-    A process first calls an operation.  Later the operation takes effect on the object.  Finally it
-    returns its result to the process.
+    An operation is first called, then takes effect on the object, and finally returns.
 
     Attributes:
-        open: the operations that were called but have not taken effect, in a fixed order.
-        results: the results of operations that have taken effect but have not returned.  Each is a
-            pair: the number of the waiting process, and the result.
+        open: the operations that were called but have not taken effect, in canonical order.
+        results: ``(caller, result)`` for each operation that has taken effect but not returned.
     """
 
     state: Attributes
@@ -110,10 +107,10 @@ class _Possibility(NamedTuple):
     results: frozenset[tuple[int, Hashable]]
 
     def with_call(self, call: _Call) -> "_Possibility":
-        """Return the same state of the object, with one more operation that a process has called.
+        """Return a copy with ``call`` added to the pending operations.
 
-        A process waits only for the result of its latest operation.  If an earlier one has not
-        returned, it can still take effect, but its result no longer matters.
+        A process waits only for its latest operation.  An earlier pending one can still take
+        effect, but its result no longer matters.
         """
         calls = [
             one._replace(process=-1) if one.process == call.process else one for one in self[1]
@@ -123,20 +120,20 @@ class _Possibility(NamedTuple):
 
 
 class Linearizable(HistoryRule):
-    """The rule that operations on a shared object seem to happen one at a time."""
+    """The history rule that operations on a shared object appear to take effect atomically."""
 
     def __init__(self, kind: type) -> None:
         self._kind = kind
 
     def start(self) -> Hashable:
-        """Return a set with the state of a new object, the only possible state at first."""
+        """Return the initial set of possible states, which contains only that of a new object."""
         return frozenset([_Possibility(attributes_of(self._kind()), (), frozenset())])
 
     def after(self, remembered: Hashable, process: int, event: Event) -> Hashable:
         """Return all states in which the shared object can be after a call or a return.
 
-        ``event`` is the call, such as ``("call", "write", 1)``, or the return with its result, such
-        as ``("return", None)``.
+        ``event`` is a call, such as ``("call", "write", 1)``, or a return with its result, such as
+        ``("return", None)``.
 
         Raises:
             AssertionError: no order of the operations explains the result.
@@ -164,10 +161,10 @@ class Linearizable(HistoryRule):
     def _returning(
         self, begin: _Possibility, process: int, result: Hashable
     ) -> Iterator[_Possibility]:
-        """Yield each state in which the shared object can be after an operation has returned.
+        """Yield each state reachable from ``begin`` in which ``process`` has received ``result``.
 
         Raises:
-            ModelError: the process has not called an operation.
+            ModelError: the process has no pending call.
         """
         if not any(one == process for one, _ in begin.results) and not any(
             call.process == process for call in begin.open
@@ -191,7 +188,7 @@ class Linearizable(HistoryRule):
                     waiting.append(further)
 
     def _done(self, state: Attributes, operation: Event) -> tuple[Attributes, Hashable]:
-        """Return the attributes of the object after an operation, and the operation's result."""
+        """Apply ``operation`` to an object in ``state``, and return ``(new state, result)``."""
         one = object_with(self._kind, state)
         method = cast("Method", getattr(one, str(operation[0])))
         result = freeze(method(*cast("Event", thaw(operation[1:]))))
@@ -199,15 +196,15 @@ class Linearizable(HistoryRule):
 
 
 def linearizable(kind: type) -> HistoryRule:
-    """Return the rule that operations on a shared object seem to happen one at a time.
+    """Return the history rule that the operations on a shared object are linearizable.
 
-    Each operation must seem to happen between its call and its return.  The calling process records
-    both: ``self.record("call", "write", 1)``, and later ``self.record("return", None)``.  A call
-    without a return may or may not take effect.
+    Each operation must appear to take effect atomically between its call and its return.  The
+    caller records both: ``self.record("call", "write", 1)``, and later ``self.record("return",
+    None)``.  A call without a return may or may not take effect.
 
     Args:
-        kind: a class whose methods say what the operations do, such as :class:`Register`,
-            :class:`Queue` or :class:`KeyValueStore`.
+        kind: the sequential specification: a class whose methods are the operations, such as
+            :class:`Register`, :class:`Queue` or :class:`KeyValueStore`.
 
     Example:
         >>> Protocol([Server, Client, Client], history={"one copy": linearizable(Register)})

@@ -1,7 +1,6 @@
-"""Properties which say that something must happen in a run, such as an answer to a request.
+"""Liveness properties: what must happen (``in_the_end``, ``leads_to``, ``settles``).
 
-Users write such a property as the argument ``in_the_end``, ``leads_to`` or ``settles`` of a
-protocol.  This module says what each property demands, and whether a run has fulfilled it so far.
+This module defines what each property requires, and tracks whether a run has satisfied it yet.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -17,10 +16,10 @@ class LivenessProperty(NamedTuple, Generic[Seen]):
     A user writes it as ``in_the_end``, ``leads_to`` or ``settles`` (:class:`.Protocol`).
 
     Attributes:
-        cause: a condition: whenever it is true, ``effect`` must be true then or later.  None if
+        cause: whenever this condition is true, ``effect`` must be true then or later.  If None,
             ``effect`` must be true at least once in every run.
         effect: the condition that must become true.
-        settles: whether ``effect`` must be true for ever from some time on; ``cause`` is None then.
+        settles: whether ``effect`` must eventually stay true forever; requires ``cause=None``.
     """
 
     cause: Callable[[Sequence[Seen]], bool] | None
@@ -28,10 +27,9 @@ class LivenessProperty(NamedTuple, Generic[Seen]):
     settles: bool = False
 
     def of(self, read: Callable[[Sequence[int]], Sequence[Seen]]) -> "LivenessProperty[int]":
-        """Return the same property with conditions that take numbers, as a search needs them.
+        """Adapt the property for a search, which passes observations as interned numbers.
 
-        In a search, a number stands for the attributes of a process that properties can read.
-        ``read`` converts a list of these numbers back to the attributes.
+        ``read`` decodes a list of these numbers, one per process, for the original conditions.
         """
         cause, effect, settles = self
         return LivenessProperty(
@@ -40,12 +38,12 @@ class LivenessProperty(NamedTuple, Generic[Seen]):
 
 
 class PendingProperties(Generic[Seen]):
-    """The liveness properties that a run has not fulfilled yet, such as the answer to a request."""
+    """The liveness properties that a run has yet to satisfy, such as an unanswered request."""
 
     def __init__(
         self, liveness: Mapping[str, LivenessProperty[Seen]], seen: Sequence[Seen]
     ) -> None:
-        """Find the properties that are not fulfilled yet in an initial state."""
+        """Find the properties that are pending in an initial state, observed as ``seen``."""
         self._liveness = liveness
         self.names = {name: None for name, one in liveness.items() if one.cause is None}
         self.see(seen)
@@ -57,13 +55,13 @@ class PendingProperties(Generic[Seen]):
         return further
 
     def after(self, seen: Sequence[Seen]) -> "PendingProperties[Seen]":
-        """Return the properties that are not fulfilled yet after one more step, as a new object."""
+        """Return the pending properties after a step to ``seen``, without modifying this object."""
         further = self.copied()
         further.see(seen)
         return further if further.names != self.names else self
 
     def see(self, seen: Sequence[Seen]) -> None:
-        """Update the names of the properties that the run has not fulfilled yet."""
+        """Update the pending properties in place after a step to the observations ``seen``."""
         for name, (cause, effect, settles) in self._liveness.items():
             if settles or name in self.names or (cause is not None and cause(seen)):
                 self.names[name] = None
@@ -71,9 +69,9 @@ class PendingProperties(Generic[Seen]):
                     del self.names[name]
 
     def must_settle(self, name: str) -> bool:
-        """Return whether the property ``name`` demands that a condition becomes true for good.
+        """Return whether ``name`` is a ``settles`` property: eventually true forever.
 
-        A run can repeat a cycle in which the condition is sometimes true and sometimes false.  Such
-        a run violates this kind of property, but no other kind.
+        Only this kind of property is violated by a cycle in which its condition is sometimes true
+        and sometimes false.
         """
         return name in self._liveness and self._liveness[name].settles

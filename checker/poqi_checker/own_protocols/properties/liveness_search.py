@@ -1,7 +1,7 @@
-"""Search for runs in which a required event never happens, such as the answer to a request.
+"""Liveness checking: find fair runs in which a required event never happens.
 
-A liveness property demands that a condition becomes true, such as "some process leads".  A run
-violates the property if the condition never becomes true, whether the run ends or goes on for ever
+A liveness property requires a condition to become true, such as "some process leads".  A
+counterexample either ends or loops forever without that
 (:mod:`poqi_checker.engine.plain_liveness`).
 """
 
@@ -41,10 +41,9 @@ class AllLivenessResults(NamedTuple, Generic[Event]):
     """The result of a search for runs that violate liveness properties.
 
     Attributes:
-        unknown: the names of the properties that may be violated, but only by a run that leaves the
-            bounds of the search.
-        idle: the names of the properties ``leads_to`` whose first condition is never true, so that
-            the property demands nothing.
+        unknown: the names of the properties that only a run beyond the bounds could violate.
+        idle: the names of the ``leads_to`` properties that hold vacuously, because their cause is
+            never true.
         sent: the messages that were sent in some run, as a bit mask of their numbers.
     """
 
@@ -55,19 +54,18 @@ class AllLivenessResults(NamedTuple, Generic[Event]):
 
 
 _CAUSE, _EFFECT = "cause of ", "effect of "
-"""The beginnings of the names that stand for the two conditions of a liveness property.
+"""Name prefixes for the pseudo-properties that mark where liveness conditions are true.
 
-For example, ``leads_to={"an answer": (asked, answered)}`` has the cause ``asked`` and the effect
-``answered``.  A search treats the condition ``asked`` as a property with the name "cause of an
-answer", to record in which states the condition is true.
+For ``leads_to={"an answer": (asked, answered)}``, the search labels each state in which ``asked``
+is true with "cause of an answer", and each in which ``answered`` is true with "effect of an
+answer".
 """
 
 
 class _Conditions(Generic[Shown, Seen]):
-    """A judge of properties that also notes in which states liveness conditions are true.
+    """An observer wrapper that also labels states with the liveness conditions true in them.
 
-    For example, ``leads_to={"an answer": (asked, answered)}`` has the conditions ``asked`` and
-    ``answered``.
+    :meth:`broken` returns the labels, such as "cause of an answer", after the violated properties.
     """
 
     def __init__(
@@ -81,9 +79,8 @@ class _Conditions(Generic[Shown, Seen]):
 
     @property
     def properties(self) -> Sequence[str]:
-        # A search ends early once it has found a violation of each property.  If there are liveness
-        # properties, the search must reach all states.  So there is then an additional empty name,
-        # which no state violates.
+        # A search ends early once every property is violated, but liveness checking needs all
+        # states.  An extra empty name, which no state violates, keeps the search going.
         names = [name for name in self._observer.properties if name]
         return [*names, ""] if self._conditions else names
 
@@ -91,8 +88,8 @@ class _Conditions(Generic[Shown, Seen]):
         broken = self._observer.broken(seen, stuck=stuck)
         if stuck:
             return broken
-        # A condition that reads an attribute for the first time makes the search begin again.  So
-        # conditions are called now, and not after the search.
+        # Evaluate the conditions during the search, not afterwards: one that reads a new attribute
+        # forces a restart.
         return [*broken, *(name for name, one in self._conditions.items() if one(seen))]
 
 
@@ -107,19 +104,19 @@ def search_with_liveness(
     saved: "SavedStates[State, Event, Message, Shown, Seen] | None" = None,
     state_space_of: Callable[[Observer[Shown, Seen]], JudgedStateSpace[Event]] | None = None,
 ) -> AllLivenessResults[Event]:
-    """Search all runs for violations of liveness properties, and of all other properties.
+    """Search all runs for violations of both safety and liveness properties.
 
     Args:
         tables: the steps of the processes.
-        observer: judges the properties that are not liveness properties.
+        observer: checks the safety properties.
         liveness: the liveness properties by name.
         budget: the limits of the search.
         ends: returns whether an event can happen only finitely often, as a crash does.
-        engine: one of :data:`.ENGINES`.
-        on_violation: called with each violating run as soon as it is known.
-        saved: the folder in which the engine ``fast`` saves the search; None for no folder.
-        state_space_of: returns the possible steps of all processes, given an observer.  Only needed
-            if a state includes messages in transit or a history of recorded events; otherwise None.
+        engine: one of :data:`.ENGINES`, or ``auto``.
+        on_violation: called with each counterexample as soon as it is found.
+        saved: where the ``fast`` engine checkpoints the search; None for no checkpoints.
+        state_space_of: builds the state space, given an observer.  None unless states include
+            messages in transit or a history.
 
     Raises:
         EngineError: there is no such engine, or it cannot search this protocol.
@@ -170,10 +167,10 @@ def _broken(
     budget: Budget,
     on_violation: Callable[[ViolatingRun[Event]], object],
 ) -> AllLivenessResults[Event]:
-    """Find out which liveness properties are violated, with a violating run for each of them.
+    """Find the violated liveness properties, with a counterexample for each.
 
-    ``found`` is the result of a search that has reached all states.  ``graph`` has the steps
-    between these states, and the conditions that are true in each state.
+    ``found`` is the result of a complete search.  ``graph`` provides the steps between its states,
+    and the conditions that are true in each.
     """
 
     def condition(name: str) -> Condition:

@@ -1,10 +1,9 @@
-"""Find out which attributes of processes the properties read.
+"""Track which attributes of processes the properties read.
 
-The fewer attributes the properties read, the more orders of steps a search can leave out, because
-the properties cannot see the difference (partial-order reduction).
+The fewer attributes the properties read, the more interleavings partial-order reduction can skip.
 
-At first, the checker assumes that properties read no attributes.  Whenever a property reads an
-attribute for the first time, the search begins again and takes this attribute into account.
+The checker first assumes that properties read nothing.  Whenever a property reads a new attribute,
+the search restarts and takes that attribute into account.
 """
 
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
@@ -15,14 +14,14 @@ from poqi_checker.own_protocols.steps.frozen_objects import PLAIN, freeze, freez
 from poqi_checker.system import LearnedError, ModelError
 
 Memory: TypeAlias = tuple[tuple[str, Hashable], ...]
-"""The attributes of a process, sorted by name: pairs of a name and a value.
+"""The attributes of a process as ``(name, value)`` pairs, sorted by name.
 
-The values have a hash, because :func:`.freeze` has converted lists and other containers.
+The values are made hashable by :func:`.freeze`.
 """
 
 
 class Seen(NamedTuple):
-    """The attributes of a process that properties read, in one state.
+    """The observation of a process in one state: the attributes that properties read.
 
     Attributes:
         recorded: the events that the process recorded in its last step.
@@ -36,16 +35,15 @@ class Seen(NamedTuple):
 class FirstReadError(LearnedError):
     """A property has read an attribute for the first time.
 
-    The search must begin again, and distinguish states by this attribute, too.
+    The search must restart, and distinguish states by this attribute too.
     """
 
 
 class AttributeTracker:
-    """A record of the attributes that processes have, and of those that properties read.
+    """A tracker of which attributes processes have, and which of them properties read.
 
     Attributes:
-        order: for each class, the names of the attributes in the order in which they were first
-            set.
+        order: class -> names of its attributes, in order of first assignment.
     """
 
     def __init__(self, kinds: Sequence[type[Process]]) -> None:
@@ -54,27 +52,22 @@ class AttributeTracker:
         self.read: list[set[str]] = [{""} for _ in kinds]
         """For each process: the names of the attributes that properties read.
 
-        The empty name is always among them.  It is the name under which the checker stores an error
-        in a method.
+        Always includes the empty name, under which the checker stores the error of a failed method.
         """
         self.reads: list[tuple[int, str]] = []
-        """The attributes that properties have read since this list was last cleared.
-
-        Each is a pair: the number of the process, and the name of the attribute.
-        """
+        """Log of the reads by properties since the last clearing, as ``(process, attribute)``."""
         self.in_order = False
-        """True if some step depends on the order of the pairs in a dictionary.
+        """True if some step depends on the order of keys in a dictionary.
 
-        Dictionaries with the same pairs in another order then count as different values.
+        Dictionaries that differ only in key order then count as different values.
         """
         self._blank: dict[int, Process] = {}
-        """For each process: the object that properties get.  It looks up each attribute when a
-        property reads it."""
+        """Process number -> cached object for properties, used if no attribute is observed."""
         self._first: dict[tuple[type[Process], str], Hashable] = {}
         self._changes: set[tuple[type[Process], str]] = set()
-        """The attributes that have had more than one value: pairs of a class and a name."""
+        """The attributes that have had more than one value, as ``(class, name)`` pairs."""
         self._missed: dict[type[Process], set[str]] = {kind: set() for kind in kinds}
-        """For each class: the attributes that a property tried to read before any process had them.
+        """Class -> attributes that a property tried to read before any process had set them.
 
         The name ``__dict__`` stands for all attributes.
         """
@@ -83,13 +76,13 @@ class AttributeTracker:
     def remember(
         self, kind: type[Process], attributes: Mapping[str, object], before: Memory | None = None
     ) -> Memory:
-        """Return the attributes of a process as a tuple that has a hash.
+        """Freeze the attributes of a process into a hashable :data:`Memory`.
 
-        ``before`` is the result of this method before the last step of the process.  If the step
-        has not set any attribute, the result is the same object.
+        ``before`` is the memory before the step.  It is returned itself if every attribute still
+        refers to the identical frozen value.
 
         Raises:
-            FirstReadError: a property tried to read an attribute before any process had it.
+            FirstReadError: a property has already tried to read an attribute that is only now set.
         """
         if before is not None and len(attributes) == len(before) + 1:
             for name, known in before:
@@ -114,7 +107,7 @@ class AttributeTracker:
 
     @staticmethod
     def obstacle(attributes: Mapping[str, object]) -> str:
-        """Return the first attribute whose value the checker cannot copy, such as "self.lock"."""
+        """Return the name of the first attribute that cannot be frozen, such as "self.lock"."""
         for name, value in attributes.items():
             try:
                 freeze(value if name != "_turn" else None)
@@ -125,8 +118,8 @@ class AttributeTracker:
     def constant_attributes(self) -> Iterator[tuple[type[Process], str, object, Collection[str]]]:
         """Yield the attributes that properties read, but whose value never changes.
 
-        Each comes with its class, its name, its value, and the names of the attributes that no
-        property reads: the user may have meant one of these.
+        Each is ``(class, name, value, unread)``.  ``unread`` names the attributes that no property
+        reads, one of which the user may have meant.
         """
         for kind in dict.fromkeys(self._kinds):
             its = [read for one, read in zip(self._kinds, self.read, strict=True) if one is kind]
@@ -141,11 +134,10 @@ class AttributeTracker:
         return Seen(process, tuple(part for part in memory if part[0] in read))
 
     def process(self, seen: Seen) -> Process:
-        """Return a process object for the functions that a user has written as properties.
+        """Return a process object to pass to the user's properties.
 
-        The object has only the attributes in ``seen``.  If a property reads another attribute, the
-        object raises a :class:`FirstReadError`.  The search then begins again, and includes this
-        attribute from the start.
+        The object has only the attributes in ``seen``.  Reading any other attribute of the process
+        raises :class:`FirstReadError`, so that the search restarts and includes it.
         """
         if seen.memory:
             return self._awake(seen)
@@ -162,8 +154,8 @@ class AttributeTracker:
         kind = self._kinds[process]
         alike = [read for one, read in zip(self._kinds, self.read, strict=True) if one is kind]
         for name in names:
-            # An attribute that is read of two processes is probably read of every process of the
-            # class.  Recording it for all of them now saves a new search for each process.
+            # An attribute that is read on several processes is probably read on the whole class.
+            # Recording it for all of them now avoids one restart per process.
             everywhere = sum(name in read for read in alike) > 1
             for read in alike if everywhere else [self.read[process]]:
                 read.add(name)
@@ -173,11 +165,11 @@ class AttributeTracker:
         get = object.__getattribute__
 
         def look(one: Process, name: str) -> object:
-            # Python also calls this function for methods and for the class, so these must be fast.
+            # Fast path: ``__getattribute__`` is also called for methods and ``__class__``.
             if name in methods and name not in order:
                 return get(one, name)
             turn = get(one, "__dict__").get("_turn")
-            if turn is None:  # Only a copy that a property made of the process has no turn.
+            if turn is None:  # The object is a copy made by a property, so it is not tracked.
                 return get(one, name)
             if name in order or name == "__dict__":
                 process = turn.me
@@ -198,8 +190,7 @@ def process_with(
 ) -> Process:
     """Create a process object of the class ``kind`` with the attributes in ``memory``.
 
-    ``reverse_sets`` is True to reverse the order of sets, to find methods that depend on this
-    order.
+    ``reverse_sets`` reverses the iteration order of sets, to detect methods that depend on it.
     """
     one = object.__new__(kind)
     attributes: dict[str, object] = object.__getattribute__(one, "__dict__")

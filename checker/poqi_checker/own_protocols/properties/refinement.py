@@ -1,10 +1,10 @@
-"""Refinement: each step of a protocol must match a step of a simpler process.
+"""Refinement: each step of a protocol must match a step of an abstract process.
 
-For example, a complicated protocol must behave like a process that chooses one value and never
-changes it.  The user writes this simpler, *abstract* process, and a function that computes the
-attributes of the abstract process from the processes of the protocol.  Each step of the protocol
-must leave these attributes unchanged, or change them as a step of the abstract process could
-(M. Abadi and L. Lamport, "The existence of refinement mappings", 1991).
+For example, a consensus protocol must behave like one process that chooses a value and never
+changes it.  The user writes this *abstract* process, and a refinement mapping that computes its
+attributes from the protocol's processes.  Each step of the protocol must leave these attributes
+unchanged, or change them as a step of the abstract process could (M. Abadi and L. Lamport, "The
+existence of refinement mappings", 1991).
 """
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
@@ -24,7 +24,7 @@ from poqi_checker.system import ModelError, Outcome
 
 
 class Abstraction(Generic[Kind]):
-    """An abstract process, and the function that computes its attributes from a protocol.
+    """An abstract process, and the refinement mapping that computes its attributes.
 
     Attributes:
         name: the name of the property, such as "refines Agreement".
@@ -37,11 +37,11 @@ class Abstraction(Generic[Kind]):
         self._following: dict[Memory, Sequence[Memory]] = {}
 
     def remembered(self, attributes: object) -> Memory:
-        """Return the attributes that the user's function has computed, as an immutable tuple.
+        """Validate and freeze the ``attributes`` that the refinement mapping returned.
 
         Raises:
-            ModelError: the result of the function is not a dictionary, or has other attributes than
-                the abstract process.
+            ModelError: ``attributes`` is not a dictionary, or its keys do not match the attributes
+                of the abstract process.
         """
         if not isinstance(attributes, Mapping):
             raise ModelError(f"{self.name}: the mapping must return a dictionary of attributes")
@@ -69,7 +69,7 @@ class Abstraction(Generic[Kind]):
     def allows(self, before: Memory, after: Memory) -> bool:
         """Return whether the abstract process can get from ``before`` to ``after`` in one step.
 
-        The result is also True if both are equal.
+        Stuttering (``before == after``) is always allowed.
         """
         if before not in self._following:
             self._following[before] = repeat_while_learning(lambda: self._steps(before))
@@ -90,14 +90,12 @@ class Abstraction(Generic[Kind]):
 
 
 class Refinement(NamedTuple, Generic[Kind]):
-    """A check of whether a protocol does only what a simpler, abstract process could do.
+    """A check that a protocol does only what an abstract process could do.
 
     Attributes:
-        processes: a function that creates the process objects of the protocol, given their
-            attributes.  It returns None if a step of the run has ended in an error.  The rest of
-            such a run is not checked.
-        known: a cache for the attributes of the abstract process.  The keys are the attributes of
-            all processes of the protocol.
+        processes: builds the protocol's process objects from their observed attributes.  Returns
+            None once a method has raised an error; the rest of such a run is not checked.
+        known: cache of the mapping: attributes of all processes -> attributes of the abstract one.
     """
 
     abstraction: Abstraction[Kind]
@@ -105,12 +103,12 @@ class Refinement(NamedTuple, Generic[Kind]):
     known: dict[Hashable, Memory | None]
 
     def begins(self, seen: Sequence[Seen | None]) -> bool:
-        """Return whether the abstract process can begin with attributes computed from ``seen``."""
+        """Return whether the state ``seen`` maps to an initial state of the abstract process."""
         memory = self._abstract(seen)
         return memory is None or memory in self.abstraction.beginnings()
 
     def allows(self, before: Sequence[Seen | None], after: Sequence[Seen | None]) -> bool:
-        """Return whether the abstract process can do the same as a step of the protocol."""
+        """Return whether a protocol step maps to an abstract step, or to no change."""
         one, other = self._abstract(before), self._abstract(after)
         return one is None or other is None or self.abstraction.allows(one, other)
 

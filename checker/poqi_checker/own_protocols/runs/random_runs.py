@@ -1,7 +1,7 @@
-"""Random runs of a user's own protocol: where each run begins, and how it chooses its steps.
+"""Random runs of a user's own protocol: where they start, and how they choose steps.
 
-Half of the runs begin in a state that an earlier run has reached, because a run from an initial
-state hardly ever gets as far as a violation that takes many steps.
+Half of the runs start in a state that an earlier run has reached, because a run from an initial
+state rarely gets to a deep violation.
 """
 
 from collections import Counter
@@ -24,38 +24,30 @@ from poqi_checker.system import (
 )
 
 STEPS = 200
-"""The default for the greatest number of steps in a run."""
+"""Default for the maximum number of steps in a random run."""
 _FROM_REACHED = 0.5
-"""The share of the runs that begin in a state that an earlier run has reached."""
+"""Fraction of runs that start in a state that an earlier run has reached."""
 _ACCEPTANCE = 1.0, 1.0, 0.1, 0.01
-"""The probabilities with which a run accepts a step that it has drawn.
+"""Candidate probabilities for accepting a randomly drawn step; a rejected step is redrawn.
 
-If the run rejects the step, it draws another one.
-
-Each run picks one of these numbers for each timer and for each kind of message.  In some runs a
-certain timer hardly ever runs out, and in other runs a certain kind of message is always late.
-This is swarm testing (A. Groce and others, 2012).
+Each run picks one of these for each timer and each kind of message.  So in some runs a certain
+timer rarely expires, and in others a certain kind of message is always late.  This is swarm testing
+(A. Groce and others, 2012).
 """
 _TRIES = 10
-"""The greatest number of random steps that a run draws before it takes one of them.
-
-The run can reject a step and draw another, but it always takes the last one.
-"""
+"""Maximum number of draws for one step of a run; the last draw is always accepted."""
 _COMPARED = 4
-"""The number of groups of stored states that a run draws to choose where to begin.
+"""Number of groups of stored states that are sampled to choose a run's starting point.
 
-The states of a group look the same to the properties.  The run begins in the drawn group in which
-the fewest earlier runs have begun.
+A group contains states that look the same to the properties.  The run starts in the sampled group
+that was used least often.
 """
 _MOST_ALIKE = 50
-"""The greatest number of stored states that look the same to the properties.
-
-Later runs can begin in the stored states.
-"""
+"""Maximum number of starting points stored per group of states with the same observed values."""
 
 
 class _Reached(NamedTuple):
-    """A state that a run has reached, linked to the state before it and the step between them."""
+    """A state that a run has reached, with its predecessor and the step between them."""
 
     world: Vector
     pending: PendingProperties[int]
@@ -65,7 +57,7 @@ class _Reached(NamedTuple):
 
 
 class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
-    """Random runs of one protocol.
+    """A generator of random runs for one protocol.
 
     Attributes:
         happened: how often each event happened.
@@ -82,22 +74,18 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
             self._states = setup.common.states(self.system, observer)
         self.happened: Counter[ProcessDelivery[int]] = Counter()
         self._useful: dict[int, tuple[Enabled, list[Edge]]] = {}
-        """For the ``id`` of each :class:`.Enabled` object: the object, and those of its steps that
-        change the state."""
+        """Cache: ``id`` of an :class:`.Enabled` -> ``(that object, its state-changing steps)``."""
         self._handlers: dict[ProcessDelivery[int], str] = {}
         self._reached: dict[tuple[int, ...], list[_Reached]] = {}
-        """The states that runs have reached, in which later runs can begin.  States with the same
-        key look the same to the properties."""
+        """Starting points for later runs: reached states, grouped by what the properties see."""
         self._seen: list[tuple[int, ...]] = []
         self._begun: Counter[tuple[int, ...]] = Counter()
-        """For each group of states that look the same to the properties: the number of runs that
-        have begun in the group."""
+        """Key of a group in ``_reached`` -> number of runs that have started in the group."""
 
     def run(self, random: Random, steps: int) -> ViolatingRun[Event] | None:
-        """Make a random run of up to ``steps`` steps, and return it if it violates a property.
+        """Execute a random run of up to ``steps`` steps; return it if it violates a property.
 
-        Otherwise the result is None.  A property such as "there is a leader eventually" counts as
-        violated only if the run ends in a deadlock.
+        Otherwise return None.  A liveness property counts as violated only if the run deadlocks.
         """
         reached, acceptance = self._begin(random), dict[str, float]()
         while True:
@@ -122,7 +110,7 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
             self._store(reached)
 
     def handled(self) -> Counter[str]:
-        """Return how often each timer ran out, and how often each kind of message arrived."""
+        """Return how often each timer and each kind of message had an effect."""
         return self.system.handled(self.happened)
 
     def _store(self, reached: _Reached) -> None:
@@ -135,7 +123,7 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
             alike.append(reached)
 
     def _begin(self, random: Random) -> _Reached:
-        """Choose where a run begins: in an initial state, or in one that an earlier run reached."""
+        """Choose where a run starts: in an initial state, or in one that an earlier run reached."""
         if self._seen and random.random() < _FROM_REACHED:
             seen = min(random.choices(self._seen, k=_COMPARED), key=self._begun.__getitem__)
             self._begun[seen] += 1
@@ -146,13 +134,12 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
     def _next_step(
         self, world: Vector, random: Random, acceptance: dict[str, float]
     ) -> tuple[Move | None, bool]:
-        """Return a random next step, and whether fairness demands that the run goes on.
+        """Draw a weighted random step, and return ``(step, whether fairness requires any step)``.
 
-        The step is None if no step changes anything.
+        The step is None if no step changes the state.
 
-        A drawn step can be rejected, and then another one is drawn.  ``acceptance`` has the
-        probability of accepting a step, for each timer and each kind of message.  Missing entries
-        are added.
+        ``acceptance`` maps each timer and kind of message to the probability of accepting its
+        steps; rejected steps are redrawn.  Missing entries are added.
         """
         for _ in range(_TRIES):
             move, goes_on = self._random_step(world, random)
@@ -169,10 +156,10 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
         return move, goes_on
 
     def _random_step(self, world: Vector, random: Random) -> tuple[Move | None, bool]:
-        """Return a random step that changes the state, and whether fairness demands any step now.
+        """Draw a uniform random step, and return ``(step, whether fairness requires any step)``.
 
-        The step is None if no step changes the state.  If fairness demands no step, the run can end
-        here.
+        Only steps that change the state are drawn; the step is None if there is none.  If fairness
+        requires no step, the run can end here.
         """
         states = self._states
         if not isinstance(states, Processes):

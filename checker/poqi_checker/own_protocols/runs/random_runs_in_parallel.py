@@ -1,8 +1,7 @@
-"""Divide random runs of a user's own protocol among the cores, in groups of growing size.
+"""Distribute random runs over the cores, in groups of growing size.
 
-Each worker process makes one group of runs at a time.  The random numbers of a group depend only on
-the seed and on the number of the group, so a seed has the same result for any number of worker
-processes.
+Each worker process executes one group at a time.  The random numbers of a group depend only on the
+seed and the group's number, so the result does not depend on the number of workers.
 """
 
 import multiprocessing
@@ -32,20 +31,19 @@ from poqi_checker.worker_pool import fork_context
 from poqi_traces.own_protocols.own_run import ToldRun
 
 _GROUP_SIZES = 50, 500, 2_000, 8_000
-"""The number of runs in the first, second, third and fourth group; later groups are as large as the
-fourth."""
+"""Number of runs in each of the first groups; all later groups have the last size."""
 
 _REPORT_EVERY = 0.1
-"""Seconds between two reports of progress."""
+"""Seconds between two progress reports."""
 
 
 class RandomRunResults(NamedTuple):
-    """The result of many random runs, of which the last one may violate a property.
+    """The result of a series of random runs, which stops at the first violation.
 
     Attributes:
-        violated: the name of the property that the last run violates; None if no run violates any.
-        run: the violating run, shortened.
-        handled: how often each timer ran out and each kind of message arrived.
+        violated: the name of the violated property; None if no run violates any.
+        run: the counterexample, shrunk.
+        handled: how often each timer and each kind of message had an effect.
     """
 
     runs: int
@@ -55,16 +53,15 @@ class RandomRunResults(NamedTuple):
 
 
 class RandomRunSettings(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
-    """The settings for making random runs: which protocol, how many runs, and how long.
+    """Settings for random runs: which protocol, how many runs, and how long.
 
     Attributes:
-        setups: for each choice of faulty processes, a function that returns the protocol and its
-            properties.  Each run picks one of these functions at random.
-        runs: the greatest number of runs.
-        steps: the greatest number of steps in a run.
-        deadline: the time after which no further run begins, on the clock ``time.monotonic``.
-        guard: a function that returns a context manager, in which the runs are made.  For example,
-            the context manager stops a method that takes too long.
+        setups: a :class:`.RunSetup` factory for each choice of faulty processes.  Each run picks
+            one at random.
+        runs: the maximum number of runs.
+        steps: the maximum number of steps per run.
+        deadline: the ``time.monotonic`` value after which no further run starts.
+        guard: returns a context manager that wraps the runs, such as a timeout for methods.
     """
 
     setups: Sequence[Callable[[], RunSetup[State, Event, Message, Shown, Seen]]]
@@ -75,7 +72,7 @@ class RandomRunSettings(NamedTuple, Generic[State, Event, Message, Shown, Seen])
     guard: Callable[[], AbstractContextManager[object]] = nullcontext
 
     def groups(self) -> Iterator[tuple[int, int]]:
-        """Yield the number of each group of runs, and how many runs the group has."""
+        """Yield ``(group number, number of runs)`` for each group of runs."""
         left = self.runs
         for number in count():
             size = min(left, _GROUP_SIZES[min(number, len(_GROUP_SIZES) - 1)])
@@ -85,10 +82,10 @@ class RandomRunSettings(NamedTuple, Generic[State, Event, Message, Shown, Seen])
             left -= size
 
     def make_group(self, number: int, size: int, note: Callable[[int], object]) -> RandomRunResults:
-        """Make one group of random runs, and stop at the first violation.
+        """Execute one group of ``size`` random runs, stopping at the first violation.
 
-        ``number`` decides the random numbers of the group.  ``note`` is called after each run, with
-        the number of runs in the group so far.
+        ``number`` is part of the group's seed.  ``note`` is called after each run with the group's
+        number of runs so far.
         """
         with self.guard():
             return self._made(Random(f"{self.seed} {number}"), size, note)
@@ -111,8 +108,7 @@ class RandomRunSettings(NamedTuple, Generic[State, Event, Message, Shown, Seen])
                         runs, found.property_name, run, self._handled(by_faults, handled)
                     )
             except LearnedError:
-                # Runs with this choice of faulty processes begin again, with what was learnt about
-                # the protocol.
+                # Rebuild the runs for this choice of faults, using what was learnt.
                 by_faults.pop(which, None)
         return RandomRunResults(runs, None, None, self._handled(by_faults, handled))
 
@@ -130,10 +126,9 @@ def make_random_runs(
     progress: Callable[[int], object] | None = None,
     workers: int = 1,
 ) -> RandomRunResults:
-    """Make random runs until one violates a property, or the user presses Ctrl-C.
+    """Execute random runs until a violation, a limit in ``settings``, or Ctrl-C.
 
-    ``settings`` also limits the number of runs and the time.  ``progress`` is called with the
-    number of runs so far.
+    ``progress`` is called with the number of runs so far.
     """
     runs, handled = 0, Counter[str]()
 
@@ -158,11 +153,10 @@ def _results_in_order(
 ) -> Iterator[RandomRunResults]:
     """Yield the result of each group of random runs, in the order of the groups.
 
-    ``report`` is called from time to time, with the number of finished runs whose results were not
-    yielded yet.
+    ``report`` is called periodically with the number of runs that are finished but not yet yielded.
     """
     groups = settings.groups()
-    # The first group often finds a violation, and then no worker process need be started.
+    # Run the first group here: it often finds a violation, which saves starting workers.
     for number, size in groups:
         yield settings.make_group(number, size, report)
         break
@@ -172,7 +166,7 @@ def _results_in_order(
             yield settings.make_group(number, size, report)
         return
     drawn: Synchronized[int] = multiprocessing.Value("q", 0)
-    # A new process makes each group of runs.  It begins with what this process knows now.
+    # Fork a fresh worker per group, so that each group starts from this process's state.
     with context.Pool(workers, _begin_worker, (settings, drawn), maxtasksperchild=1) as pool:
         waiting = deque[AsyncResult[RandomRunResults]]()
         finished = 0
@@ -194,13 +188,12 @@ def _results_in_order(
 
 
 _of_worker: "list[tuple[RandomRunSettings, Synchronized[int]]]" = []  # type: ignore[type-arg]
-"""In a worker process: the settings for the random runs, and the number of runs that all worker
-processes together have made."""
+"""Global of a worker process: ``(settings, shared counter of the runs of all workers)``."""
 
 
 def _begin_worker(settings: RandomRunSettings, drawn: "Synchronized[int]") -> None:  # type: ignore[type-arg]
     _of_worker.append((settings, drawn))
-    # The alarm signal of the parent process must not stop functions here.
+    # Drop any inherited alarm handler, so that the parent's timeout does not apply here.
     if hasattr(signal, "SIGALRM"):
         signal.signal(signal.SIGALRM, signal.SIG_DFL)
 

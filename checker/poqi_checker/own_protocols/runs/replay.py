@@ -1,4 +1,4 @@
-"""Repeat an old run with today's protocol, to see whether it still violates the property."""
+"""Replay a recorded run on the current protocol, to see if it still violates its property."""
 
 from collections.abc import Iterator
 from itertools import islice, product
@@ -20,16 +20,16 @@ from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.own_protocols.own_run import ToldRun, ToldStep
 
 _BEGINNINGS = 100
-"""The greatest number of combinations of initial states from which a run is repeated."""
+"""Maximum number of combinations of initial states that :func:`still_violates` tries."""
 
 
 def replayed(
     setup: RunSetup[State, Event, Message, Shown, Seen], run: ToldRun, name: str
 ) -> ViolatingRun[Event]:
-    """Repeat the run of a trace file with the present protocol, and return its events.
+    """Replay a recorded run on the current protocol, and return its events.
 
-    The protocol must take every step exactly as ``run`` says.  ``name`` is the property that the
-    run must violate; empty if it need not violate any.
+    The protocol must take every step exactly as in ``run``.  ``name`` is the property that the run
+    must violate; empty for none.
 
     Raises:
         DepartureError: the protocol takes a different step, or the run does not violate ``name``.
@@ -46,13 +46,13 @@ def replayed(
 def still_violates(
     setup: RunSetup[State, Event, Message, Shown, Seen], run: ToldRun, name: str
 ) -> bool:
-    """Return whether the run of a trace file still violates the property ``name``.
+    """Return whether a recorded run still violates the property ``name``.
 
-    The same events happen in the same order, but a corrected protocol can react differently to
-    them.  Events that are no longer possible are left out.
+    The same events are replayed in order, but a fixed protocol may react to them differently.
+    Events that are no longer possible are skipped.
 
     Raises:
-        DepartureError: the protocol has other processes than the run, or lacks one of its timers.
+        DepartureError: the protocol's processes do not match the run, or a timer is missing.
     """
     system = setup.system
     if [process for process, _ in run.begins] != [system.name(one) for one in system.processes]:
@@ -78,10 +78,7 @@ def _violates(
     run: ToldRun,
     name: str,
 ) -> bool:
-    """Return whether the protocol violates the property ``name`` when it repeats ``run``.
-
-    ``again`` is a new run of the protocol, which has not taken any step yet.
-    """
+    """Replay ``run`` on the fresh run ``again``, and return whether that violates ``name``."""
     if name in again.broken():
         return True
     for step in run.steps:
@@ -98,12 +95,12 @@ def _violates(
 
 
 def _require_timers(setup: RunSetup[State, Event, Message, Shown, Seen], run: ToldRun) -> None:
-    """Check that the protocol still has every timer that runs out in ``run``.
+    """Check that the protocol still has every timer that expires in ``run``.
 
-    The steps of a missing timer would be left out, and a mistake could seem to be corrected.
+    Otherwise replay would skip the steps of a missing timer, and a bug could seem fixed.
 
     Raises:
-        DepartureError: a timer is missing, for example because it has a new name.
+        DepartureError: a timer is missing, for example because it was renamed.
     """
     system = setup.system
     known = {
@@ -138,7 +135,7 @@ def _follow(
                     try:
                         _, told = run.tried(delivery)
                     except ModelError:
-                        # This event is not part of the run, and so its error does not matter.
+                        # Ignore errors of candidate events, which may not be in the recorded run.
                         continue
                     if told is not None and system.tell(process, state, event) == step.event:
                         yield delivery
@@ -152,7 +149,7 @@ def _follow(
 def events_of(
     setup: RunSetup[State, Event, Message, Shown, Seen], run: ToldRun, name: str
 ) -> ViolatingRun[Event]:
-    """Find the events of a run from a trace file, which only has the text of each step.
+    """Reconstruct the events of a recorded run from the text of its steps.
 
     ``name`` is the property that the run violates, or empty.
 
@@ -183,11 +180,11 @@ def events_of(
 def _beginnings(
     system: System[State, Event, Message, Shown], process: int, begins: dict[str, str]
 ) -> list[State]:
-    """Return the initial states of ``process`` whose text is the same as in a trace file.
+    """Return the initial states of ``process`` that match its description in a trace file.
 
-    ``begins`` has the texts from the file, by the name of the process.
+    ``begins`` maps process names to these descriptions.
     """
-    # Only the letters are compared, since the elements of a set can be written in any order.
+    # Compare sorted characters, since the elements of a set can be printed in any order.
     told = sorted(begins[system.name(process)])
     return [
         state
@@ -201,7 +198,7 @@ def _delivery(
     run: SingleRun[State, Event, Message, Shown, Seen],
     step: ToldStep,
 ) -> ProcessDelivery[Event] | None:
-    """Return the possible event that fits ``step``, a step of a trace file; None if none fits."""
+    """Return the enabled event that best matches the recorded ``step``; None if none matches."""
 
     def possible() -> Iterator[tuple[int, ProcessDelivery[Event]]]:
         for process in system.processes:
@@ -212,7 +209,7 @@ def _delivery(
                 try:
                     _, told = run.tried(delivery)
                 except ModelError:
-                    continue  # This event is not part of the run, and so its error does not matter.
+                    continue  # The candidate may not be in the recorded run, so ignore its error.
                 if told is not None and _letters(told) == _letters(step):
                     yield sum(map(eq, told, step)), delivery
 
@@ -221,11 +218,11 @@ def _delivery(
 
 
 def _letters(step: ToldStep) -> list[str]:
-    """Return the sorted letters of a step's text, by which two steps are compared.
+    """Return the sorted characters of a step's text, as a key for comparing steps.
 
-    The elements of a set can be written in any order, and the sorted letters are still the same.
+    Sorting makes the key independent of the order in which sets are printed.
     """
-    # Trace files of earlier versions lack messages that are sent again, and say "time out" where
-    # newer files say "runs time_out".
+    # Normalize for older trace files, which omit resent messages and say "time out" instead of
+    # "runs time_out".
     event = step.event.removeprefix("runs ").replace("_", " ").strip()
     return sorted(repr(step._replace(event=event, again=())))

@@ -1,4 +1,4 @@
-"""Shorten a run of a user's own protocol: leave out the steps that its violation does not need."""
+"""Shrink a counterexample of a user's own protocol by removing unneeded steps."""
 
 from typing import TypeAlias
 
@@ -26,9 +26,9 @@ def shorter_run(
     name = found.property_name
 
     def followed(deliveries: Deliveries[Event]) -> tuple[Deliveries[Event], bool]:
-        """Repeat the run with only the events ``deliveries``, and skip those that are impossible.
+        """Replay only ``deliveries``, skipping impossible ones and stopping at a violation.
 
-        Return the events that happened, and whether the run violates the property.
+        Return ``(events that happened, whether the property is violated)``.
         """
         run = SingleRun(setup, found.initial)
         left = list[ProcessDelivery[Event]]()
@@ -49,10 +49,10 @@ def shorter_run(
 def shorten_told_run(
     setup: RunSetup[State, Event, Message, Shown, Seen], run: ToldRun, name: str
 ) -> ToldRun:
-    """Return the run of a trace file without steps that its violation does not need.
+    """Return a recorded run without the steps that are not needed to violate ``name``.
 
     Raises:
-        DepartureError: the protocol cannot repeat the run.
+        DepartureError: the protocol cannot replay the run.
     """
     found = replayed(setup, run, name)
     return tell(setup, shorter_run(setup, found), grouped=False)[0]

@@ -1,6 +1,6 @@
-"""Follow one run of a user's own protocol: which steps are possible next, and what each changes.
+"""Execute one run of a user's own protocol: the possible next steps and their effects.
 
-The steps can come from a search, from random choices or from a trace file, or a user chooses them.
+The steps can come from a search, from random choices, from a trace file or from a user.
 """
 
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
@@ -36,9 +36,9 @@ Result = TypeVar("Result")
 
 
 def repeat_while_learning(work: Callable[[], Result]) -> Result:
-    """Call ``work`` until it ends without a :class:`LearnedError`, and return its result.
+    """Retry ``work`` until it raises no :class:`LearnedError`, and return its result.
 
-    This error says that the checker has learnt something about the protocol and must begin again.
+    That error means that the checker has learnt something about the protocol and must restart.
     """
     while True:
         try:
@@ -48,9 +48,9 @@ def repeat_while_learning(work: Callable[[], Result]) -> Result:
 
 
 class CommonPart(Protocol[State, Event, Message, Shown, Seen]):
-    """An interface for the part of a state that belongs to no process, such as messages in transit.
+    """Interface for the state that belongs to no single process, such as messages in transit.
 
-    Objects of this class never change.
+    Instances are immutable.
     """
 
     def after(
@@ -61,17 +61,15 @@ class CommonPart(Protocol[State, Event, Message, Shown, Seen]):
         before: Sequence[Seen],
         after: Sequence[Seen],
     ) -> "CommonPart[State, Event, Message, Shown, Seen] | None":
-        """Return the part of the state that belongs to no process, as it is after a step.
+        """Return this shared state after a step; None if the step's message cannot arrive now.
 
-        The result is None if the step is not possible now, because its message cannot arrive.
-
-        ``number`` returns the number that stands for a message.  ``before`` and ``after`` have what
-        the properties see of each process before and after the step.
+        ``number`` interns a message.  ``before`` and ``after`` contain what the properties see of
+        each process before and after the step.
         """
         ...
 
     def begun(self, seen: Sequence[Seen]) -> "CommonPart[State, Event, Message, Shown, Seen]":
-        """Return the part of an initial state that belongs to no process."""
+        """Return the initial shared state, given what the properties see of each process."""
         ...
 
     @property
@@ -81,7 +79,7 @@ class CommonPart(Protocol[State, Event, Message, Shown, Seen]):
 
     @property
     def broken(self) -> Sequence[str]:
-        """The names of the violated properties that depend on the order of steps."""
+        """The names of the violated properties that depend on the run's history."""
         ...
 
     def states(
@@ -94,14 +92,13 @@ class CommonPart(Protocol[State, Event, Message, Shown, Seen]):
 
 
 class RunSetup(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
-    """All that a single run needs: the protocol and its properties.
+    """Everything needed to execute a single run: the protocol and its properties.
 
     Attributes:
-        observer: judges all properties except the liveness properties.
-        liveness: the liveness properties by name.  They say that something must happen, such as an
-            answer.
-        common: the part of a state that belongs to no process, such as messages in transit; None
-            if a state consists of processes alone.
+        observer: checks all properties except those in ``liveness``.
+        liveness: the liveness properties by name.
+        common: the state that belongs to no single process, such as messages in transit; None if
+            there is none.
     """
 
     system: System[State, Event, Message, Shown]
@@ -114,7 +111,7 @@ class NextStep(NamedTuple, Generic[Event]):
     """A possible next step of a run.
 
     Attributes:
-        progress: whether fairness demands the step if it stays possible.
+        progress: whether weak fairness requires the step if it stays enabled.
     """
 
     delivery: ProcessDelivery[Event]
@@ -123,7 +120,7 @@ class NextStep(NamedTuple, Generic[Event]):
 
 
 class SingleRun(Generic[State, Event, Message, Shown, Seen]):
-    """A run of a protocol, to which a caller adds one step after the other.
+    """A run of a protocol, which the caller extends step by step.
 
     Attributes:
         seen: what the properties can see of each process, such as its attributes.
@@ -150,10 +147,10 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         self._messages: StrictNumbering[Message] = StrictNumbering()
         self._occurrences: StrictNumbering[Hashable] = StrictNumbering()
         self._sent_in: dict[int, int] = {}
-        """For each message: the number of the first step that sent it."""
+        """Message number -> number of the first step that sent the message."""
         self._count = 0
         self._past = [self.states]
-        """The states of all processes in the beginning and after each step."""
+        """The states of all processes, initially and after each step."""
 
     def _seen_at_first(self, process: int, state: State) -> Seen:
         seen, shown = self._observer.start(), self._system.shown_at_first(process, state)
@@ -167,7 +164,7 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         return [self._messages.values[number] for number in self._sent_in]
 
     def deliver(self, delivery: ProcessDelivery[Event]) -> ToldStep | None:
-        """Let an event happen, and return the step as text; None if the event is not possible."""
+        """Execute an event, and return a description of the step; None if it is not possible."""
         told = self._take(delivery)
         if told is not None:
             self._pending.see(self.seen)
@@ -182,9 +179,9 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
     def tried(
         self, delivery: ProcessDelivery[Event]
     ) -> tuple["SingleRun[State, Event, Message, Shown, Seen]", ToldStep | None]:
-        """Return a copy of the run after one more event, and the step as text.
+        """Try an event on a copy of the run, and return ``(copy, description of the step)``.
 
-        The text is None if the event is not possible.
+        The description is None if the event is not possible.
         """
         further = copy(self)
         further._sent_in = dict(self._sent_in)
@@ -248,10 +245,10 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
     def deliver_all(
         self, deliveries: Sequence[ProcessDelivery[Event]], *, grouped: bool = True
     ) -> tuple[ToldStep, ...]:
-        """Let several events happen, and return the steps as text.
+        """Execute several events, and return the descriptions of the steps.
 
-        With ``grouped``, the order of the events can change: each process takes as many steps in a
-        row as it can, so that a reader can follow one process at a time.
+        With ``grouped``, events are reordered for readability: each process takes as many
+        consecutive steps as it can.
 
         Raises:
             ModelError: an event is no longer possible.
@@ -300,16 +297,16 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
 
     @property
     def _whole_state(self) -> tuple[object, ...]:
-        """The present state of the whole run, by which callers see whether a step has an effect."""
-        # By default, sent messages stay available for ever and are missing here.  So callers also
-        # look whether a step sends anything new.
+        """The current global state, which is compared to detect whether a step has an effect."""
+        # In the default network this omits the sent messages, so callers also check whether a step
+        # sends anything new.
         return self.states, self.seen, self._common
 
     def idle_steps(self) -> list[ProcessDelivery[Event]]:
-        """Return steps that change nothing, and with which a run can go on for ever.
+        """Return the no-op branches of choices, which a fair run can repeat forever.
 
-        For example, a process tosses a coin, and does something only if it shows heads.  The coin
-        can show tails every time, so the step with tails is in the list.
+        For example, a process tosses a coin and acts only on heads.  The coin can show tails every
+        time, so the tails step is in the list.
         """
         several = [(self._occurrence(one.delivery), one, it) for one, it in self._possible_steps()]
         effective = {occurrence for occurrence, _, has_effect in several if has_effect}
@@ -321,10 +318,10 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         return list(idle.values())
 
     def _due_events(self) -> set[int]:
-        """Return the numbers of the events that must happen eventually if they stay possible.
+        """Return the :meth:`_occurrence` of each enabled event that weak fairness requires.
 
-        An event with several results, such as the toss of a coin, is left out if one of them
-        changes nothing: this result can happen every time.
+        A choice, such as a coin toss, is omitted if one of its branches has no effect, since a fair
+        run can take that branch every time.
         """
         owed, idle = set[int](), set[int]()
         for one, has_effect in self._possible_steps():
@@ -333,7 +330,7 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         return owed - idle
 
     def _occurrence(self, delivery: ProcessDelivery[Event]) -> int:
-        """Return a number that identifies the random choice to which an event belongs.
+        """Return a number that is shared by all branches of the same nondeterministic choice.
 
         For example, heads and tails of a coin are two events with the same number.
         """
@@ -354,18 +351,16 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         return [*self._observer.broken(self.seen, stuck=True), *self._pending.names]
 
     def violates_in_the_end(self, name: str, cycle: Sequence[ProcessDelivery[Event]] = ()) -> bool:
-        """Return whether the run violates ``name`` if it repeats the events ``cycle`` for ever.
+        """Return whether repeating ``cycle`` forever, or ending here, violates ``name``.
 
-        If ``cycle`` is empty, return whether the run violates ``name`` if it ends now.
+        An empty ``cycle`` means that the run ends here.  The result is also False if the run cannot
+        continue in this way, because:
 
-        The result is False if the run cannot repeat the events for ever, or cannot end now.  There
-        are three possible reasons:
+        - the cycle does not return to the current state, or sends new messages;
+        - the run is unfair: it omits a required event that stays enabled; or
+        - a process is outside the user's bounds.
 
-        - The events do not lead back to the present state, or they send new messages.
-        - The run leaves out an event that is always possible, and that fairness therefore demands.
-        - A process is outside the bounds that the user has set.
-
-        The events are added to this run, so use a copy if the run has to go on.
+        The events of ``cycle`` are appended to this run, so call the method on a copy to keep it.
         """
         begin = self._whole_state
         made = set(map(self._occurrence, cycle))
@@ -384,7 +379,7 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         return not (owed or set()) - made and self._whole_state == begin
 
     def told(self, steps: Sequence[ToldStep]) -> ToldRun:
-        """Return the run so far as text, given the text of each step."""
+        """Return a description of the run so far, given the descriptions of its ``steps``."""
         begins = self._named(self._begins)
         initial = [
             pair
@@ -417,19 +412,16 @@ def tell(
     *,
     grouped: bool = True,
 ) -> tuple[ToldRun, Sequence[Seen]]:
-    """Convert a violating run to text.
+    """Replay a counterexample, and return ``(its description, what properties see at its end)``.
 
-    Also returns what the properties can see of each process after the last step.
-
-    With ``grouped``, the order of the steps can change: each process takes as many steps in a row
-    as it can, so that a reader can follow one process at a time.
+    With ``grouped``, steps are reordered for readability: each process takes as many consecutive
+    steps as it can.
     """
     run = SingleRun(setup._replace(liveness={}), found.initial)
     told = run.told(run.deliver_all(found.deliveries, grouped=grouped))
     seen, at_once = run.seen, found.property_name in run.broken()
     repeated = found.for_ever or (() if at_once else run.idle_steps())
     for_ever = run.deliver_all(repeated, grouped=grouped)
-    # If the last step does not violate the property and nothing repeats, the end of the run
-    # violates it.
+    # With neither a safety violation nor a cycle, the violation is that the run ends here.
     resting = not (for_ever or at_once)
     return told._replace(for_ever=for_ever, resting=resting, values=run.values()), seen

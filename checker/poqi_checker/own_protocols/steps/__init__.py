@@ -1,1 +1,1 @@
-"""The steps of a user's own protocol: calls of its methods, and the states after them."""
+"""Steps of a user's own protocol: method calls, and the resulting states."""

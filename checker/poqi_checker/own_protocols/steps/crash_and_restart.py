@@ -1,4 +1,4 @@
-"""Crash and restart a process: which attributes survive on its disk."""
+"""What a process remembers after a crash and restart: the attributes in ``keeps``."""
 
 from collections.abc import Callable, Collection
 
@@ -10,15 +10,15 @@ from poqi_checker.system import ModelError
 
 
 def crash(one: Process) -> None:
-    """Let a process crash for good."""
+    """Mark a process as permanently crashed."""
     one.crashed = True
 
 
 def restart_after(crashed: Memory, kind: type[Process]) -> Callable[[Process], None]:
     """Return a function that restarts a process of the class ``kind`` after a crash.
 
-    The function calls ``start``, restores the attributes that are in ``kind.keeps``, and calls
-    ``restart``.  ``crashed`` has the attributes of the process before the crash.
+    The function calls ``start``, restores the attributes in ``kind.keeps``, and calls ``restart``.
+    ``crashed`` holds the attributes from before the crash.
 
     Raises:
         ModelError: ``kind.keeps`` names an attribute that the class never sets.
@@ -38,7 +38,7 @@ def restart_after(crashed: Memory, kind: type[Process]) -> Callable[[Process], N
 def names_on_disk(kind: type[Process], held: Collection[str]) -> frozenset[str]:
     """Return the names in ``kind.keeps``: the attributes of a process that survive a restart.
 
-    ``held`` has the names of all attributes that the process has now.
+    ``held`` contains the names of the process's current attributes.
 
     Raises:
         ModelError: ``kind.keeps`` names an attribute that the class never sets.
@@ -53,7 +53,7 @@ def names_on_disk(kind: type[Process], held: Collection[str]) -> frozenset[str]:
 
 
 def _mentioned(kind: type[Process]) -> set[str]:
-    """Return all names that a class and its methods use, such as those of attributes."""
+    """Return every name that the class defines or its methods use, including attribute names."""
     found = set[str]()
     for one in kind.__mro__:
         found |= vars(one).keys()

@@ -1,10 +1,9 @@
-"""Store and restore the objects that processes remember; refuse those that cannot be copied.
+"""Freeze process attributes into hashable copies and back; reject uncopyable objects.
 
-A search compares states and stores them, so the state of a process consists of *frozen* values,
-which are immutable and have a hash (:func:`freeze_together`).  Each step gets new mutable objects,
-which :func:`thaw` makes from the frozen values, so that no run can change what another run sees.
-An object with several references, such as an entry in a list and in a queue, stays one object
-(:class:`Shared`).
+A search compares and stores states, so a process state consists of *frozen* values, which are
+immutable and hashable (:func:`freeze_together`).  Each step gets fresh mutable objects from
+:func:`thaw`, so that runs cannot affect each other.  Aliasing is preserved: an entry that is in
+both a list and a queue stays one object (:class:`Shared`).
 """
 
 from array import array
@@ -29,11 +28,11 @@ from poqi_checker.own_protocols.steps.order_of_sets import ReversedSet
 from poqi_checker.system import ModelError
 
 PLAIN = frozenset({int, str, bool, float, type(None), bytes})
-"""The types of the most frequent values, all of which are immutable."""
+"""The most common immutable types, whose values need no freezing."""
 
 _SEQUENCES = (list, deque, bytearray, array)
 _PRIMITIVES = (tuple, frozenset, int, str, bytes, float, complex)
-"""Immutable types of Python; a user's subclass of such a type can still have mutable attributes."""
+"""Immutable built-in types; a user's subclass of one can still have mutable attributes."""
 
 
 class _Call(Protocol):
@@ -43,19 +42,19 @@ class _Call(Protocol):
 
 
 _Partial: TypeAlias = tuple[_Call, tuple[object, ...], dict[str, object]]
-"""The function, the positional arguments and the named arguments of a ``functools.partial``."""
+"""The ``(func, args, keywords)`` of a ``functools.partial``."""
 
 _BASES: tuple[type, ...] = (
     *(OrderedDict, defaultdict, dict, set, SimpleNamespace),
     *_SEQUENCES,
     *_PRIMITIVES,
 )
-"""Standard types whose objects the checker can copy, including objects of a user's subclass."""
+"""Standard types whose instances the checker can copy, including instances of subclasses."""
 
 _IN_PYTHON = 1 << 9
 """The bit of ``__flags__`` that is set for classes written in Python.
 
-An object of a class written in C can hold data outside of its attributes, which cannot be copied.
+Instances of C classes can hold data outside their attributes, and such data cannot be copied.
 """
 
 
@@ -63,11 +62,11 @@ class Frozen(NamedTuple):
     """An immutable, hashable copy of a mutable object.
 
     Attributes:
-        content: the elements of a container, or the pairs of a dictionary.
-        made_with: what else is needed to create the object: the factory of a ``defaultdict``, the
-            greatest length of a ``deque``, the type code of an ``array``, or the plain value of an
-            object whose class inherits from ``int`` or another type in :data:`_PRIMITIVES`.
-        attributes: the attributes: pairs of a name and a frozen value.
+        content: the elements of a container, or the items of a dictionary.
+        made_with: any extra constructor argument: the factory of a ``defaultdict``, the ``maxlen``
+            of a ``deque``, the type code of an ``array``, or the plain value for a subclass of a
+            type in :data:`_PRIMITIVES`.
+        attributes: the instance attributes, as ``(name, frozen value)`` pairs.
     """
 
     kind: type
@@ -80,10 +79,10 @@ class Frozen(NamedTuple):
 
 
 class Shared(NamedTuple):
-    """An immutable copy of an object with several references, such as an entry in two lists.
+    """A frozen copy of an object with several references, such as an entry in two lists.
 
     Attributes:
-        number: the number of the object, which is the same wherever the object occurs.
+        number: identifies the object; all references to it carry the same number.
     """
 
     number: int
@@ -91,17 +90,16 @@ class Shared(NamedTuple):
 
 
 class _Freezing:
-    """A pass through some objects, which makes immutable copies of them.
+    """One traversal of an object graph, which makes immutable copies.
 
-    A first pass finds the objects with several references.  If there are any, a second pass gives
-    these objects numbers.
+    The first pass detects objects with several references.  If there are any, a second pass numbers
+    them.
 
     Attributes:
-        in_order: whether to keep the order of the pairs in dictionaries.
-        met: the ``id`` of each mutable object, once for each reference to the object.
-        shared: None in the first pass.  In the second pass, a dictionary with the number of each
-            object that has several references (:attr:`Shared.number`), by ``id``.  The number is
-            None until the pass reaches the object.
+        in_order: whether to preserve the order of keys in dictionaries.
+        met: the ``id`` of each mutable object, once per reference to it.
+        shared: None in the first pass.  In the second, ``id`` -> :attr:`Shared.number` for each
+            object with several references; the number is None until the object is visited.
     """
 
     __slots__ = ("in_order", "met", "shared")
@@ -131,7 +129,7 @@ class _Freezing:
         return [value if type(value) in PLAIN else self.freeze(value) for value in values]
 
     def attributes(self, value: object) -> tuple[tuple[str, Hashable], ...]:
-        """Return pairs of the name of an attribute and an immutable copy of its value, sorted."""
+        """Return the attributes of ``value`` as ``(name, frozen value)`` pairs, sorted by name."""
         slots = _class(type(value)).slots
         held = {name: getattr(value, name) for name in slots if hasattr(value, name)}
         held |= getattr(value, "__dict__", {})
@@ -139,10 +137,10 @@ class _Freezing:
 
 
 def freeze_together(values: Sequence[object], *, in_order: bool = False) -> list[Hashable]:
-    """Return immutable copies of several values, which can refer to the same objects.
+    """Return immutable copies of several values, preserving aliasing among them.
 
-    :func:`thaw` converts the copies back.  ``in_order`` says whether to keep the order of the pairs
-    in dictionaries.
+    :func:`thaw` converts the copies back.  ``in_order`` preserves the order of keys in
+    dictionaries.
 
     Raises:
         ModelError: an object cannot be copied; the message names its class.
@@ -165,7 +163,7 @@ def freeze_together(values: Sequence[object], *, in_order: bool = False) -> list
 def freeze(value: object, *, in_order: bool = False) -> Hashable:
     """Return an immutable, hashable copy of ``value``; :func:`thaw` converts it back.
 
-    ``in_order`` says whether to keep the order of the pairs in dictionaries.
+    ``in_order`` preserves the order of keys in dictionaries.
 
     Raises:
         ModelError: an object cannot be copied; the message names its class.
@@ -181,7 +179,7 @@ def _keep(value: Hashable, freezing: _Freezing) -> Hashable:
 
 
 def _maker(value: object) -> _Call:
-    """Return a function that takes elements and makes a tuple or set of the class of ``value``."""
+    """Return a constructor that builds the type of ``value``, a tuple or set, from an iterable."""
     return cast("_Call", getattr(value, "_make", type(value)))
 
 
@@ -206,7 +204,7 @@ def _freeze_primitive(value: Hashable, freezing: _Freezing) -> Hashable:
 
 
 def _freeze_constant_record(value: Hashable, freezing: _Freezing) -> Hashable:
-    """Freeze an object of a frozen dataclass, whose attributes can still hold mutable objects."""
+    """Freeze an instance of a frozen dataclass, whose fields can still hold mutable objects."""
     attributes = freezing.attributes(value)
     if all(part is getattr(value, name) for name, part in attributes):
         return value
@@ -218,11 +216,11 @@ def _freeze_record(value: object, freezing: _Freezing) -> Hashable:
 
 
 def _freeze_foreign(value: Hashable, freezing: _Freezing) -> Hashable:
-    """Return ``value`` itself, an object of a class written in C, which counts as immutable.
+    """Return an instance of a C class unchanged, treating it as immutable.
 
     Raises:
-        ModelError: the object has attributes, so it is mutable.  It cannot be copied, since it can
-            hold data outside of its attributes.
+        ModelError: the instance has attributes and is therefore mutable, but its C data cannot be
+            copied.
     """
     return (_refuse if freezing.attributes(value) else _keep)(value, freezing)
 
@@ -248,8 +246,8 @@ def _freeze_dict(value: dict[Hashable, object], freezing: _Freezing) -> Hashable
     has_order = freezing.in_order or isinstance(value, OrderedDict)
     pairs: Iterable[tuple[Hashable, object]] = value.items()
     if freezing.shared is not None and not has_order:
-        # The order decides which numbers shared objects get, and equal dictionaries must get equal
-        # ones.
+        # Shared objects are numbered in traversal order, so sort to give equal dictionaries equal
+        # numbers.
         pairs = sorted(pairs, key=lambda pair: repr(pair[0]))
     frozen = [(freezing.freeze(key), freezing.freeze(part)) for key, part in pairs]
     factory = freezing.freeze(getattr(value, "default_factory", None))
@@ -262,8 +260,10 @@ def _freeze_partial(value: partial[object], freezing: _Freezing) -> Hashable:
 
 
 _functions: dict[Hashable, FunctionType] = {}
-"""The functions that methods define in their body, by their code.  Each call of such a method
-creates a new function object, and the first one stands for all of them."""
+"""Cache of nested functions and lambdas, by code object.
+
+Each call of the enclosing method creates a new function object; the first one represents them all.
+"""
 
 
 def _freeze_function(value: FunctionType, freezing: _Freezing) -> Hashable:
@@ -297,11 +297,10 @@ def _refuse(value: object, freezing: _Freezing) -> Hashable:
 
 
 class _Class(NamedTuple):
-    """How to freeze the objects of a class.
+    """How to freeze the instances of a class.
 
     Attributes:
-        can_change: whether the objects are mutable, so that it matters whether two references lead
-            to the same object.
+        can_change: whether instances are mutable, so that aliasing matters.
     """
 
     freezer: _Freezer
@@ -321,7 +320,7 @@ def _class(kind: type) -> _Class:
 
 
 def _freezer_of(kind: type) -> tuple[object, bool]:
-    """Return the function that freezes the objects of a class, and whether they are mutable."""
+    """Return ``(freezing function, whether instances are mutable)`` for a class."""
     in_python = bool(kind.__flags__ & _IN_PYTHON)
     if kind is FunctionType:
         return _freeze_function, False
@@ -350,7 +349,7 @@ def _freezer_of(kind: type) -> tuple[object, bool]:
         return _freeze_constant_record, False
     if all(one.__flags__ & _IN_PYTHON or one is SimpleNamespace for one in kind.__mro__[:-1]):
         is_known = kind.__module__.partition(".")[0] in stdlib_module_names
-        # In the standard library, only immutable objects have a hash, such as fractions and paths.
+        # Hashable objects of the standard library, such as fractions and paths, count as immutable.
         if is_known and kind.__hash__ is not None:
             return _keep, False
         return _freeze_record, True
@@ -371,14 +370,14 @@ def _slots(kind: type) -> tuple[str, ...]:
 def thaw(
     value: object, shared: dict[int, object] | None = None, *, reverse_sets: bool = False
 ) -> object:
-    """Convert a frozen value back, and return a new mutable object.
+    """Rebuild the original value from a frozen one, with fresh mutable objects.
 
     Args:
-        value: the immutable copy that :func:`freeze` has made.
-        shared: an empty dictionary, which collects the objects with several references.  Pass the
-            same dictionary for all values that :func:`freeze_together` has returned.
-        reverse_sets: whether to reverse the order of sets, and of dictionaries whose order was not
-            kept.  If a method then has another result, the method depends on this order.
+        value: the result of :func:`freeze`.
+        shared: an initially empty memo of the objects with several references.  Pass the same
+            dictionary for all values from one call of :func:`freeze_together`.
+        reverse_sets: whether to reverse the iteration order of sets and of dictionaries that were
+            frozen without their order, to detect methods that depend on it.
     """
     kind = type(value)
     if kind in PLAIN:
@@ -401,7 +400,7 @@ def _thawed(frozen: Frozen, shared: dict[int, object], *, reverse_sets: bool) ->
     kind, content, made_with, attributes = frozen
     parts = [
         part if type(part) in PLAIN else thaw(part, shared, reverse_sets=reverse_sets)
-        # If the order of a dictionary was not kept, equal dictionaries must get the same order.
+        # Sort dictionaries frozen without their order, so that equal ones thaw identically.
         for part in (_in_order(content) if issubclass(kind, dict) else content)
     ]
     if kind is list:
@@ -419,9 +418,9 @@ def _thawed(frozen: Frozen, shared: dict[int, object], *, reverse_sets: bool) ->
 
 
 def _new_object(kind: type, parts: list[object], made_with: object) -> object:
-    """Return a new object of the class ``kind``, without its attributes.
+    """Create an instance of ``kind`` without setting its attributes.
 
-    ``parts`` has the elements, if the object is a container such as a list.  For ``made_with``, see
+    ``parts`` holds the elements if the instance is a container.  For ``made_with``, see
     :class:`Frozen`.
     """
     one: object
@@ -452,7 +451,7 @@ def _new_object(kind: type, parts: list[object], made_with: object) -> object:
 
 
 def loses_order(value: object) -> bool:
-    """Return whether a frozen value contains a dictionary whose order was not kept."""
+    """Return whether a frozen value contains a dictionary whose key order was discarded."""
     if isinstance(value, Frozen) and issubclass(value.kind, dict):
         if isinstance(value.content, frozenset) and len(value.content) > 1:
             return True
@@ -469,10 +468,9 @@ def _in_order(values: Iterable[Hashable]) -> Sequence[Hashable]:
 
 
 def _has_stable_hash(element: object) -> bool:
-    """Return whether the hash of an element is the same in every run of Python, as for a number.
+    """Return whether ``element`` has the same hash in every Python process, as numbers do.
 
-    The order of a set depends on the hashes of its elements.  The hash of a text differs from one
-    run of Python to the next.
+    The iteration order of a set depends on these hashes, and those of strings are randomized.
     """
     if isinstance(element, tuple):
         return all(map(_has_stable_hash, element))

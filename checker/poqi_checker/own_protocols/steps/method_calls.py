@@ -1,7 +1,4 @@
-"""Call the methods of a user's processes, and find a result for each option that they can choose.
-
-A method that calls :meth:`.Process.choose` has a result for each option.
-"""
+"""Call the methods of a user's processes, branching on every option of ``choose``."""
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass
@@ -70,8 +67,8 @@ class _MethodResult(NamedTuple):
     """One possible result of a method; a method that calls ``choose`` has several.
 
     Attributes:
-        local: the state of the process after the method.
-        chosen: the options that the calls of :meth:`.Process.choose` return, as text.
+        local: the state of the process after the call.
+        chosen: the options that :meth:`.Process.choose` returned, as text.
     """
 
     local: ProcessState
@@ -84,11 +81,11 @@ class _MethodResult(NamedTuple):
 class MethodFacts:
     """What a search has learnt about the methods of the processes.
 
-    Whenever the search learns something, it begins again and makes use of this object.
+    These facts are kept when the search restarts, which it does whenever one of them changes.
 
     Attributes:
         failure: the first error that a method raised, as text; empty if there was none.
-        results: the greatest number of results of a method so far.  A method that chooses among
+        results: the maximum number of results of a method so far.  A method that chooses among
             three options has three results.
     """
 
@@ -103,23 +100,23 @@ def _receive(one: Process, packet: Packet, *, reverse_sets: bool) -> None:
 
 
 class MoreResultsError(LearnedError):
-    """The random choices of a method have more possible results than the search has expected.
+    """A method that calls ``choose`` has more results than the search has allowed for.
 
-    The search must begin again, with an event for each possible result.
+    The search must restart, with one event for each result.
     """
 
 
 class OrderError(LearnedError):
     """The result of a step may depend on the order of the keys in a dictionary.
 
-    So far, states did not include this order.  The search must begin again, with states that do.
+    The search must restart, with states that preserve this order.
     """
 
 
 class FailureError(LearnedError):
     """A method has raised an error for the first time.
 
-    The search must begin again, with one more property: that no method raises an error.
+    The search must restart with an additional property: that no method raises an error.
     """
 
 
@@ -127,7 +124,7 @@ ProcessOutcome: TypeAlias = Outcome[ProcessState, Packet, Seen]
 
 
 class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
-    """A protocol whose processes are a user's classes, with its network and its faults."""
+    """A :class:`.System` built from a user's :class:`.Process` classes, a network and faults."""
 
     needs_one_message = True
 
@@ -146,8 +143,8 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
     ) -> None:
         """Create a system.
 
-        ``prototypes`` has an object for each process, also for those that lie.  ``processes`` has
-        the numbers of the processes that do not lie.
+        ``prototypes`` contains an instance for every process, including liars.  ``processes``
+        contains the numbers of the honest ones.
         """
         self._prototypes = prototypes
         self._kinds = [type(one) for one in prototypes]
@@ -160,28 +157,27 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         self._last: tuple[int, ProcessState, ProcessEvent, list[_MethodResult]] | None = None
         self._initial: dict[int, Sequence[ProcessState]] = {}
         self._effective_timers = set[tuple[type[Process], str]]()
-        """The timers that had an effect in some step: pairs of a class and a name."""
+        """The timers that had an effect in some step, as ``(class, name)`` pairs."""
         self._effective_messages: dict[Packet, None] = {}
-        """The messages that had an effect on their recipient; always empty in a network in which
-        messages arrive repeatedly."""
+        """The messages that had an effect on a recipient; empty in the ``repeats`` network."""
         self._container_choices: dict[tuple[type[Process], str], object] = {}
-        """Likely mistakes: calls ``self.choose(options)`` in place of ``self.choose(*options)``.
+        """Calls of ``self.choose(options)`` that probably should be ``self.choose(*options)``.
 
-        The keys are the class and the name of the method, and the values are the ``options``.
+        Maps ``(class, method name)`` to ``options``.
         """
 
     @property
     def processes(self) -> Sequence[int]:
-        """The numbers of the processes that do not lie."""
+        """The numbers of the honest processes."""
         return self._processes
 
     def alike(self) -> Alike[Packet] | None:
-        """Return which processes may be interchangeable; None if there are none."""
+        """Return the candidates for symmetry reduction; None if there are none."""
         return interchangeable_processes(self._kinds, self._crashing, self._network.lying)
 
     @property
     def has_other_kinds(self) -> bool:
-        """Whether there are processes of different classes."""
+        """Whether the protocol has more than one process class."""
         return len(set(self._kinds)) > 1
 
     def kind(self, process: int) -> type[Process]:
@@ -189,7 +185,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return self._kinds[process]
 
     def name(self, process: int) -> str:
-        """Return the name of a process in printed runs: its class as words, and its number."""
+        """Return the name of a process in printed runs, such as "resource manager 2"."""
         return process_as_text(self._kinds[process], process)
 
     def initial(self, process: int) -> Sequence[ProcessState]:
@@ -219,7 +215,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return self._initial[process]
 
     def events(self, process: int, sent: Collection[Packet]) -> Iterable[ProcessEvent]:
-        """Yield what can happen at a process: its timers, a crash, and the arrival of messages."""
+        """Yield the events at a process: its start, timers, crash, and messages from ``sent``."""
         found = [ProcessEvent(name) for name in (START, *self._timers[self._kinds[process]])]
         if process in self._crashing:
             found.append(ProcessEvent(RESTART if self._restarts else CRASH))
@@ -228,7 +224,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             yield from (one._replace(branch=branch) for branch in range(self._known_results))
 
     def listener(self, process: int) -> MessageListener:
-        """Return an object that quickly finds the messages that a process ignores."""
+        """Return a fast filter that skips the messages that ``process`` ignores."""
 
         def create(memory: Memory) -> tuple[Process, Turn]:
             turn = Turn(process, self._kinds)
@@ -237,11 +233,11 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return MessageListener(create, self._known_results)
 
     def needs(self, event: ProcessEvent) -> Collection[Packet]:
-        """Return the message that arrives in ``event``; nothing for a lie or a timer."""
+        """Return the message that must be sent before ``event``; empty for a lie or a timer."""
         return self._network.needs(event)
 
     def is_progress(self, event: ProcessEvent) -> bool:
-        """Return whether ``event`` must happen eventually if it stays possible (fairness)."""
+        """Return whether ``event`` must eventually happen if it stays enabled (weak fairness)."""
         return event.must_happen
 
     def ends(self, event: ProcessEvent) -> bool:
@@ -249,18 +245,18 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return event.happens_finitely
 
     def occurrence(self, event: ProcessEvent) -> Hashable:
-        """Return a key that ``event`` shares with the other results of the same random choice.
+        """Return a key that is shared by all branches of the same nondeterministic choice.
 
-        For example, heads and tails of a coin are two events with the same key.  Fairness demands
-        one of the two events, but not both.
+        For example, heads and tails of a coin toss are two events with the same key.  Fairness
+        requires one of them to happen, not both.
         """
         return event._replace(branch=0) if event.branch else event
 
     def step(self, process: int, state: ProcessState, event: ProcessEvent) -> ProcessOutcome | None:
-        """Call the method that handles ``event``, and return one of its results.
+        """Call the method that handles ``event``, and return the outcome.
 
-        A method that calls :meth:`.Process.choose` has several results.  ``event.branch`` is the
-        number of the result to return.  The result is None if the event has no effect.
+        A method that calls :meth:`.Process.choose` has several results, of which ``event.branch``
+        selects one.  Return None if the event is disabled or has no effect.
         """
         if bool(state.unsent) != (event.timer == START) or has_failed(state.memory):
             return None
@@ -287,10 +283,10 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
     def _without_effect(
         self, process: int, state: ProcessState, event: ProcessEvent
     ) -> ProcessOutcome | None:
-        """Return the result of an event that leaves the state of its process unchanged.
+        """Return the outcome of an event that leaves the state of its process unchanged.
 
-        Usually this is None.  There is a result if the event removes a message from the network,
-        because the message is lost, or arrives and cannot arrive again.
+        The outcome is None unless the event removes a message from the network, by losing it or by
+        delivering it in a network without duplicates.
         """
         if event.packet is None or event.lie or event.branch:
             return None
@@ -299,7 +295,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return Outcome(state, (), self._tracker.seen(process, state.memory))
 
     def _comparable(self, results: Sequence[_MethodResult]) -> set[Hashable]:
-        """Return results in a form in which their order does not matter, to compare them."""
+        """Return the results as a set, so that they can be compared regardless of order."""
         return {
             (result.local, comparable_messages(result.sends, self._network.kind), result.records)
             for result in results
@@ -314,8 +310,8 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
     def _results_of(
         self, process: int, state: ProcessState, event: ProcessEvent
     ) -> list[_MethodResult]:
-        # The caller asks for one result after the other, so the last result is kept.  If the
-        # caller asks for the same event again, it wants to see whether the results differ.
+        # Cache the last results, because the caller asks for one branch at a time.  A repeated
+        # request for the very same event is a determinism check: rerun it with sets reversed.
         before: list[_MethodResult] | None = None
         if self._last is not None:
             its_process, its_state, its_event, results = self._last
@@ -367,7 +363,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
     def _restarted(
         self, process: int, memory: Memory, *, reverse_sets: bool
     ) -> list[_MethodResult]:
-        """Restart a process, and return a result for each combination of its random choices."""
+        """Restart a process, and return one result for each combination of ``choose`` options."""
         kind = self._kinds[process]
         restart = restart_after(memory, kind)
         fresh = self._tracker.remember(kind, initial_attributes(self._prototypes[process]))
@@ -382,13 +378,9 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         *,
         reverse_sets: bool,
     ) -> list[_MethodResult]:
-        """Return all possible results of ``method``.
+        """Call ``method`` once for each combination of ``choose`` options, and return the results.
 
-        The method is called once for each combination of options that its calls of
-        :meth:`.Process.choose` can return.
-
-        ``doing`` says what the process does, for error messages: a text, or the message that
-        arrives.
+        ``doing`` describes the step in error messages: a verb phrase, or the received message.
         """
         kind, results, script = self._kinds[process], list[_MethodResult](), list[int]()
         while True:
@@ -421,7 +413,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             records = tuple(turn.recorded) if self._records else ()
             self._has_unused_records |= len(turn.recorded) > len(records)
             if after is memory and not (turn.sent or chosen or records):
-                # Most messages have no effect, and so most calls end here.
+                # Fast path: most messages have no effect.
                 return [_MethodResult(ProcessState(memory), (), ())]
             for (_, several), option in zip(chosen, turn.options, strict=True):
                 if several == 1 and isinstance(option, list | tuple | set | range | dict):
@@ -436,11 +428,11 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             script = [option for option, _ in chosen[:-1]] + [chosen[-1][0] + 1]
 
     def shown_at_first(self, process: int, state: ProcessState) -> Seen:
-        """Return those attributes of the initial state ``state`` that properties read."""
+        """Return the attributes that properties read in the initial state ``state``."""
         return self._tracker.seen(process, state.memory)
 
     def in_scope(self, process: int, state: ProcessState) -> bool:
-        """Return whether a process is within the bounds that the user has set."""
+        """Return whether a process is within the user's bounds (``Protocol(within=...)``)."""
         if self._within is None:
             return True
         one = process_with(self._kinds[process], state.memory, Turn(process, self._kinds))
@@ -455,7 +447,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
     def tell_departure(
         self, process: int, state: ProcessState, event: ProcessEvent, first: object, second: object
     ) -> str:
-        """Return the error message for a method that did something else when it was repeated."""
+        """Return the error message for a step that gave different results when run twice."""
         did = [
             "; ".join(
                 [
@@ -470,10 +462,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return difference_as_text(self.name(process), self.tell(process, state, event), *did)
 
     def liars_in(self, event: ProcessEvent) -> Iterable[str]:
-        """Return a list with the name of the liar whose message arrives in ``event``.
-
-        The list is empty for all other events.
-        """
+        """Return ``[name of the liar]`` if ``event`` delivers a lie, and otherwise ``[]``."""
         return [self.name(event.packet.sender)] if event.packet is not None and event.lie else []
 
     def remarks(
@@ -482,17 +471,17 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         happened: Collection[ProcessEvent],
         sent: Collection[Packet],
     ) -> Iterable[str]:
-        """Yield a sentence for each timer, message and attribute that never has an effect.
+        """Yield warnings about likely mistakes, such as timers and messages without effect.
 
-        Yields nothing if a process lies.  A liar does not run its own methods, so parts of the
-        protocol could seem to have no effect although an honest process needs them.
+        Yield nothing if a process lies: a liar does not run its methods, so necessary parts of the
+        protocol could seem unused.
         """
         if self._network.lying:
             return
         kinds = list(dict.fromkeys(self._kinds))
         effective: Collection[Packet] = self._effective_messages
         if not self._network.kind.arrives_once:
-            # Here an arrival without an effect does not count as an event that happened.
+            # In this network, ``happened`` contains only arrivals that had an effect.
             effective = [
                 event.packet for event in happened if event.packet is not None and not event.lost
             ]
@@ -509,10 +498,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return counted_event_as_text(self._kinds[process], event)
 
     def handlers(self, sent: Collection[Packet]) -> Iterable[str]:
-        """Yield the name of each timer, and of each kind of message among the messages ``sent``.
-
-        ``poqi simulate`` prints how often each timer ran out and each kind of message arrived.
-        """
+        """Yield the names that ``poqi simulate`` counts: timers and kinds of ``sent`` messages."""
         for process in self._processes:
             for timer in self._timers[self._kinds[process]]:
                 yield self.handler(process, ProcessEvent(timer))
@@ -535,14 +521,14 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return sent_as_text(message, range(len(self._kinds)), self.name)
 
     def tell_shown(self, shown: Seen) -> None:
-        """Return no text, because printed steps already list each attribute that has changed."""
+        """Return None, because printed steps already list every changed attribute."""
 
     def tell_recorded(self, shown: Seen) -> Sequence[str]:
         """Return a text for each event that a step has recorded."""
         return [f"records {message_as_text(event)}" for event in shown.recorded]
 
     def values(self, process: int, state: ProcessState) -> object:
-        """Return a plain object that has the attributes of a process, for trace files."""
+        """Return the attributes of a process as a ``SimpleNamespace``, for trace files."""
         shared = dict[int, object]()
         held = {name: thaw(it, shared) for name, it in self._ordered(process, state)}
         return SimpleNamespace(**held)

@@ -1,4 +1,4 @@
-"""Write messages, their recipients, names of processes, and values as text, for printed runs."""
+"""Format messages, recipients, process names and values for printed runs."""
 
 import re
 from collections import deque
@@ -20,14 +20,14 @@ _EVENTS = {START: STARTS, RESTART: "crashes and restarts", CRASH: "crashes for g
 def process_as_text(kind: type[Process], number: int) -> str:
     """Return the name of a process in printed runs, such as "resource manager 2".
 
-    The name has the words in the name of the class ``kind``, and the ``number`` of the process.
+    The name consists of the class name, split into lowercase words, and ``number``.
     """
     words = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", " ", kind.__name__)
     return f"{words.replace('_', ' ').strip().lower()} {number}"
 
 
 def event_as_text(event: ProcessEvent, name: Callable[[int], str]) -> str:
-    """Return what happens to a process, such as "receives vote 3 from server 1"."""
+    """Describe an event at a process, such as "receives vote 3 from server 1"."""
     if event.packet is None:
         return _EVENTS.get(event.timer) or timer_as_text(event.timer)
     verb = "never gets" if event.lost else "receives"
@@ -35,7 +35,7 @@ def event_as_text(event: ProcessEvent, name: Callable[[int], str]) -> str:
 
 
 def value_as_text(value: object) -> str:
-    """Return a value as text."""
+    """Format a value like ``repr``, but with sorted sets and the attributes of plain objects."""
     kind = type(value)
     if isinstance(value, Enum) and value.name:
         return f"{kind.__name__}.{value.name}"
@@ -63,7 +63,7 @@ def _object(kind: type, attributes: Iterable[tuple[str, object]]) -> str:
 
 
 def message_as_text(message: Hashable) -> str:
-    """Return a message as text; ``message`` is in the form that :func:`.freeze` returns."""
+    """Format a frozen message (see :func:`.freeze`) for printed runs."""
     value = thaw(message)
     if type(value) is tuple:
         return " ".join(part if isinstance(part, str) else value_as_text(part) for part in value)
@@ -81,10 +81,11 @@ def sent_as_text(packet: Packet, processes: Collection[int], name: Callable[[int
 
 
 def message_kind_as_text(message: Hashable) -> str:
-    """Return the kind of a message as text, to group messages.
+    """Return the kind of a message, by which warnings and statistics group messages.
 
-    The kind of a tuple is its first element.  The kind of a text is the text without its numbers,
-    such as "vote ..." for "vote 3".  The kind of most other messages is the name of their class.
+    - For a plain tuple, the kind is its first element.
+    - For a string, it is the string with numbers elided: "vote ..." for "vote 3".
+    - For most other messages, it is the class name.
     """
     kind = message.kind if isinstance(message, Frozen) else type(message)
     if type(message) is tuple and message:
@@ -107,10 +108,10 @@ def counted_event_as_text(kind: type[Process], event: ProcessEvent) -> str:
 
 
 def timer_as_text(name: str) -> str:
-    """Return as text what a process does when a timer runs out.
+    """Turn the name of a timer into a verb phrase for printed runs.
 
-    The timer ``asks_for_votes`` becomes "asks for votes".  ``election_timeout`` does not begin with
-    a verb, so it becomes "runs election_timeout".
+    ``asks_for_votes`` becomes "asks for votes".  A name that does not start with a third-person
+    verb gets a prefix: "runs election_timeout".
     """
     words = name.strip("_").split("_")
     is_phrase = words[0].endswith("s") and not words[0].endswith("ss")

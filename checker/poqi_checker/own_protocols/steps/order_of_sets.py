@@ -1,11 +1,10 @@
-"""Reverse the order of sets, to find steps that depend on this order.
+"""Reverse the iteration order of sets, to detect steps that depend on it.
 
-The order of a set can differ from one run of a program to the next, so no step may depend on it.  A
-step may depend on the order of a dictionary, which says which key was added first.  But this order
-would make many states out of one, so the checker ignores it until some step depends on it.
+The order of a set can differ between Python processes, so no step may depend on it.  A step may
+depend on the insertion order of a dictionary.  But tracking that order multiplies the states, so
+the checker ignores it until some step turns out to depend on it.
 
-To find steps that depend on an order, the checker makes steps a second time, with sets and
-dictionaries in reversed order.
+To detect either dependence, the checker repeats steps with sets and dictionaries reversed.
 """
 
 from collections.abc import Iterator
@@ -15,7 +14,7 @@ Element = TypeVar("Element")
 
 
 class ReversedSet(set[Element]):
-    """A set that yields its elements in reversed order."""
+    """A set that iterates in the reverse of the normal order."""
 
     def __iter__(self) -> Iterator[Element]:
         return reversed(list(super().__iter__()))
@@ -24,7 +23,7 @@ class ReversedSet(set[Element]):
         return f"{{{', '.join(map(repr, self))}}}" if self else "set()"
 
     def pop(self) -> Element:
-        """Remove and return the element that a loop over the set would yield first."""
+        """Remove and return the first element in iteration order."""
         for one in self:
             self.remove(one)
             return one

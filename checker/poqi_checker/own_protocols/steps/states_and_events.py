@@ -1,4 +1,4 @@
-"""The events of a process (messages, timers, crashes), which of them must happen, and its state."""
+"""Process states and events (messages, timers, crashes), and which events must happen."""
 
 from typing import NamedTuple
 
@@ -6,16 +6,15 @@ from poqi_checker.own_protocols.process import Packet
 from poqi_checker.own_protocols.properties.observed_attributes import Memory
 
 START, RESTART, CRASH = "start", "restart", "crash"
-"""The names of the events that every protocol has: a process starts, restarts after a crash, or
-crashes for good."""
+"""Names of the built-in events: a process starts, restarts after a crash, or crashes for good."""
 
 
 class ProcessState(NamedTuple):
     """The state of a user's :class:`.Process`.
 
     Attributes:
-        unsent: the messages of ``start``, which the process sends only in its first step.
-        crashed: whether the process has crashed for good.
+        unsent: the messages sent by ``start``, which are held back until the process's first step.
+        crashed: whether the process has crashed permanently.
     """
 
     memory: Memory
@@ -30,8 +29,8 @@ class ProcessEvent(NamedTuple):
         timer: the name of the timer, or :data:`START`, :data:`RESTART` or :data:`CRASH`; empty for
             a message.
         packet: the message that arrives or is lost; None for a timer or a crash.
-        branch: the number of the result, from 0.  A method that calls :meth:`.Process.choose` has
-            several possible results, and each of them is an event of its own.
+        branch: the index of the method's result.  A method that calls :meth:`.Process.choose` has
+            several results, and each is a separate event.
     """
 
     timer: str = ""
@@ -47,14 +46,14 @@ class ProcessEvent(NamedTuple):
 
     @property
     def must_happen(self) -> bool:
-        """True if the event must happen eventually if it stays possible (fairness).
+        """True if the event must eventually happen if it stays enabled (weak fairness).
 
-        The lie of a faulty process, a crash and the loss of a message need not happen.
+        Lies, crashes and message losses need not happen.
         """
         return not self.lie and not self.happens_finitely
 
     def follows(self, other: "ProcessEvent") -> bool:
-        """Return whether ``other`` differs from this event only by a smaller :attr:`branch`."""
+        """Return whether this event is a later :attr:`branch` of the same event as ``other``."""
         return (
             self.packet is other.packet
             and (self.timer, self.lie, self.lost) == (other.timer, other.lie, other.lost)
@@ -63,13 +62,13 @@ class ProcessEvent(NamedTuple):
 
 
 FAILURE = ""
-"""The name under which the error of a failed method is stored among the attributes of a process.
+"""Name of the pseudo-attribute that stores the error of a failed method in a process's state.
 
-The name is empty, so it differs from the names of all real attributes.
+The empty name cannot clash with a real attribute.
 """
 
 
 def has_failed(memory: Memory) -> bool:
     """Return whether a method of the process has raised an error."""
-    # The attributes are sorted by name, and the name of the error is empty.
+    # Attributes are sorted by name, so the empty name of the error comes first.
     return bool(memory) and memory[0][0] == FAILURE

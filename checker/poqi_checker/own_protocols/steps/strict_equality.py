@@ -13,7 +13,7 @@ Value = TypeVar("Value")
 
 
 def _kind(value: object) -> type:
-    """Return the type of a value; for a number of NumPy, return ``int``, ``float`` or ``bool``."""
+    """Return the type of a value, mapping NumPy scalars to ``int``, ``float`` or ``bool``."""
     kind = type(value)
     if kind.__module__ == "numpy" and hasattr(value, "item"):
         kind = type(value.item())
@@ -21,7 +21,7 @@ def _kind(value: object) -> type:
 
 
 def same_types(one: object, other: object) -> bool:
-    """Return whether two values that are equal also have the same types, in all their parts."""
+    """Return whether two equal values also have the same types, recursively."""
     if one is other:
         return True
     if type(one) is not type(other) and _kind(one) is not _kind(other):
@@ -49,10 +49,9 @@ class StrictNumbering(Numbering[Value]):
     def __init__(self) -> None:
         super().__init__()
         self._twins: dict[Value, list[int]] = {}
-        """For equal values of different types: the indices in :attr:`values` of all but the first.
+        """Value -> indices in :attr:`values` of later, equal values of other types.
 
-        For example, if ``1`` was added before ``True``, the entry for ``1`` has the index of
-        ``True``.
+        For example, if ``1`` was added before ``True``, ``1`` maps to the index of ``True``.
         """
 
     def number(self, value: Value) -> int:
@@ -69,6 +68,6 @@ class StrictNumbering(Numbering[Value]):
         return twins[-1]
 
     def equals(self, value: Value) -> list[int]:
-        """Return the index in :attr:`values` of each value that is equal to ``value`` in Python."""
+        """Return the indices in :attr:`values` of all values that compare equal to ``value``."""
         first = self._numbers.get(value)
         return [] if first is None else [first, *self._twins.get(value, ())]

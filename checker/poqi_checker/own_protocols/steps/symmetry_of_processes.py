@@ -1,7 +1,4 @@
-"""Find processes of a user's own protocol that may be interchangeable, such as equal voters.
-
-A search then stores only one of several symmetric states.
-"""
+"""Symmetry reduction: find interchangeable processes, such as identical voters."""
 
 from collections.abc import Collection, Hashable, Sequence
 
@@ -12,10 +9,10 @@ from poqi_checker.system import Alike
 def interchangeable_processes(
     kinds: Sequence[type[Process]], crashing: Collection[int], lying: Collection[int]
 ) -> Alike[Packet] | None:
-    """Return which processes may be interchangeable; None if a process lies, or all classes differ.
+    """Group the processes that may be interchangeable, for symmetry reduction.
 
-    Two processes may be interchangeable if they have the same class, and if both or neither of them
-    can crash.
+    Two processes are in the same group if they have the same class, and both or neither can crash.
+    Return None if there is a liar, or if no two processes share a class.
     """
     if lying or len(set(kinds)) == len(kinds):
         return None
