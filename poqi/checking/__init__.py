@@ -1,1 +1,1 @@
-"""Options and texts of ``poqi check`` and similar commands; searches are in ``poqi_checker``."""
+"""Options and output of ``poqi check`` and related commands; searches are in ``poqi_checker``."""

@@ -1,4 +1,4 @@
-"""Function :func:`poqi.check`: its arguments, and how its result is printed, drawn and saved."""
+""":func:`poqi.check`: its arguments, and how its result is printed, drawn and saved."""
 
 from base64 import b64encode
 from collections.abc import Iterable, Mapping
@@ -26,7 +26,7 @@ from poqi_traces.text.run_text import PLAIN
 
 @dataclass(frozen=True, repr=False)
 class Counterexample:
-    """Run of the protocol that breaks a property.  A notebook draws it as a sequence diagram.
+    """A run of the protocol that violates a property; notebooks draw it as a sequence diagram.
 
     Attributes:
         trace: the run with all messages and states, for the functions of :mod:`poqi_traces`.
@@ -38,8 +38,7 @@ class Counterexample:
         """Print who did what, what broke, and why.
 
         Args:
-            everything: True to print all steps.  By default steps that do not matter for the
-                violation are left out.
+            everything: whether to print all steps, including those irrelevant to the violation.
         """
         print(poqi_traces.show(self.trace, everything=everything), end="")
 
@@ -48,16 +47,16 @@ class Counterexample:
         return poqi_traces.svg(self.trace)
 
     def save(self, path: str | Path) -> None:
-        """Write the run to a file; a file of that name is replaced.
+        """Write the run to a file, overwriting any existing one.
 
         Args:
-            path: the file.  The file name extension decides the format.  ``.json`` is a trace,
-                which ``poqi show`` and other commands read.  ``.svg`` and ``.png`` are the sequence
-                diagram; PNG needs ``pip install 'poqi[pictures]'``.  ``.html`` is a page that shows
-                the run step by step.
+            path: the file, whose extension selects the format.  ``.json`` is a trace for ``poqi
+                show`` and other commands.  ``.svg`` and ``.png`` are the sequence diagram; PNG
+                needs ``pip install 'poqi[pictures]'``.  ``.html`` is a page that shows the run step
+                by step.
 
         Raises:
-            ValueError: the name has another extension.
+            ValueError: the extension is not supported.
             OSError: the file cannot be written.
         """
         writers = {".json": poqi_traces.write, ".svg": poqi_traces.svg, ".html": poqi_traces.html}
@@ -75,7 +74,7 @@ class Counterexample:
         return f"<Counterexample: {poqi_traces.headline(self.trace)}; see show()>"
 
     def _repr_html_(self) -> str:
-        # An <img> keeps the styles of the drawing from changing the rest of the notebook.
+        # An <img> keeps the drawing's styles from leaking into the notebook.
         picture = b64encode(self.svg().encode()).decode()
         words = escape(poqi_traces.headline(self.trace))
         return f'<img alt="{words}" src="data:image/svg+xml;base64,{picture}">'
@@ -83,16 +82,14 @@ class Counterexample:
 
 @dataclass(frozen=True, repr=False)
 class CheckResult:
-    """Result of :func:`poqi.check`: whether each property holds, and runs that break properties.
+    """Result of :func:`poqi.check`: a verdict for each property, and counterexamples.
 
     Attributes:
-        verdicts: ``holds``, ``violated`` or ``undetermined`` for each property.
-        counterexamples: for the name of each violated property, a run that breaks the property.
-        vacuous: the properties that hold only because the situation that they are about never
-            occurs.
+        verdicts: property name -> ``holds``, ``violated`` or ``undetermined``.
+        counterexamples: name of a violated property -> run that violates it.
+        vacuous: the properties that hold only because their premise never occurs.
         scope: which runs were searched, in one sentence.
-        notes: if the user has edited the protocol's code, what the search did differently because
-            of that.
+        notes: how the search was adapted to the user's edits of the protocol's code, if any.
     """
 
     verdicts: Mapping[str, str]
@@ -110,7 +107,7 @@ class CheckResult:
 
     @property
     def counterexample(self) -> Counterexample | None:
-        """Run that breaks the first violated property; None if no property is violated."""
+        """Counterexample to the first violated property; None if no property is violated."""
         return next(iter(self.counterexamples.values()), None)
 
     def __repr__(self) -> str:
@@ -137,31 +134,30 @@ def check(
     views: int | None = None,
     max_seconds: float | None = None,
 ) -> CheckResult:
-    """Search all runs of the protocol, within limits, for a run that breaks a property.
+    """Search all runs of the protocol, within bounds, for a violation of a property.
 
-    A run is one order in which messages can arrive, with one choice of what faulty nodes send.  The
-    command ``poqi check`` does the same.  It has more options, and uses all cores of the processor.
+    A run is one order of message arrivals, with one choice of what faulty nodes send.  The command
+    ``poqi check`` does the same, but has more options and uses all cores.
 
     Args:
         nodes: N, the number of nodes.
-        faults: f, the number of faulty nodes.  They can send anything, except messages that other
-            nodes would have to sign.
+        faults: f, the number of faulty nodes.  They can send anything, but cannot forge the
+            signatures of other nodes.
         properties: the names of properties, such as ``agreement`` or ``termination``.  By default
             all that the protocol promises.
-        profile: the protocol: the one published in the paper, ``paper`` or ``literal``, or a
-            repaired one, ``hardened`` or ``synchronous``.
+        profile: the protocol: the published one (``paper`` or ``literal``) or a repaired one
+            (``hardened`` or ``synchronous``).
         network: ``asynchronous`` if messages can take any time, or ``rounds`` if all messages of a
             round arrive before the next one begins.
-        predictions: the label that each node's model predicts, as a letter for each node, and ``?``
-            for a faulty node, such as ``?AAB``; with commas between samples.  By default every
-            choice for one sample is searched.
-        views: the largest number of rounds of voting on a sample, which the paper calls views.  By
-            default as many as it takes until the nodes give up.
-        max_seconds: the time after which the search stops.  Properties without a result are then
-            ``undetermined``.
+        predictions: the label that each node predicts, such as ``?AAB``: one letter per node, ``?``
+            for a faulty node, and commas between samples.  By default every pattern for one sample
+            is searched.
+        views: the maximum number of views (attempts to vote) per sample.  By default as many as it
+            takes until the nodes give up.
+        max_seconds: the time limit.  Properties without a result by then are ``undetermined``.
 
     Raises:
-        ValueError: the arguments do not make sense, or contradict each other.
+        ValueError: the arguments are invalid or contradict each other.
 
     Example:
         >>> import poqi

@@ -1,4 +1,4 @@
-"""Read the option ``poqi check --members``; the search itself is in ``member_changes.py``."""
+"""Parse ``poqi check --members``; the search itself is in ``member_changes.py``."""
 
 import argparse
 from collections.abc import Callable
@@ -24,10 +24,10 @@ def check_members(
 ) -> int:
     """Search for violations after a change of members, print them, and return the exit status.
 
-    ``configure`` is the function that declares the options of ``poqi check``.
+    ``configure`` declares the options of ``poqi check``.
 
     Raises:
-        CommandError: an option cannot be used together with ``--members``, or has a wrong value.
+        CommandError: an option is invalid, or incompatible with ``--members``.
     """
     for option in other_options(arguments, configure, _KNOWN):
         raise CommandError(f"{option} cannot be used together with --members")
@@ -50,7 +50,7 @@ def check_members(
 
 
 def _number(text: str) -> int:
-    """Convert a text to the number of a node.
+    """Parse a node number.
 
     Raises:
         CommandError: the text is not a number.
@@ -64,10 +64,7 @@ def _number(text: str) -> int:
 
 
 def _numbers(text: str | None) -> tuple[int, ...] | None:
-    """Convert the text of an option, such as "0,2" or "none", to numbers of nodes.
-
-    The result is None if the user did not give the option.
-    """
+    """Parse a list of nodes such as "0,2" or "none"; return None if the option was omitted."""
     if text in (None, "none"):
         return None if text is None else ()
     return tuple(sorted(set(map(_number, text.split(",")))))

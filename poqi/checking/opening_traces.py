@@ -1,4 +1,4 @@
-"""Open a trace file or the folder of a cluster, and say why an old run cannot be repeated."""
+"""Open a trace file or cluster folder, and explain why a run cannot be replayed."""
 
 import shlex
 import sys
@@ -17,7 +17,7 @@ from poqi_traces.text.run_text import ANSI, PLAIN
 
 
 def load(name: str) -> poqi_traces.Trace:
-    """Read a recorded run from a file, or from the journals of the nodes of a cluster.
+    """Read a recorded run of the PoQI protocol from a trace file or a cluster's journals.
 
     Args:
         name: a trace file, the folder of a cluster, or ``-`` for standard input.
@@ -43,7 +43,7 @@ def load_any(name: str) -> poqi_traces.Trace | poqi_traces.OwnTrace:
 def _load(name: str, read: Callable[[BinaryIO, str], AnyTrace]) -> AnyTrace | poqi_traces.Trace:
     """Read a recorded run from a trace file, or from the folder of a cluster.
 
-    ``read`` reads trace files.  For a cluster, the run is built from the journals of the nodes.
+    ``read`` parses trace files.  For a cluster, the run is built from the journals of the nodes.
 
     Raises:
         CommandError: the file is not a trace; or the file or a journal cannot be read.
@@ -69,9 +69,9 @@ def _is_cluster(name: str) -> bool:
 
 
 def cluster_decisions(name: str, trace: poqi_traces.Trace) -> str:
-    """Return a text with the labels that a cluster has decided, and with the vote of each node.
+    """Describe the labels that a cluster has decided, and each node's vote.
 
-    The text is empty if ``name`` is a trace file, and not the folder of a cluster.
+    Return an empty string if ``name`` is a trace file rather than a cluster folder.
     """
     if not _is_cluster(name):
         return ""
@@ -97,17 +97,17 @@ def _of_cluster(folder: Path) -> poqi_traces.Trace:
 
 
 def run_as_text(trace: poqi_traces.Trace, *, everything: bool = False) -> str:
-    """Return a run as text that fits the width of the terminal, with colours if it has them."""
+    """Format a run for the terminal's width, in colour if the terminal supports it."""
     style = (ANSI if has_colours() else PLAIN)._replace(width=columns())
     with TaskProgress("writing the run"):
         return poqi_traces.show(trace, everything=everything, style=style)
 
 
 def departure(trace: poqi_traces.Trace) -> dict[str, int | str] | None:
-    """Repeat a recorded run with the protocol's current code.
+    """Replay a recorded run with the protocol's current code.
 
     Returns:
-        None if the run has the same result; otherwise the first step that differs, and how.
+        None if the replay matches; otherwise the ``step`` and ``reason`` of the first difference.
     """
     try:
         poqi_traces.replay(trace)
@@ -129,7 +129,7 @@ def departure_error(name: str, trace: poqi_traces.Trace, error: DepartureError) 
 
 
 def reason_for_departure(trace: poqi_traces.Trace) -> str:
-    """Say why a recorded run cannot be repeated today, and which command records it again."""
+    """Explain why a recorded run no longer replays, and which command records it again."""
     command = trace.origin.command
     why = "it was edited, or the protocol has changed since it was recorded"
     return f"{why}; to record it again: {command}" if command else why

@@ -1,4 +1,4 @@
-"""Commands on a user's own protocol: check, simulate, replay and shorten, and their options."""
+"""Check, simulate, replay and shrink a user's own protocol: commands and their options."""
 
 import argparse
 import secrets
@@ -57,10 +57,9 @@ def refuse_others(
     configure: Callable[[argparse.ArgumentParser], None],
     known: Collection[str],
 ) -> None:
-    """Refuse options that are only for PoQI's own protocol.
+    """Reject options that apply only to the PoQI protocol, not to a user's own.
 
-    ``configure`` declares all options of the command.  ``known`` has the names of the options that
-    can be used with a user's own protocol.
+    ``configure`` declares all options of the command.  ``known`` names the allowed ones.
 
     Raises:
         CommandError: the user gave an option that is not in ``known``.
@@ -74,7 +73,7 @@ def other_options(
     configure: Callable[[argparse.ArgumentParser], None],
     known: Collection[str],
 ) -> Iterator[str]:
-    """Yield the options that the user gave, except those in ``known``."""
+    """Yield the options that differ from their defaults, except those in ``known``."""
     alone = argparse.ArgumentParser()
     configure(alone)
     for option, usual in vars(alone.parse_args([])).items():
@@ -102,11 +101,10 @@ def print_findings(
 ) -> int:
     """Search for violations, print them, and return the exit status.
 
-    ``check`` searches with a given algorithm, within limits of time, memory and states.  ``name``
-    is the file of the protocol.
+    ``check(engine, budget)`` runs the search.  ``name`` is the file of the protocol.
 
     Raises:
-        CommandError: the protocol has a mistake, or an option does not fit it.
+        CommandError: the protocol has a mistake, or an option does not apply to it.
     """
     trace = arguments.trace
     check_writable(trace)
@@ -184,13 +182,13 @@ def simulate_protocol(arguments: argparse.Namespace, runs: int) -> int:
 
 
 def shrink_own(name: str, trace: OwnTrace) -> OwnTrace:
-    """Shorten a run to the steps that its violation needs.
+    """Shrink a counterexample to the steps that its violation needs.
 
     ``name`` is the trace file of the run.
 
     Raises:
-        CommandError: the protocol's file is missing, or the protocol no longer does what the run
-            shows.
+        CommandError: the trace shows no violation, the protocol's file is missing, or the protocol
+            no longer reproduces the run.
     """
     if trace.violated is None:
         raise CommandError(f"{name} cannot be shrunk: it shows no violation")
@@ -199,12 +197,12 @@ def shrink_own(name: str, trace: OwnTrace) -> OwnTrace:
 
 
 def replay_own(name: str, trace: OwnTrace) -> DepartureError | None:
-    """Repeat a recorded run with the current code of its protocol.
+    """Replay a recorded run with the current code of its protocol.
 
     ``name`` is the trace file of the run.
 
     Returns:
-        None if the run has the same result; otherwise the first step that differs, and how.
+        None if the replay matches; otherwise an error that describes the first difference.
 
     Raises:
         CommandError: the protocol's file is missing or has a mistake.
@@ -221,12 +219,12 @@ def replay_own(name: str, trace: OwnTrace) -> DepartureError | None:
 
 @contextmanager
 def explained_departures(name: str, trace: OwnTrace) -> Iterator[None]:
-    """Turn the errors of a ``with`` block that repeats a run into messages for the user.
+    """Convert errors from replaying a run in the ``with`` block to :class:`CommandError`.
 
     ``name`` is the trace file of the run.
 
     Raises:
-        CommandError: the protocol no longer does what the run shows, or has a mistake.
+        CommandError: the protocol no longer reproduces the run, or has a mistake.
     """
     try:
         yield

@@ -14,18 +14,18 @@ from poqi_checker.own_protocols.protocol import Protocol
 from poqi_traces import OwnTrace
 
 CHANGE_OF_MEMBERS = "poqi check --members"
-"""Text in place of the protocol's file name in traces of ``poqi check --members``."""
+"""Placeholder for the protocol's file name in traces of ``poqi check --members``."""
 
 
 _MODULE = "own_protocol"
-"""Name that a user's file has as a Python module while it runs."""
+"""Module name under which a user's protocol file is executed."""
 
 
 Own: TypeAlias = Protocol | Model  # type: ignore[type-arg]
 
 
 def load_protocol(name: str) -> Own:
-    """Run a Python file, and return the protocol that is in one of its variables.
+    """Execute a Python file, and return the protocol that it assigns to a global variable.
 
     Args:
         name: ``FILE.py``; or ``FILE.py:VARIABLE`` if the file has several protocols.
@@ -56,14 +56,14 @@ def load_protocol(name: str) -> Own:
 
 
 def _run(path: Path) -> dict[str, object]:
-    """Run a Python file, and return its variables by name.
+    """Execute a Python file, and return its global variables by name.
 
     Raises:
         CommandError: the file raises an exception.
     """
     module = ModuleType(_MODULE)
     module.__file__ = str(path)
-    sys.modules[_MODULE] = module  # Dataclasses of the user look up types there.
+    sys.modules[_MODULE] = module  # Dataclasses look up their module there to resolve types.
     sys.path.insert(0, str(path.resolve().parent))
     try:
         with suppress(SystemExit), redirect_stdout(sys.stderr):
@@ -79,12 +79,10 @@ def _run(path: Path) -> dict[str, object]:
 
 
 def protocol_of(name: str, trace: OwnTrace) -> Own:
-    """Load the protocol of a recorded run.
+    """Load the protocol of a run that was read from the trace file ``name``.
 
-    The trace has the path of the protocol's file.  This path is tried from the current folder, and
-    then from the folder of the trace file.
-
-    ``name`` is the trace file of the run.
+    The trace contains the path of the protocol's file.  The path is resolved against the current
+    folder first, and then against the folder of the trace file.
 
     Raises:
         CommandError: there is no such protocol.
@@ -94,7 +92,8 @@ def protocol_of(name: str, trace: OwnTrace) -> Own:
     for place in (Path(), Path(name).parent):
         protocol = str(place / trace.protocol)
         file = Path(re.sub(r"(?<=\.py):\w+$", "", protocol))
-        # Somebody else's trace file must not be able to start any program on this machine.
+        # Execute only Python files that mention poqi, so that a stranger's trace cannot start
+        # unrelated programs.
         if file.suffix == ".py" and file.is_file() and b"poqi" in file.read_bytes():
             return load_protocol(protocol)
     raise CommandError(

@@ -1,6 +1,6 @@
-"""Print verdicts, runs and event counts for a user's own protocol, also during the search.
+"""Print verdicts, runs and event counts of a user's own protocol, as text or JSON.
 
-Results are text or JSON.  While a search still goes on, the violations so far are printed.
+During a long search, violations are printed as they are found.
 """
 
 import json
@@ -21,16 +21,19 @@ from poqi_traces import OwnTrace, ToldRun, write_own
 from poqi_traces.text.lists_in_words import counted
 
 _PRINTED_AFTER = 1.0
-"""Seconds after which a violation is printed although the search still goes on."""
+"""Seconds between finding a violation and printing it, if the search is still running."""
 
 
 def trace_file_of(violated: str, run: ToldRun, name: str, scope: str = "") -> str:
-    """Return the content of a trace file with a run that violates a property."""
+    """Return the content of a trace file for ``run``, which violates the property ``violated``.
+
+    ``name`` is the file of the protocol.
+    """
     return write_own(OwnTrace(run, violated, name, this_command(), scope=scope))
 
 
 class EarlyViolations:
-    """Violations that are printed while the search goes on, because it can take very long."""
+    """A printer that reports violations during a long search, without waiting for its end."""
 
     def __init__(self, name: str, trace: Path | None, progress: SearchProgress) -> None:
         self._name, self._trace, self._progress = name, trace, progress
@@ -38,10 +41,10 @@ class EarlyViolations:
         self._told: set[str] = set()
 
     def print_new(self, violated: Mapping[str, ToldRun]) -> None:
-        """Print violations that were found at least a second ago, while the search goes on.
+        """Print the violations that are at least a second old and not printed yet.
 
-        If the search ends within this second, its answer shows the violations anyway.  The first
-        violation is also written to the trace file.
+        The delay avoids duplicate output if the search is about to end.  The first violation is
+        also written to the trace file.
         """
         now = time.monotonic()
         for name, run in violated.items():
@@ -59,7 +62,7 @@ class EarlyViolations:
 
 
 def counts_as_text(handled: Counter[str]) -> Iterator[str]:
-    """Yield a line for each event handler of the protocol: how often it changed something."""
+    """Yield a line for each event handler that says how often it had an effect."""
     for name, times in sorted(handled.items(), key=lambda pair: -pair[1]):
         yield f"{times:>12,}  {name}" if times else f"{'never':>12}  {name}"
 
@@ -105,7 +108,7 @@ def as_json(found: Findings, seconds: float) -> str:
 
 
 def as_text(found: Findings, seconds: float) -> str:
-    """Return the result of a search as text: a run that violates a property, and all verdicts."""
+    """Format the result of a search: the first counterexample, if any, and all verdicts."""
     lines = []
     broken = next((result for result in found.results if result.run is not None), None)
     if broken is not None:

@@ -1,4 +1,4 @@
-"""Options of ``check``, ``simulate`` and ``explore`` for nodes, faults, samples and the network."""
+"""Options of ``check``, ``simulate`` and ``explore``: nodes, faults, samples, network."""
 
 import argparse
 from collections.abc import Collection, Iterable
@@ -14,7 +14,7 @@ from poqi_core.runs.faults_and_networks import FAULTS, NETWORKS, Partition, pars
 
 
 def add_question_options(parser: argparse.ArgumentParser) -> None:
-    """Declare all options that say which runs are searched, and for which violations."""
+    """Declare the options that select the runs to search and the properties to check."""
     add_protocol_options(parser)
     parser.add_argument(
         "--property",
@@ -98,7 +98,7 @@ def question_of(arguments: argparse.Namespace) -> Question:
     """Convert the options of a command to a question for the checker.
 
     Raises:
-        CommandError: options have wrong values, or contradict each other.
+        CommandError: options are invalid or contradict each other.
     """
     predictions: str | None = arguments.predictions
     samples: int | None = arguments.samples
@@ -140,7 +140,7 @@ def question_of(arguments: argparse.Namespace) -> Question:
 
 
 def _partition(text: str | None) -> Partition | None:
-    """Convert the value of ``--partition``, which separates nodes from each other for some time."""
+    """Parse ``--partition``, a temporary network partition such as ``0,1/2,3@rounds=2-4``."""
     if text is None:
         return None
     try:
@@ -150,7 +150,7 @@ def _partition(text: str | None) -> Partition | None:
 
 
 def _byzantine(text: str | None) -> tuple[int, ...] | None:
-    """Convert the value of ``--byzantine`` to the numbers of the faulty nodes."""
+    """Parse ``--byzantine`` into the numbers of the faulty nodes; None if it was omitted."""
     if text is None:
         return None
     if text == "none":
@@ -180,10 +180,10 @@ def properties_named(names: Iterable[str]) -> tuple[Property, ...]:
 
 
 def require_nodes(arguments: argparse.Namespace, command: str) -> None:
-    """Check that the user gave the number of nodes and of faults, which PoQI's own protocol needs.
+    """Check that ``--nodes`` and ``--faulty`` were given, as the PoQI protocol requires.
 
     Raises:
-        CommandError: a number is missing.
+        CommandError: one of them is missing.
     """
     options = {"-n/--nodes": arguments.nodes, "-f/--faulty": arguments.faulty}
     missing = ", ".join(option for option, value in options.items() if value is None)

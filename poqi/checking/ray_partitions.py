@@ -1,4 +1,4 @@
-"""Search on many machines (``poqi check --ray``): connect them, and copy PoQI's code to them."""
+"""Distributed search (``poqi check --ray``): connect machines, and copy PoQI's code to them."""
 
 import pickle
 import socket
@@ -25,23 +25,23 @@ from poqi_checker.engine.cores_and_memory import (
 Result = TypeVar("Result")
 
 _PATIENCE = 2.0
-"""Seconds that Ray needs to notice which processor cores are free again."""
+"""Seconds to wait after killing workers, so that Ray notices that their cores are free."""
 
 _TO_CONNECT = 10.0
-"""Seconds after which a connection to Ray counts as failed.  Ray itself would try for minutes."""
+"""Timeout for connecting to Ray, in seconds; Ray itself would retry for minutes."""
 
 _SENT = ("poqi", "poqi_core", "poqi_checker", "poqi_traces")
 """Python packages that are copied to the other machines."""
 
 _OBJECT_BYTES = 200_000_000
-"""Memory for data on the way between processes, in bytes, if Ray runs only on this machine."""
+"""Size of Ray's object store in bytes, if Ray is started on this machine."""
 
 
 @contextmanager
 def connected(address: str) -> Iterator[None]:
-    """Connect to Ray while a ``with`` block runs.
+    """Connect to Ray for the duration of a ``with`` block.
 
-    Ray prints messages of its machines.  They go to stderr, so that stdout has only the answer.
+    Stdout is redirected to stderr meanwhile, so that Ray's messages do not mix with the answer.
 
     Args:
         address: the address of Ray's head node; or ``local`` to start Ray on this machine.
@@ -84,7 +84,7 @@ def _folder(package: str) -> str:
 
 
 class _Process:
-    """Worker process that Ray starts on a machine.  It stores and searches a part of all states."""
+    """A Ray worker process that stores and expands one partition of the states."""
 
     def __init__(self, number: int, partitions: int, mebibytes: int | None) -> None:
         of_machine = affordable_mebibytes() if mebibytes is None else mebibytes
@@ -93,36 +93,32 @@ class _Process:
         self._partition = StatePartition(number, partitions, budget)
 
     def work(self, pickled: bytes) -> object:
-        """Call a function with this process's part of the states.
-
-        Args:
-            pickled: the function, converted by ``pickle.dumps``.
-        """
+        """Unpickle a function, call it with this worker's partition, and return the result."""
         return pickle.loads(pickled)(self._partition)
 
     def expand(self) -> tuple[LevelProgress, *tuple[Words, ...]]:
-        """Find the successors of the states that this process has found last.
+        """Expand this worker's part of the frontier.
 
         Returns:
-            How far the search is, and the new states: one array for each process that must store
-            them.
+            ``(progress, *successors)``, with one array of successors for each worker that owns
+                them.
         """
         return self._partition.expand()
 
     def receive(self, *found: Words) -> None:
-        """Store new states that other processes have found, and that belong to this process."""
+        """Store the successors that workers have found for this worker's partition."""
         self._partition.receive(*found)
 
 
 class RayPartitions:
-    """All states of a search, divided among worker processes on the free processor cores of Ray."""
+    """The states of a search, partitioned among Ray workers, one per free core."""
 
     def __init__(self, mebibytes: int | None) -> None:
-        """Start the processes.
+        """Start the workers.
 
         Args:
-            mebibytes: the memory that all processes on a machine may use; None for three quarters
-                of the free memory.
+            mebibytes: the memory limit for all workers on one machine; None for three quarters of
+                its free memory.
 
         Raises:
             CommandError: no processor core is free.
@@ -132,14 +128,14 @@ class RayPartitions:
             raise CommandError("none of Ray's cores is free")
 
     def _begin(self) -> int:
-        """Start a process on each free processor core, and return the number of processes."""
+        """Start a worker on each free core, and return the number of workers."""
         cores = int(ray.available_resources().get("CPU", 0))
         kind = ray.remote(num_cpus=1)(_Process)
         self._actors = [kind.remote(number, cores, self._mebibytes) for number in range(cores)]
         return cores
 
     def renew(self) -> None:
-        """Start all processes again after a machine was lost, on the cores that still exist."""
+        """Restart all workers on the remaining cores after a machine was lost."""
         for actor in self._actors:
             ray.kill(actor)
         time.sleep(_PATIENCE)
@@ -147,7 +143,7 @@ class RayPartitions:
             raise WorkerDiedError
 
     def each(self, work: Callable[[StatePartition], Result]) -> list[Result]:
-        """Call a function in all processes at the same time, and return the results."""
+        """Call ``work`` on every partition in parallel, and return the results."""
         with _errors_told():
             # If Ray itself pickled the function, the function's arrays would be read-only.
             pickled = ray.put(pickle.dumps(work))
@@ -155,12 +151,10 @@ class RayPartitions:
         return results
 
     def exchange(self) -> list[LevelProgress]:
-        """Find the next states in all processes.
-
-        Each new state is sent to the process that stores it.
+        """Expand the frontier in all workers, and send each successor to the worker that owns it.
 
         Returns:
-            How far each process is with its part of the states.
+            The progress of each worker.
         """
         returns = 1 + len(self._actors)
         sent = [actor.expand.options(num_returns=returns).remote() for actor in self._actors]
@@ -176,16 +170,16 @@ class RayPartitions:
 
 @contextmanager
 def _errors_told() -> Iterator[None]:
-    """Raise errors of a process without the long report that Ray adds.
+    """Re-raise a worker's error without the long report that Ray wraps around it.
 
     Raises:
-        WorkerDiedError: a process or a machine was lost.
+        WorkerDiedError: a worker or a machine was lost.
     """
     try:
         yield
     except ray.exceptions.RayError as error:
         cause = error.cause if isinstance(error, ray.exceptions.RayTaskError) else error
-        # Ray's own errors mean that a machine is lost, or ended the partition to save memory.
+        # Ray's own errors mean that a machine was lost, or a worker was killed to free memory.
         if isinstance(cause, ray.exceptions.RayError):
             raise WorkerDiedError from error
         raise cause from None

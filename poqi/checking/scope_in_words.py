@@ -1,4 +1,4 @@
-"""The sentence after a search that says which runs it has covered: nodes, network, faults."""
+"""The ``Scope`` sentence: which nodes, network and faults a search has covered."""
 
 from poqi_checker.budget import STOP_REASONS
 from poqi_checker.poqi_protocol.evidence.use_of_proofs import agreement_is_proved
@@ -15,7 +15,7 @@ def scope_of(profile: str, question: Question, answer: QuestionResult) -> str:
 
 
 def subject_of(profile: str, question: Question) -> str:
-    """Return in words which runs a question is about: protocol, network, predictions and faults."""
+    """Describe the runs that a question covers: protocol, network, predictions and faults."""
     taken = PROFILES[profile]
     changes = "".join(
         f", {name}={value}"
@@ -29,7 +29,7 @@ def subject_of(profile: str, question: Question) -> str:
 
 
 def _bounds(question: Question) -> str:
-    """Return in words how many samples are decided, and how many views or ballots each can take."""
+    """Describe the bounds: the number of samples, and of views or ballots per sample."""
     views = question.views_a_sample
     conflict = " (up to a conflict)" if views == question.config.conflict_after else ""
     each = f"{counted(views, 'view')} a sample{conflict}"
@@ -59,7 +59,7 @@ def _network(question: Question) -> str:
 
 
 def _extent(answer: QuestionResult) -> str:
-    """Return in words how much of the search was finished."""
+    """Describe how much of the search was finished, such as "every run of"."""
     if answer.exhausted is None:
         return "every run of"
     reached = f", every run of fewer than {answer.covered} steps was checked"
@@ -97,7 +97,8 @@ def _lies(question: Question) -> str:
     if question.predictions is not None and labels is None:
         named = {label for row in question.predictions for label in row if label is not None}
         if len(named) <= max(named) or are_numbers:
-            # Faulty nodes can also use a label such as B, if others predict only A and C.
+            # Name the exact count: liars can also use unpredicted labels, such as B between A and
+            # C.
             labels = next(question.instances()).labels
     more = "two labels" if are_numbers else "one label"
     bound = f"{more} more than honest nodes use" if labels is None else _labels(labels)

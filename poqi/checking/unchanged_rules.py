@@ -1,4 +1,4 @@
-"""Get the unedited rules for ``poqi compare``: from the last commit, or from another one."""
+"""Fetch the unedited rules for ``poqi compare`` from the last commit or another one."""
 
 import io
 import subprocess
@@ -15,23 +15,22 @@ _CORE = Path(poqi_core.__path__[0]).resolve()
 """Folder with the rules of the protocol."""
 
 _PACKAGES = ("", "checker", "traces", "runner", "cluster")
-"""Folders of the repository that have Python packages."""
+"""Folders of the repository that contain Python packages."""
 
 
 @contextmanager
 def unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
-    """Provide the protocol's rules from before the user's edits, while a ``with`` block runs.
+    """Provide the protocol's rules from before the user's edits, during a ``with`` block.
 
-    If the rules come from a commit, all packages of that commit are provided, since the current
-    packages may not fit the old rules.
+    Rules from a commit come with all packages of that commit, since the current packages may be
+    incompatible with them.
 
     Args:
         named: the commit with the old rules, or a folder ``poqi_core`` that contains them; None for
             the last commit.
 
     Yields:
-        The folders from which Python must import the old rules.  Empty if no rule was edited, since
-        the current rules are then the same.
+        The folders from which to import the old rules; empty if no rule was edited.
 
     Raises:
         CommandError: there is no such commit or folder.
@@ -43,7 +42,7 @@ def unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
     known = _git("rev-parse", "--quiet", "--verify", f"{since}:./{_CORE.name}").returncode == 0
     if not known and named is not None:
         raise CommandError(f"--unchanged {named} is neither a commit nor a folder poqi_core")
-    # An installed poqi_core does not belong to a repository, so nobody has edited it.
+    # Outside a repository, poqi_core is an installed copy and is assumed to be unedited.
     if not known or _git("diff", "--quiet", since, "--", _CORE.name).returncode == 0:
         yield ()
         return

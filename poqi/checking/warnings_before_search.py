@@ -1,4 +1,4 @@
-"""Warnings before a search, for example about too many faulty nodes or a very long search."""
+"""Warnings before a search, such as too many faulty nodes or a long running time."""
 
 from collections.abc import Iterator
 
