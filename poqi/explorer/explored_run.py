@@ -1,4 +1,4 @@
-"""Find the next steps that are possible in PoQI's protocol, and refuse runs with too many nodes."""
+"""Possible next steps of an explored PoQI run, and the limits on nodes and messages."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -21,12 +21,13 @@ from poqi_traces.text.step_text import Step, describe_step
 from poqi_traces.text.violation_text import with_letters
 
 MOST_NODES = 16
-"""Largest number of nodes that ``poqi explore`` accepts.  With more nodes a page would be too
-long."""
+"""Maximum number of nodes that ``poqi explore`` accepts; more would make a page too long."""
 
 MOST_MESSAGES = 50_000
-"""Largest number of different messages that the faulty nodes may be able to send.  With more, the
-user must limit the messages, for example with ``--views``."""
+"""Maximum number of distinct messages that faulty nodes can send in ``poqi explore``.
+
+Above this limit, the user must restrict the messages, for example with ``--views``.
+"""
 
 
 @dataclass(frozen=True)
@@ -71,7 +72,7 @@ class Scenario:
 
     @cached_property
     def system(self) -> PoqiSystem:
-        """Honest nodes, with all messages that they can ever receive."""
+        """The transition system of the honest nodes, with every message that they can receive."""
         return PoqiSystem(self.instance)
 
     def run(self, deliveries: tuple[Delivery, ...]) -> Run:
@@ -80,11 +81,11 @@ class Scenario:
 
 
 def scenario_of_question(question: Question, profile: str) -> Scenario:
-    """Return the nodes, predictions and faults that the options of ``poqi explore`` choose.
+    """Return the scenario that the options of ``poqi explore`` select.
 
     Raises:
-        QuestionError: the options do not fix what the nodes predict or which nodes are faulty; or
-            there are too many nodes or messages.
+        QuestionError: the options leave the predictions or the faulty nodes open, or there are too
+            many nodes or messages.
     """
     if question.instances_count > 1:
         raise QuestionError(
@@ -95,7 +96,7 @@ def scenario_of_question(question: Question, profile: str) -> Scenario:
 
 
 def scenario_of_trace(trace: poqi_traces.Trace) -> Scenario:
-    """Return the nodes, predictions and faults of a recorded run, which the user can continue.
+    """Return a scenario that continues a recorded run.
 
     Raises:
         QuestionError: there are too many nodes or messages, or the faults or the network are not
@@ -114,7 +115,7 @@ def scenario_of_trace(trace: poqi_traces.Trace) -> Scenario:
 
 
 class ExploredRun:
-    """Situation of a run after the steps that the user has chosen so far.
+    """The state of a run after the steps that the user has chosen so far.
 
     Attributes:
         deliveries: the steps so far: which message or timeout reached which node.
@@ -126,14 +127,14 @@ class ExploredRun:
     def __init__(
         self, scenario: Scenario, deliveries: tuple[Delivery, ...], round_number: int = 0
     ) -> None:
-        """Perform the steps ``deliveries``, one after another.
+        """Execute the steps ``deliveries`` in order.
 
         ``round_number`` is the current round of the network.  By default it is the round of the
         last step.
 
         Raises:
-            DepartureError: a step is not possible after the steps before it, or a round before the
-                current one cannot end yet.
+            DepartureError: a step is not possible at its position, or an earlier round cannot end
+                yet.
         """
         self.scenario = scenario
         self.deliveries = deliveries
@@ -144,7 +145,7 @@ class ExploredRun:
 
     @cached_property
     def possible_steps(self) -> tuple[Delivery, ...]:
-        """Steps that can come next and would change a node, in the order of the nodes."""
+        """The enabled steps that would change a node's state, ordered by node."""
         return tuple(
             delivery
             for delivery in dict.fromkeys(self._possible())
@@ -158,7 +159,7 @@ class ExploredRun:
         return describe_step(self.execution.run, len(self.deliveries), executed, needed=True)
 
     def _possible(self) -> Iterator[Delivery]:
-        """Yield all steps that can come next, and also steps that would not change anything."""
+        """Yield all enabled steps, including those without effect."""
         sent = dict.fromkeys(
             HonestMessage(executed.delivery.node, output.recipients, output.message)
             for executed in self.executed_steps
@@ -192,8 +193,8 @@ class ExploredRun:
     def _beyond_bounds(self) -> bool:
         """Return whether a node has stopped only because it has used up its views or ballots.
 
-        In lock-step rounds, running out of ballots does not count.  The protocol promises a
-        decision before that, so an undecided node has broken the promise.
+        Running out of ballots does not count in lock-step rounds: there the protocol promises a
+        decision within the ballots, so an undecided node is a real violation.
         """
         execution = self.execution
         if execution.rounds is not None and self.scenario.instance.config.has_ballots:

@@ -1,4 +1,4 @@
-"""List of next steps on a page of ``poqi explore``: how many it shows, and its search field."""
+"""The list of next steps in ``poqi explore``: its maximum length and search field."""
 
 from collections.abc import Iterable, Iterator
 from html import escape
@@ -9,17 +9,17 @@ from poqi.explorer.page_urls import Choices, address, link
 from poqi_traces.drawings.diagram_layout import as_html
 
 MOST_LISTED = 300
-"""Largest number of next steps that a page lists."""
+"""Maximum number of next steps that a page lists."""
 
 
 class ListedStep(NamedTuple):
-    """Step that can come next.
+    """An entry in a page's list of possible next steps.
 
     Attributes:
-        number: the number of the step in the list, which stands for it in URLs.
+        number: the index of the step in the list, which identifies it in URLs.
         where: the heading above the step, such as the name of the node.
         what: the event, such as the arrival of a message.
-        outcome: the changes that the event makes, in one sentence for each change.
+        outcome: the effects of the event, one sentence each.
     """
 
     number: int
@@ -33,9 +33,9 @@ def list_of_steps(
 ) -> Iterator[str]:
     """Yield the HTML of the list of possible next steps, with a search field.
 
-    ``chosen`` are the numbers in the URL of the page, such as (3, 0, 7) for ``walk=3.0.7``.  Only
-    steps with the text ``search`` are listed.  ``steps`` is the number of steps that the run
-    already has.
+    ``chosen`` contains the numbers in the page's URL, such as (3, 0, 7) for ``walk=3.0.7``.  Only
+    steps whose description contains ``search`` are listed.  ``steps`` is the length of the run so
+    far.
     """
     yield (
         f'<form action="/#step-{steps}">'

@@ -1,4 +1,4 @@
-"""Pages of ``poqi explore`` for a protocol that a user has written."""
+"""Pages of ``poqi explore`` for a user's own protocol."""
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache
@@ -22,7 +22,7 @@ from poqi_traces.own_protocols.own_run import AT_REST
 from poqi_traces.text.lists_in_words import counted
 
 MOST_INITIAL_STATES = 1_000
-"""Largest number of initial states that a user can choose from, for each choice of faults."""
+"""Maximum number of initial states that a page offers for each choice of faulty processes."""
 
 Result = TypeVar("Result")
 
@@ -41,7 +41,7 @@ class InitialState(NamedTuple):
     first: tuple[object, ...]
     """State of each process before the first step."""
     told: str
-    """Description of the initial state and the faults, which the user reads."""
+    """Description of the initial state and the faults, as shown on the page."""
 
 
 class Position(NamedTuple):
@@ -50,8 +50,8 @@ class Position(NamedTuple):
     Attributes:
         run: the steps so far.
         next_steps: the steps that can come next.
-        broken: the names of the violated properties.  A property such as "every request gets an
-            answer" counts as violated only when nothing more can happen.
+        broken: the names of the violated properties.  A liveness property counts as violated only
+            if the run can end here.
     """
 
     run: ToldRun
@@ -60,7 +60,7 @@ class Position(NamedTuple):
 
 
 class OwnPages:
-    """Pages on which users choose the steps of a protocol that they have written themselves.
+    """Pages on which a user chooses the steps of their own protocol.
 
     Attributes:
         first_steps: the number of steps that come from a trace file.  The user starts after them.
@@ -80,10 +80,10 @@ class OwnPages:
     def start_from(self, trace: OwnTrace) -> None:
         """Let the user continue the run in a trace file, instead of beginning in an initial state.
 
-        If the run ends with steps that it repeats for ever, they are taken once.
+        If the run ends in a cycle, the cycle is executed once.
 
         Raises:
-            DepartureError: the protocol has changed, and no longer does what the run shows.
+            DepartureError: the protocol has changed, and no longer reproduces the run.
         """
         departures = list[DepartureError]()
         for faults in self._setup_functions:
@@ -99,12 +99,10 @@ class OwnPages:
         raise max(departures, key=lambda error: error.step)
 
     def _with(self, faults: str, work: Callable[[OwnSetup], Result]) -> Result:
-        """Call ``work`` with the protocol, and return its result.
+        """Call ``work`` with the run setup for the choice of ``faults``, and return its result.
 
-        While a protocol runs, the checker can notice that it has to record more, such as an
-        attribute that a property reads.  Then the call is repeated from the beginning.
-
-        ``faults`` says in words which processes can crash or lie.
+        The call is retried with a fresh setup after each :class:`.LearnedError`, for example when a
+        property first reads an attribute.
         """
         while True:
             try:
@@ -115,7 +113,7 @@ class OwnPages:
                 self._setups.pop(faults, None)
 
     def _begin(self, faults: str) -> list[InitialState]:
-        """List the initial states of the protocol if the processes in ``faults`` can fail."""
+        """List the initial states for the choice of faulty processes that ``faults`` describes."""
 
         def begin(setup: OwnSetup) -> list[InitialState]:
             system = setup.system
@@ -138,13 +136,13 @@ class OwnPages:
         """Return the state of the run after the steps that the user has chosen.
 
         Args:
-            beginning: the number of the initial state.
+            beginning: the index of the initial state.
             taken: how many steps of the trace file come first.
-            choices: the steps that the user has chosen after them, each as its number in the list
-                that the user saw.
+            choices: the user's subsequent steps, each as an index into the list offered at the
+                time.
 
         Raises:
-            ValueError: a number is not in the list.
+            ValueError: an index is out of range.
         """
         faults, first, _ = self._initial_states[beginning]
         before = self._at(beginning, taken, choices[:-1]) if choices else None
@@ -210,7 +208,7 @@ class OwnPages:
     def html(self, chosen: Choices, search: str = "") -> str:
         """Return the page on which the user chooses the next step.
 
-        The page lists only next steps with the text ``search``.
+        The page lists only the next steps whose description contains ``search``.
 
         Raises:
             ValueError: one of the chosen steps is impossible.
@@ -254,7 +252,7 @@ class OwnPages:
 
 
 def _listed_steps(position: Position) -> Iterator[ListedStep]:
-    """Yield the steps that can come next, in the form in which the page lists them."""
+    """Yield the possible next steps as entries for the page's list."""
     for number, (_, told, _) in enumerate(position.next_steps):
         outcome = [*told.changes, *(f"sends {sent}" for sent in told.sent)]
         outcome += [] if told.shows is None else [f"shows {told.shows}"]

@@ -1,32 +1,32 @@
-"""Addresses of the pages of ``poqi explore``, and how many steps they can contain.
+"""URLs of ``poqi explore``, which encode the run, and their maximum number of steps.
 
-For example, ``/?walk=3.0.7`` stands for the first 3 steps of the trace file, then number 0 in the
-list of next steps, and then number 7 in the list after that.  So the server need not remember the
-run, and the browser's back button works.
+For example, ``/?walk=3.0.7`` means the first 3 steps of the trace file, then entry 0 in the list of
+next steps, and then entry 7 in the following list.  So the server is stateless, and the browser's
+back button works.
 """
 
 from html import escape
 from typing import TypeAlias
 
 Choices: TypeAlias = tuple[int, ...]
-"""Choices with which a user has put together a run, as numbers in a URL.
+"""The user's choices that make up a run, as encoded in a URL.
 
-For example, (3, 0, 7) stands for the first 3 steps of the trace file, then choice 0 in the list
-that the page offers, and then choice 7 in the next list.
+For example, (3, 0, 7) means the first 3 steps of the trace file, then entry 0 in the list of next
+steps, and then entry 7 in the following list.
 """
 
 
 MOST_CHOICES = 500
-"""Largest number of choices that a user can make in one run."""
+"""Maximum number of choices that a user can make in one run."""
 
 
 def query(chosen: Choices) -> str:
-    """Return the part of a URL that contains the user's choices, such as ``walk=3.0.7``."""
+    """Return the query string that encodes the user's choices, such as ``walk=3.0.7``."""
     return f"walk={'.'.join(map(str, chosen))}"
 
 
 def address(chosen: Choices, step: int) -> str:
-    """Return the URL of a page that opens at one of its steps."""
+    """Return the URL of the page for the run ``chosen``, scrolled to step ``step``."""
     return f"/?{query(chosen)}#step-{step}"
 
 

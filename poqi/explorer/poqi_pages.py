@@ -1,4 +1,4 @@
-"""Pages of ``poqi explore`` for PoQI's own protocol: their text, and the file to save."""
+"""Pages of ``poqi explore`` for the PoQI protocol: their text, and the saved trace."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -14,7 +14,7 @@ from poqi_traces.drawings.page import cards, diagram, page, settings
 from poqi_traces.text.lists_in_words import counted
 
 END_ROUND = -1
-"""Number in a URL with which the user ends the current round, instead of choosing a step."""
+"""Special choice in a URL that ends the current round instead of selecting a step."""
 
 
 class PoqiPages:
@@ -30,7 +30,7 @@ class PoqiPages:
         return len(self.scenario.start)
 
     def explored_runs(self, chosen: Choices) -> list[ExploredRun]:
-        """Return the situation of the run after each step that the user has chosen.
+        """Return the state of the run after each of the user's choices.
 
         Raises:
             ValueError: the page did not offer one of these choices.
@@ -40,7 +40,7 @@ class PoqiPages:
         return [self._explored(chosen[:length]) for length in range(1, len(chosen) + 1)]
 
     def _explore(self, chosen: Choices) -> ExploredRun:
-        """Return the situation of the run after all steps that the user has chosen.
+        """Return the state of the run after all of the user's choices.
 
         Raises:
             ValueError: the page did not offer the last of these choices.
@@ -73,7 +73,7 @@ class PoqiPages:
         explored = self.explored_runs(chosen)[-1]
         run, profile = self.scenario.run(explored.deliveries), self.scenario.profile
         for entry, _ in explored.violations():
-            # In a counterexample the last step breaks the property, and not an earlier one.
+            # Recording fails if the property was violated before the last step; try the next.
             with suppress(poqi_traces.TraceError):
                 return poqi_traces.write(poqi_traces.record(run, entry.name, profile=profile))
         return poqi_traces.write(poqi_traces.record(run, None, profile=profile))
@@ -81,7 +81,7 @@ class PoqiPages:
     def html(self, chosen: Choices, search: str = "") -> str:
         """Return the page on which the user chooses the next step.
 
-        The page lists only next steps with the text ``search``.
+        The page lists only the next steps whose description contains ``search``.
 
         Raises:
             ValueError: the page did not offer one of these choices.

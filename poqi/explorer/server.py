@@ -1,8 +1,7 @@
 """Web server of ``poqi explore``: its port, and who can open the pages.
 
-The server answers only this machine, and only requests for the server's own address.  Without the
-second check a web site could read the pages, by letting its own name stand for this machine (DNS
-rebinding).
+The server accepts only local connections, and only requests whose ``Host`` header is its own
+address.  Without the second check, a web site could read the pages by DNS rebinding.
 """
 
 import sys
@@ -15,10 +14,10 @@ from poqi.command_line.errors import CommandError
 from poqi.explorer.page_urls import Choices
 
 ADDRESS = "127.0.0.1"
-"""Address of the pages, which only programs on this machine can reach."""
+"""Loopback address on which the server listens, so that only local programs can reach it."""
 
 PORT = 0
-"""Port of the pages, unless the user chooses another one; 0 stands for any free port."""
+"""Default port of the server; 0 means any free port."""
 
 
 class Pages(Protocol):
@@ -54,7 +53,7 @@ class ExplorerServer(ThreadingHTTPServer):
     daemon_threads = True
 
     def __init__(self, pages: Pages, port: int) -> None:
-        """Start to listen for requests at a port; 0 stands for any free port.
+        """Listen on ``port``; 0 means any free port.
 
         Raises:
             CommandError: the port is in use, or is not allowed.
@@ -70,12 +69,12 @@ class ExplorerServer(ThreadingHTTPServer):
 
     @property
     def url(self) -> str:
-        """Address of the first page."""
+        """URL of the first page."""
         steps = self.pages.first_steps
         return f"http://{ADDRESS}:{self.server_port}/{f'#step-{steps}' if steps else ''}"
 
     def handle_error(self, request: object, client_address: object) -> None:
-        """Report an error, but not if a browser has closed its connection too early."""
+        """Report an error, unless it is only a dropped or timed-out connection."""
         if not isinstance(sys.exception(), ConnectionError | TimeoutError):
             super().handle_error(request, client_address)  # type: ignore[arg-type]
 
@@ -108,7 +107,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._send(HTTPStatus.BAD_REQUEST, "text/plain", f"there is no such run: {error}")
 
     def _send(self, status: HTTPStatus, kind: str, text: str) -> None:
-        """Send an answer that browsers must not store."""
+        """Send a response that browsers must not cache."""
         data = text.encode()
         self.send_response(status)
         self.send_header("Content-Type", f"{kind}; charset=utf-8")
