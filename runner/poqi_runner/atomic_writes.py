@@ -1,4 +1,4 @@
-"""Replace a file whole or not at all: write a hidden file beside it, and then exchange them."""
+"""Atomic file writes: write a hidden temporary file, then rename it."""
 
 import os
 from contextlib import suppress
@@ -9,21 +9,20 @@ from poqi_runner.data_errors import DataError
 
 
 def write_bytes_whole(path: Path, data: bytes) -> None:
-    """Write ``data`` to a new file, or replace a file, whole or not at all.
+    """Create or replace a file atomically.
 
-    The data is first written to a temporary file in the same folder.  If ``path`` is a link, the
-    file to which the link leads is replaced.  A device such as ``/dev/stdout`` is written to
-    directly.
+    ``data`` is first written to a temporary file in the same folder.  If ``path`` is a symbolic
+    link, its target is replaced.  A device such as ``/dev/stdout`` is written to directly.
 
     Raises:
-        DataError: the file cannot be written.  An earlier file with this name is unchanged.
+        DataError: the file cannot be written.  An existing file stays unchanged.
     """
     temporary: Path | None = None
     try:
         target = path
         if path.is_file() or not path.exists():
             target = path.resolve()
-            # The random name keeps apart two processes that write the same file.
+            # A random name avoids collisions between processes that write the same file.
             temporary = target.with_name(f".{uuid4().hex}.new")
         with (temporary or target).open("wb") as stream:
             stream.write(data)

@@ -1,4 +1,4 @@
-"""Errors about files: the messages that a file is damaged, or needs a package to be read."""
+"""Errors about files: messages for a damaged file or a missing package."""
 
 import errno
 import pickle
@@ -13,19 +13,19 @@ class DataError(ValueError):
     The message says why, and what the user can do.
 
     Attributes:
-        errno: the number of the operating system's error, such as ``errno.ENOSPC``, if a file
-            cannot be written; None for all other errors.
+        errno: the operating system's error code, such as ``errno.ENOSPC``, if a file cannot be
+            written; None for all other errors.
     """
 
     errno: int | None = None
 
 
 class NoOutputsError(DataError):
-    """Error for a file that has data, such as labels, but no scores for the classes."""
+    """Error for a file that contains data, such as labels, but no class scores."""
 
 
 class NoFilesError(DataError):
-    """Error for a folder without any file that can have the outputs of a network."""
+    """Error for a folder in which no file can contain a network's outputs."""
 
 
 class AmbiguousFileError(DataError):
@@ -36,7 +36,7 @@ class AmbiguousFileError(DataError):
 
 
 class ForeignObjectError(pickle.UnpicklingError):
-    """Error for an object in a pickle file that is neither an array nor text nor a number.
+    """Error for a pickled object that is not an array, a string or a number.
 
     The message is the name of the object's class.
     """
@@ -44,7 +44,7 @@ class ForeignObjectError(pickle.UnpicklingError):
 
 @contextmanager
 def naming_errors(path: Path, format_name: str, remedy: str = "write it again") -> Iterator[None]:
-    """Turn each error in a ``with`` block into a :class:`DataError` that names the file.
+    """Convert errors in a ``with`` block to a :class:`DataError` that names the file.
 
     ``format_name`` says what the file should be, such as ``workbook``.  ``remedy`` says what the
     user can do if the file is damaged.
@@ -59,8 +59,8 @@ def naming_errors(path: Path, format_name: str, remedy: str = "write it again") 
         raise DataError(
             f"{path} has a Python object, {error}, and loading one can run a program; {remedy}"
         ) from None
-    except Exception as error:  # Each library has exceptions of its own for damaged files.
-        # For a damaged .npz file the system can report EINVAL, as if a position were negative.
+    except Exception as error:  # Each library raises its own exceptions for damaged files.
+        # EINVAL means damage: a corrupt .npz file can cause a seek to a negative position.
         if isinstance(error, OSError) and error.errno not in (None, errno.EINVAL):
             if error.errno == errno.ENOMEM:
                 raise
@@ -70,9 +70,9 @@ def naming_errors(path: Path, format_name: str, remedy: str = "write it again") 
 
 @contextmanager
 def needs(package: str, path: Path, extra: str) -> Iterator[None]:
-    """Turn the error of a missing package in a ``with`` block into a :class:`DataError`.
+    """Convert a failed import in a ``with`` block to a :class:`DataError` with an install hint.
 
-    ``extra`` is what the user must write after ``pip install``.
+    ``extra`` is the argument to suggest for ``pip install``.
     """
     try:
         yield

@@ -1,4 +1,4 @@
-"""The note in files that PoQI writes: version of the format, machine, versions of packages."""
+"""Provenance note in files that PoQI writes: format version, machine, package versions."""
 
 import hashlib
 import platform
@@ -16,21 +16,20 @@ Json: TypeAlias = "bool | int | float | str | list[Json] | dict[str, Json] | Non
 """Value that can be written as JSON."""
 
 Note: TypeAlias = dict[str, Json]
-"""The note that PoQI stores in a file: the version of the file's format, and the program, the
-settings and the data from which the file was made."""
+"""Metadata that PoQI stores in a file: the format version, and the program, settings and data that
+produced the file."""
 
 FORMAT = 1
-"""Version of the format in which PoQI saves outputs, weights, and results of the paper's
-experiments."""
+"""Version of the file format for outputs, weights and experiment results."""
 
 
 def check_format(note: object, path: Path) -> None:
-    """Check that this version of PoQI can read a file that PoQI has written.
+    """Check that this version of PoQI supports the format of a file that PoQI wrote.
 
     ``note`` is the :data:`Note` in the file.
 
     Raises:
-        DataError: a newer version of PoQI has written the file, in a format that is unknown here.
+        DataError: a newer version of PoQI wrote the file in an unknown format.
     """
     reason = why_unreadable(note, FORMAT) if isinstance(note, dict) else None
     if reason is not None:
@@ -46,9 +45,9 @@ def digest(path: Path) -> str:
 def machine_and_versions(device: "torch.device") -> Note:
     """Describe the machine and the versions of the installed packages.
 
-    On another machine or with other versions, the last bits of results can differ.
+    Results can differ in their last bits between machines or versions.
     """
-    # Only training and inference need these packages, and torch may not be installed.
+    # Lazy imports: only training and inference need them, and torch may not be installed.
     from importlib.metadata import version
 
     import torch

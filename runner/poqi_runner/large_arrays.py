@@ -1,7 +1,7 @@
-"""Keep large arrays in temporary files, so that they need not fit into memory.
+"""Keep large arrays in memory-mapped temporary files: size threshold and folder.
 
-The files are mapped into memory (``numpy.memmap``), so the system loads only the parts that are in
-use.  The system deletes the files when the process ends, even after a crash.
+With ``numpy.memmap``, the operating system loads only the parts in use, so an array need not fit
+into memory.  The files are deleted when the process ends, even after a crash.
 """
 
 import os
@@ -21,19 +21,19 @@ from numpy.typing import DTypeLike, NDArray
 AnyArray: TypeAlias = NDArray[np.float64]
 """Array of numbers or text from a file.
 
-The annotation float64 is only a placeholder, because the type is not known before the file is read.
-The attribute ``dtype`` of the array has the real type.
+``float64`` is only a placeholder in the annotation: the real ``dtype`` is unknown until the file is
+read.
 """
 
 _LARGE = 1 << 28
-"""Arrays of at least this many bytes are kept in a temporary file."""
+"""Size in bytes from which an array is kept in a temporary file."""
 
 _PIECE = 1 << 16
-"""Number of values that are processed at a time.  They fit into the processor's cache."""
+"""Number of values processed at a time, small enough to fit into the CPU cache."""
 
 
 def zeros(shape: tuple[int, ...], dtype: DTypeLike) -> NDArray[np.float64]:
-    """Create an array of zeros.  A large array is kept in a temporary file if a disk has room."""
+    """Create an array of zeros, backed by a temporary file if it is large and the disk has room."""
     size = prod(shape) * np.dtype(dtype).itemsize
     if size >= _LARGE:
         with suppress(OSError), _temporary() as file:
@@ -43,17 +43,17 @@ def zeros(shape: tuple[int, ...], dtype: DTypeLike) -> NDArray[np.float64]:
 
 
 def _temporary() -> IO[bytes]:
-    """Open a temporary file that lies on a disk, and not in memory."""
+    """Open a temporary file on disk: in ``TMPDIR`` if set, otherwise preferably in ``/var/tmp``."""
     lasting = Path("/var/tmp")  # Many systems keep /tmp in memory.
     folder = lasting if "TMPDIR" not in os.environ and lasting.is_dir() else None
     return TemporaryFile(dir=folder)
 
 
 def _reserve(file: IO[bytes], size: int) -> None:
-    """Reserve room on the disk for a file.
+    """Preallocate ``size`` bytes of disk space for a file.
 
     Raises:
-        OSError: the disk has less than ``size`` bytes left, or the system cannot reserve room.
+        OSError: the disk is too full, or the system does not support preallocation.
     """
     if not hasattr(os, "posix_fallocate"):
         raise OSError(ENOSYS, "no posix_fallocate")
@@ -101,15 +101,15 @@ class GrowingArray:
 
 
 def row_slices(rows: int, columns: int) -> Iterator["slice[int, int, None]"]:
-    """Yield slices that divide the rows of an array into pieces of some thousand values."""
+    """Yield row slices that split an array into chunks of about ``_PIECE`` values."""
     step = max(1, _PIECE // max(columns, 1))
     return (slice(start, min(start + step, rows)) for start in range(0, rows, step))
 
 
 def side_by_side(columns: Sequence[AnyArray]) -> AnyArray:
-    """Join columns to an array of shape (rows, columns).
+    """Stack columns into an array of shape (rows, columns).
 
-    If the columns already lie side by side in memory, as in most tables, nothing is copied.
+    If the columns are evenly spaced views of one array, as in most tables, nothing is copied.
     """
     first = columns[0]
     addresses = [column.ctypes.data for column in columns]
@@ -129,7 +129,7 @@ def side_by_side(columns: Sequence[AnyArray]) -> AnyArray:
 
 
 def rows_in_order(array: AnyArray, rows: NDArray[np.int64]) -> AnyArray:
-    """Return some rows of an array, in the order of the indices in ``rows``."""
+    """Return ``array[rows]``, backed by a temporary file if the result is large."""
     found = zeros((len(rows), *array.shape[1:]), array.dtype)
     for here in row_slices(len(rows), prod(array.shape[1:])):
         found[here] = array[rows[here]]

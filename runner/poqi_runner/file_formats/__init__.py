@@ -1,1 +1,1 @@
-"""Read files of any format as rows and columns, whatever their numbers mean."""
+"""Read files of any format as rows and columns, without interpreting them."""

@@ -1,4 +1,4 @@
-"""Convert rows of text files and workbooks to columns, and refuse rows with too few cells."""
+"""Convert CSV and Excel rows to columns; reject rows with too few cells."""
 
 import csv
 from collections.abc import Iterable, Iterator, Sequence
@@ -31,7 +31,7 @@ from poqi_runner.file_formats.table_options import TableOptions
 from poqi_runner.file_formats.totals_row import check_for_accuracy, check_for_totals
 from poqi_runner.large_arrays import AnyArray, GrowingArray
 
-# The default of 131,072 characters is too little for a document in a cell.
+# The default of 131,072 characters is too small for a document in a cell.
 csv.field_size_limit(2**31 - 1)
 
 
@@ -43,11 +43,11 @@ def table_of_rows(
 ) -> Table:
     """Convert rows of cells to a table.
 
-    For a text file, ``lines`` has its lines and the separator between cells.
+    For a text file, ``lines`` is the pair ``(iterator over its lines, separator)``.
 
     Raises:
-        DataError: there are no rows, a row has too few cells, or a cell in a column of numbers has
-            other text.
+        DataError: there are no rows, a row has too few or too many cells, or a numeric column
+            contains text.
     """
     rows = without_empty_rows(source)
     head, width = with_equal_lengths(
@@ -83,12 +83,12 @@ _LINES = 1000
 
 
 def without_empty_rows(rows: Iterable[Sequence[str]]) -> Iterator[list[str]]:
-    """Leave out empty rows, and remove spaces around cells."""
+    """Skip empty rows, and strip whitespace from the cells."""
     return (row for row in (list(map(cleaned, row)) for row in rows) if any(row))
 
 
 class TextColumn:
-    """Column of text to which cells can be added.
+    """Text column to which cells can be appended.
 
     Equal cells share one string in memory.
     """
@@ -98,7 +98,7 @@ class TextColumn:
         self._known: dict[str, str] = {}
 
     def add(self, cells: Sequence[str]) -> None:
-        """Add cells at the end of the column."""
+        """Append cells to the column."""
         shared = self._known.setdefault
         self._parts.append(np.array([shared(cell, cell) for cell in cells], dtype=np.object_))
 
@@ -113,9 +113,9 @@ class TextColumn:
 
 
 class TableBody:
-    """Cells of a table, to which rows can be added.
+    """Data rows of a table, collected column by column while the file is read.
 
-    Columns of numbers with decimals are kept as numbers, and all others as text.
+    Columns of decimal numbers are stored as floats, and all others as text.
     """
 
     def __init__(
@@ -127,9 +127,9 @@ class TableBody:
         used: Sequence[int],
         decimal: str,
     ) -> None:
-        """Find the columns of numbers with decimals in ``head``, the first rows of the file.
+        """Detect the columns of decimal numbers from ``head``, the first rows of the file.
 
-        ``used`` has the indices of the columns that are not empty.
+        ``used`` contains the indices of the columns that are not empty.
         """
         self._path, self._column_names, self._width = path, column_names, width
         self._used, self._decimal = used, decimal
@@ -144,10 +144,10 @@ class TableBody:
         self._rows = 0
 
     def add(self, rows: Iterator[list[str]]) -> None:
-        """Add rows of cells at the end of the table.
+        """Append rows of cells to the table.
 
         Raises:
-            DataError: a row has too few cells, or text in a column of numbers.
+            DataError: a row has too few or too many cells, or text in a numeric column.
         """
         while some := [
             self._checked_row(row, index) for index, row in enumerate(islice(rows, _LINES))
@@ -158,9 +158,9 @@ class TableBody:
             self._rows += len(some)
 
     def _checked_row(self, row: list[str], index: int) -> tuple[Sequence[float], list[str]]:
-        """Check a row, and separate its numbers from its text.
+        """Validate a row, and split it into ``(numbers, text cells)``.
 
-        For error messages, ``index`` is the index of the row among those that are being added.
+        ``index`` is the row's position in the current batch, for error messages.
         """
         width = self._width
         if len(row) != width and (len(row) < width or any(row[width:])):
@@ -169,7 +169,7 @@ class TableBody:
                 f"{width} columns"
             )
         values = None
-        if self._decimal == ".":  # With a decimal comma, 3.412 is 3,412.
+        if self._decimal == ".":  # Otherwise float() would misread 3.412, which means 3412.
             values = to_numbers_quickly([row[column] for column in self._decimal_columns])
         if values is None:
             values = [
@@ -188,21 +188,21 @@ class TableBody:
             ) from None
 
     def add_lines(self, lines: Iterator[str], mark: str) -> None:
-        """Add lines of text at the end of the table, each as a row.
+        """Parse lines of text, and append them to the table as rows.
 
         ``mark`` is the separator between cells.
 
         Raises:
-            DataError: a row has too few cells, or text in a column of numbers.
+            DataError: a row has too few or too many cells, or text in a numeric column.
         """
         while some := [*islice(lines, _LINES)]:
             if not self._is_quickly_added(some, mark):
                 self.add(without_empty_rows(_rows_from(some, lines, mark)))
 
     def _is_quickly_added(self, lines: Sequence[str], mark: str) -> bool:
-        """Try to add lines of text with NumPy, which is fast; return whether this was possible.
+        """Try to append lines through the fast ``numpy.loadtxt``; return whether that worked.
 
-        If a line needs other rules, such as those for cells in quotes, no line is added.
+        If any line needs the full CSV parser, for example for a quoted cell, nothing is appended.
         """
         marks = self._width - 1
         if not (
@@ -211,7 +211,7 @@ class TableBody:
             return False
         if any(line.count(mark) != marks or '"' in line for line in lines):
             return False
-        # Several spaces side by side are one separator, not empty cells between them.
+        # Consecutive spaces are one separator, but loadtxt and split would see empty cells.
         if mark == " " and self._others and any(len(line.split()) <= marks for line in lines):
             return False
         try:
@@ -230,14 +230,14 @@ class TableBody:
 
     @property
     def can_repeat_samples(self) -> bool:
-        """True if a text occurs twice in a column, so several rows can belong to one sample."""
+        """True if a text column contains duplicates, so several rows may belong to one sample."""
         return any(texts.repeats for texts in self._texts)
 
     def columns(self) -> tuple[AnyArray, ...]:
-        """Return all columns that are not empty, from left to right.
+        """Return the non-empty columns, from left to right.
 
         Raises:
-            DataError: the last row is not a sample, but has sums, means or an accuracy.
+            DataError: the last row contains sums, means or an accuracy instead of a sample.
         """
         numbers = self._numbers.joined() if self._decimal_columns else np.empty((0, 0))
         check_for_totals(numbers, self._path)
@@ -251,10 +251,9 @@ class TableBody:
 
 
 def _rows_from(some: Sequence[str], lines: Iterator[str], mark: str) -> Iterator[list[str]]:
-    """Yield the rows that begin in some lines of text.
+    """Yield the rows that start in the lines ``some``.
 
-    The last row can end in the following ``lines``, because a cell in quotes can have several
-    lines.
+    A quoted cell can span several lines, so the last row may consume further ``lines``.
     """
     begins = iter(some)
     rows = split_rows(chain(begins, lines), mark)
@@ -263,7 +262,7 @@ def _rows_from(some: Sequence[str], lines: Iterator[str], mark: str) -> Iterator
 
 
 def _has_decimals(cells: Sequence[str], decimal: str) -> bool:
-    """Return whether a column has numbers that cannot be names or labels.
+    """Return whether a column contains numbers that cannot be names or labels.
 
     These are numbers with decimals, such as 0.5, or with a thousands separator, such as 1,234.  At
     least half of the cells must be numbers.
@@ -278,7 +277,7 @@ def _has_decimals(cells: Sequence[str], decimal: str) -> bool:
 
 
 def split_rows(lines: Iterable[str], mark: str) -> Iterator[list[str]]:
-    """Split lines of text into rows of cells; a cell in quotes can have several lines.
+    """Parse lines of text into rows of cells; a quoted cell can span several lines.
 
     ``mark`` is the separator between cells.
     """
@@ -286,7 +285,7 @@ def split_rows(lines: Iterable[str], mark: str) -> Iterator[list[str]]:
 
 
 def count_rows(lines: Iterator[str], mark: str) -> int:
-    """Count the rows in the remaining lines of a file; a cell in quotes can have several lines.
+    """Count the rows in the remaining lines of a file; a quoted cell can span several lines.
 
     ``mark`` is the separator between cells.
     """

@@ -1,4 +1,4 @@
-"""Decide whether the first row of a table has the names of the columns, or is a sample."""
+"""Header detection: infer whether the first row is a header or a sample, judging by its cells."""
 
 import re
 from collections.abc import Sequence
@@ -14,15 +14,15 @@ from poqi_runner.file_formats.number_parsing import is_number_or_missing, to_num
 def are_names(
     first: Sequence[str], body: Sequence[Sequence[str]], decimal: str, path: Path
 ) -> tuple[bool, bool]:
-    """Decide whether the first row of a table has the names of the columns, or is a sample.
+    """Infer whether the first row of a table is a header or a sample.
 
-    Names can look like data, such as the classes ``0``, ``1`` and ``2`` above whole numbers.
+    A header can look like data, such as the class names ``0``, ``1`` and ``2`` above integers.
 
     Returns:
-        Whether the row has names, and whether this is certain.
+        ``(is_header, is_certain)``.
 
     Raises:
-        DataError: one cell of the row looks like a name, and another like a sample.
+        DataError: one cell of the row looks like a column name, and another like data.
     """
     indices = range(len(first))
     if not body:
@@ -32,7 +32,7 @@ def are_names(
         index for index in indices if all(is_number_or_missing(row[index], decimal) for row in rows)
     ]
     above = [first[index] for index in numeric]
-    # True and False can be names of two classes, if the rows below have numbers.
+    # True and False count as class names unless they also occur in the rows below.
     truths = {"True", "False"}
     if not truths.isdisjoint(row[index] for row in rows for index in numeric):
         truths = set()
@@ -48,7 +48,7 @@ def are_names(
         )
     if words or parts:
         return not parts, True
-    if not first[0]:  # pandas and R leave the cell above the names of the rows empty.
+    if not first[0]:  # pandas and R leave the cell above the row names empty.
         return True, True
     if not numeric:
         return not any(first[index] in {row[index] for row in rows} for index in indices), False

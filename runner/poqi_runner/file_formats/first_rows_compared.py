@@ -1,7 +1,7 @@
-"""Compare tables to decide whether an unclear first row has names of columns, or is a sample.
+"""Resolve an ambiguous header row so that all tables have equally many samples.
 
-For example, the row 0, 1, 2 above whole numbers can have the names of three classes, or be a
-sample.  All tables must have the same number of samples, so the other tables show what is right.
+For example, a row 0, 1, 2 above integers can be three class names or a sample.  The row count of
+the other tables settles the question.
 """
 
 from collections.abc import Mapping
@@ -18,8 +18,8 @@ from poqi_runner.file_formats.table_options import NO_HEADER, TableOptions
 def table_in(path: Path, options: TableOptions, sample_counts: set[int]) -> Table:
     """Read the largest table in a file.
 
-    If the first row can be a sample or the names of the columns, ``sample_counts`` decides.  It has
-    the numbers of samples that the table can have, such as {1000}.
+    ``sample_counts`` contains the acceptable numbers of samples, such as {1000}.  It settles
+    whether an ambiguous first row is a header or a sample.
     """
     options = options._replace(nrows=None)
     table = max(read_tables(path, options), key=lambda table: table.rows)
@@ -27,11 +27,10 @@ def table_in(path: Path, options: TableOptions, sample_counts: set[int]) -> Tabl
 
 
 def with_fitting_rows(table: Table, options: TableOptions, sample_counts: set[int]) -> Table:
-    """Return the table, read so that its number of samples is in ``sample_counts`` if possible.
+    """Reinterpret an ambiguous first row if that makes the row count match ``sample_counts``.
 
-    It can be unclear whether the first row is a sample or has the names of the columns.  If the
-    number of samples does not fit, the table is read again with the other choice.  If this does not
-    help, the table stays as it is.
+    If the count does not match, the file is read again with the header treated as a sample, or vice
+    versa.  If it still does not match, ``table`` is returned unchanged.
     """
     if not table.doubtful or table.rows in sample_counts:
         return table
@@ -46,14 +45,14 @@ def with_fitting_rows(table: Table, options: TableOptions, sample_counts: set[in
 def settle_first_rows(
     models: Mapping[str, list[Table]], options: TableOptions, warnings: list[str]
 ) -> set[int]:
-    """Decide for each table whether its first row has the names of columns, or is a sample.
+    """Decide for each table with an ambiguous first row whether that row is a header.
 
-    If this is unclear, the right choice is the one with which the table has as many samples as
-    another table.  A table that was read wrongly is replaced in ``models``.  For each table for
-    which this stays unclear, a warning is added to ``warnings``.
+    The choice that matches the row count of an unambiguous table wins, and misread tables are
+    replaced in ``models``.  If all tables are ambiguous, each first row 0, 1, 2, ... that counts as
+    a sample adds a warning to ``warnings``.
 
     Returns:
-        The different numbers of samples of the tables.
+        The distinct row counts of the tables.
     """
     tables = [table for own_tables in models.values() for table in own_tables]
     sure = {table.rows for table in tables if not table.doubtful}
@@ -76,5 +75,5 @@ def _first_row(table: Table) -> list[str]:
 
 
 def _names_from_0(table: Table) -> list[str]:
-    """Return the names 0, 1 and so on for the columns of a table; no names for a single column."""
+    """Return the names 0, 1, ... for the columns of a table, or [] if it has only one column."""
     return [str(index) for index in range(len(table.columns))] if len(table.columns) > 1 else []

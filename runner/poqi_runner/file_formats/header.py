@@ -1,4 +1,4 @@
-"""Find the names of columns in one or several rows of headings, or call them ``column 2``."""
+"""Find column names in one or more header rows, or default to ``column 2``."""
 
 import re
 from collections import Counter
@@ -15,32 +15,29 @@ from poqi_runner.file_formats.table_options import TableOptions
 from poqi_runner.large_arrays import AnyArray
 
 HEAD = 1000
-"""Number of rows that are read from the top of a table to find the names of the columns."""
+"""Number of leading rows that are examined to find the header."""
 
 _UNNAMED = "column "
-"""Beginning of the name that PoQI gives to a column without a name, such as ``column 2``."""
+"""Prefix of the default name for an unnamed column, such as ``column 2``."""
 
 
 def name_by_index(index: int) -> str:
-    """Return the name for a column that has none in the file, such as ``column 2``."""
+    """Return the default name for an unnamed column, such as ``column 2``."""
     return f"{_UNNAMED}{index}"
 
 
 def is_unnamed(name: str) -> bool:
-    """Return whether a column has no name in the file.
-
-    Its ``name`` is then empty, or an index such as ``column 2``.
-    """
+    """Return whether a column name is empty or a default name such as ``column 2``."""
     return not name or name.startswith(_UNNAMED)
 
 
 def named_columns(
     path: Path, names: Sequence[str], columns: Mapping[int, AnyArray]
 ) -> dict[str, AnyArray]:
-    """Return the cells of each column by its name, or by ``column 2`` if it has no name.
+    """Map column names to cells; an unnamed column gets a default name such as ``column 2``.
 
-    If two columns with the same name are equal, one of them is left out.  ``columns`` has the cells
-    of each column by its index.  ``names`` is empty if the table has no names.
+    ``columns`` maps column indices to cells.  ``names`` is empty if the table has no header.  An
+    exact duplicate of a column, with the same name and cells, is dropped.
 
     Raises:
         DataError: two columns with the same name have different cells.
@@ -56,15 +53,15 @@ def named_columns(
 
 
 def is_separator_line(row: Sequence[str]) -> bool:
-    """Return whether a row only draws a line, such as ``-----+-----``, and has no data."""
+    """Return whether a row is only a horizontal rule, such as ``-----+-----``."""
     return all(re.fullmatch(r"[-:+=| ]*", cell) for cell in row) and "--" in "".join(row)
 
 
 def with_equal_lengths(head: list[list[str]]) -> tuple[list[list[str]], int]:
-    """Make the first rows of a table equally long, and return them with the number of columns.
+    """Align the header with the data rows below it, and return ``(rows, number of columns)``.
 
-    In some files the row with the names of the columns has one cell fewer than the rows below.  For
-    example, R writes nothing above the names of the rows.
+    In some files the header is one cell shorter than the data rows.  For example, R writes nothing
+    above the row names.
     """
     if head and re.fullmatch(r"\(\d+ ?rows?\)", "".join(head[-1])):
         head.pop()  # psql ends with a line such as (5 rows).
@@ -74,7 +71,7 @@ def with_equal_lengths(head: list[list[str]]) -> tuple[list[list[str]], int]:
     width = max(widths, key=lambda one: (widths[one], one))
     below = head[-max(len(head) // 2, 1) :]
     if len(head[0]) == width - 1 and all(len(row) < width or not row[-1] for row in below):
-        # Each row ends with a separator, but the row of the names does not.
+        # The data rows end with a trailing separator, but the header does not.
         return [row[: width - 1] for row in head], width - 1
     begins = next(index for index, row in enumerate(head) if len(row) == width)
     # R writes a name before each row, but nothing above these names.
@@ -85,13 +82,11 @@ def with_equal_lengths(head: list[list[str]]) -> tuple[list[list[str]], int]:
 def names_and_rows(
     path: Path, head: Sequence[list[str]], width: int, decimal: str, options: TableOptions
 ) -> tuple[list[str], list[list[str]], bool]:
-    """Separate the names of the columns from the rows below them.
-
-    ``head`` has the first rows of the table.
+    """Split ``head``, the first rows of a table, into column names and data rows.
 
     Returns:
-        The names, or an empty list if there are none; the rows below the names; and True if it is
-        unclear whether the first row has names or is a sample.
+        ``(names, rows, doubtful)``.  ``names`` is empty if there is no header.  ``doubtful`` is
+        True if the first row could be either a header or a sample.
     """
     if options.header is not None:
         if options.header < 0:
@@ -110,7 +105,7 @@ def names_and_rows(
         if len(row) == width and any(is_filled(row[index]) for index in numeric_columns):
             break
         if len(numeric_columns) == 1 and len(titles) == 1 and sum(map(bool, titles[0])) > 1:
-            break  # The second row without a number is a sample with a mistake.
+            break  # A second row without a number is a malformed sample, not more header.
         titles.append(row)
     body = [*head[len(titles) :]]
     if not body:
@@ -118,9 +113,9 @@ def names_and_rows(
     titles = [_without_mark_of_comment(row, width) for row in titles]
     titles = [row for row in titles if len(row) == width]
     while len(titles) > 1 and sum(map(bool, titles[0])) == 1:
-        titles.pop(0)  # This cell is a title above the table.
+        titles.pop(0)  # A row with one filled cell is a caption above the table.
     if titles:
-        # If several files were joined, the names occur again between the rows.
+        # In concatenated files the header recurs between the data rows, so drop those copies.
         return _joined(titles), [row for row in body if row not in titles], False
     first = _without_mark_of_comment(body[0], width)
     is_names, is_sure = are_names(first, body[1:], decimal, path)
@@ -128,12 +123,12 @@ def names_and_rows(
 
 
 def _joined(titles: Sequence[Sequence[str]]) -> list[str]:
-    """Return one name for each column if several rows above the data have text.
+    """Flatten a multi-row header into one name per column.
 
-    The names come from the lowest row whose cells are all filled, and all different.  If no row is
-    like this, they come from the last row.  Names that are missing or repeated there are completed
-    with the texts above them: ``resnet cat`` and ``vgg cat``.  In an upper row, an empty cell gets
-    the text to its left, because Excel saves merged cells in this way.
+    The lowest row whose cells are all filled and distinct supplies the names.  Failing that, the
+    last row does, and its missing or repeated names are prefixed with the cells above them:
+    ``resnet cat``, ``vgg cat``.  Upper rows are forward-filled, because Excel saves a merged cell
+    as one value followed by empty cells.
     """
     for row in reversed(titles):
         if len({*row} - {""}) == len(row):
@@ -148,7 +143,7 @@ def _joined(titles: Sequence[Sequence[str]]) -> list[str]:
 
 
 def _carried(row: Sequence[str]) -> Iterator[str]:
-    """Yield the cells of a row; an empty cell gets the text of the cell to its left."""
+    """Forward-fill a row: replace each empty cell by the nearest filled cell to its left."""
     last = ""
     for cell in row:
         last = cell or last
@@ -156,7 +151,7 @@ def _carried(row: Sequence[str]) -> Iterator[str]:
 
 
 def _without_mark_of_comment(row: Sequence[str], width: int) -> list[str]:
-    """Remove the ``#`` that ``numpy.savetxt`` writes before the names of the columns."""
+    """Remove the ``#`` that ``numpy.savetxt`` writes before the column names."""
     if not row[0].startswith("#"):
         return [*row]
     name = row[0].lstrip("# ")

@@ -1,4 +1,4 @@
-"""Read tables in JSON: a list of records, a record on each line, or a list for each column."""
+"""Read JSON tables: a list of records, JSON Lines, or a list per column."""
 
 import json
 from collections import Counter
@@ -16,8 +16,7 @@ from poqi_runner.file_origin import Json
 from poqi_runner.large_arrays import AnyArray
 
 COCO = ("image_id", "category_id", "bbox")
-"""Keys of the image, the class and the bounding box of an object in annotations like those of COCO,
-a data set for object detection."""
+"""Keys of an object's image, class and bounding box in COCO-style detection annotations."""
 
 
 def read_json(path: Path, text: TextIO) -> Table:
@@ -64,8 +63,8 @@ def _records(path: Path, lines: Iterable[str]) -> Iterator[Json]:
 def _columns(content: Json) -> Mapping[str, Sequence[Json]]:
     """Return the cells of each column by name.
 
-    ``content`` can be a list of rows, a dict of columns, annotations like those of COCO, or any
-    other form that ``DataFrame.to_json`` of pandas writes.
+    ``content`` can be a list of rows, a dict of columns, COCO-style annotations, or any other form
+    that ``DataFrame.to_json`` of pandas writes.
     """
     if isinstance(content, list):
         if all(isinstance(row, dict) for row in content):
@@ -105,10 +104,10 @@ def _columns(content: Json) -> Mapping[str, Sequence[Json]]:
 
 
 def _flat(record: Mapping[str, Json]) -> dict[str, Json]:
-    """Move the entries of inner dicts to the record itself.
+    """Flatten the nested dicts in a record.
 
     For example, ``{"id": 1, "answer": {"text": "cat"}}`` becomes ``{"id": 1, "text": "cat"}``.  A
-    dict with scores, such as ``{"cat": 0.9, "dog": 0.1}``, stays as it is.
+    dict of scores, such as ``{"cat": 0.9, "dog": 0.1}``, stays as it is.
     """
     found: dict[str, Json] = {}
     for name, cell in record.items():
@@ -130,7 +129,7 @@ def _only_element(cell: Json) -> Json:
 
 
 def _index(names: Json) -> dict[str, Sequence[Json]]:
-    """Return the names of the rows as a column called ``index``.
+    """Return the row names as a column called ``index``.
 
     The result is empty if the rows have no names, or if the names are only 0, 1, 2 and so on.
     """
@@ -140,22 +139,19 @@ def _index(names: Json) -> dict[str, Sequence[Json]]:
 
 
 def _is_row(cells: Sequence[Json]) -> bool:
-    """Return whether cells are a row of a table, and not a column.
-
-    The cells of a row have different types, such as a text and a number.
-    """
+    """Return whether cells have mixed types, such as text and numbers, and so form a row."""
     return len({*map(_kind, cells)} - {"NoneType"}) > 1
 
 
 def _kind(cell: Json) -> str:
-    """Return the name of a cell's type; all types of numbers are called ``number``."""
+    """Return the name of a cell's type; all numeric types are called ``number``."""
     return "number" if isinstance(cell, int | float) else type(cell).__name__
 
 
 def _are_records(rows: Sequence[Json]) -> bool:
-    """Return whether all elements are rows with several columns, such as ``["a.png", 0.9]``.
+    """Return whether every element is a list of mixed types, such as ``["a.png", 0.9]``.
 
-    A list of only numbers is not a row, but one cell with the scores of a sample.
+    A purely numeric list is not a record, but a single cell with the scores of a sample.
     """
     lists = [row for row in rows if isinstance(row, list)]
     return len(lists) == len(rows) and bool(rows) and all(map(_is_row, lists))

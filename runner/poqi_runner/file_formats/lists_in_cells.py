@@ -1,4 +1,4 @@
-"""Read texts with several values in a cell, such as ``[0.1, 0.9]`` or ``cat:0.9 dog:0.1``."""
+"""Parse cells with several values, such as ``[0.1, 0.9]`` or ``cat:0.9 dog:0.1``."""
 
 import ast
 import json
@@ -14,16 +14,16 @@ from poqi_runner.file_formats.table import Column, column_of_text, is_text
 from poqi_runner.large_arrays import AnyArray, zeros
 
 _HEAD = 20
-"""Number of cells, from the top of a column, that decide whether the column has lists."""
+"""Number of leading cells that are examined to detect whether a column contains lists."""
 
 
 def column_with_lists(path: Path, name: str, cells: AnyArray) -> Column:
-    """Create a column, and convert lists that are written as text, such as ``[0.1, 0.9]``.
+    """Create a column, parsing cells that are lists written as text, such as ``[0.1, 0.9]``.
 
     Cells such as ``cat:0.9 dog:0.1`` become numbers with labels.  Other cells stay the same.
 
     Raises:
-        DataError: NumPy has shortened a list to ``[0.1 ... 0.9]``, or lists have different lengths.
+        DataError: NumPy has abbreviated a list to ``[0.1 ... 0.9]``, or lists differ in length.
     """
     column = Column(name, cells)
     head: list[str] = cells[:_HEAD].tolist() if is_text(cells) else []
@@ -42,7 +42,7 @@ def column_with_lists(path: Path, name: str, cells: AnyArray) -> Column:
             # Java writes lists of words without quotes: [cat, dog].
             lists = [re.findall(r"[^\s,\[\]]+", text) for text in texts]
             return column if max(map(len, lists)) == 1 else Column(name, _rectangular(path, lists))
-        # NumPy writes no commas.
+        # NumPy prints arrays without commas, so insert them for literal_eval.
         texts = [re.sub(r"'\s+'", "', '", _without_types(text)) for text in texts]
     if all(map(pairs_in, texts[:_HEAD])):
         return column_of_pairs(name, texts)
@@ -55,7 +55,7 @@ def column_with_lists(path: Path, name: str, cells: AnyArray) -> Column:
 
 
 def _without_types(text: str) -> str:
-    """Remove the names of types in the text of a list: ``[0.1]`` for ``[np.float64(0.1)]``."""
+    """Remove type names such as ``np.float64`` or ``tensor`` from the text of a list."""
     return re.sub(r"(np\.)?float\d+|array|tensor", "", text)
 
 
@@ -67,9 +67,9 @@ _NUMBERS = re.compile(r"(?:[-+\s\[\],.0-9e]|inf|nan)*", re.I)
 
 
 def _numbers_in(path: Path, texts: Sequence[str]) -> AnyArray:
-    """Convert texts such as ``[0.1, 0.9]`` to an array with a row for each text.
+    """Parse texts such as ``[0.1, 0.9]`` into an array with one row per text.
 
-    The array has whole numbers if no text has a decimal point, an exponent, infinity or NaN.
+    The dtype is integer unless a text contains a decimal point, an exponent, infinity or NaN.
     """
     with naming_errors(path, "table with lists of one length"):
         width = len(_numbers_of(texts[0]))
@@ -78,14 +78,14 @@ def _numbers_in(path: Path, texts: Sequence[str]) -> AnyArray:
         for row, text in zip(found, texts, strict=True):
             numbers = _numbers_of(text)
             if len(numbers) != width:
-                # Otherwise NumPy would repeat a single number in the whole row.
+                # Otherwise NumPy would broadcast a single number over the row.
                 raise ValueError("lists of different lengths")
             row[:] = numbers
         return found
 
 
 def _numbers_of(text: str) -> Sequence[float | str]:
-    """Return all numbers in the text of a list, also those in inner lists.
+    """Return the numbers in the text of a list, flattening nested lists.
 
     If the text is not valid JSON, each number is returned as text, such as ``"0.1"``.
     """
@@ -102,7 +102,7 @@ _PAIR = re.compile(
 
 
 def pairs_in(cell: str) -> list[tuple[str, str]]:
-    """Return the labels and numbers in a cell such as ``1:0.2 2:0.8``.
+    """Return the ``(label, number)`` pairs in a cell such as ``1:0.2 2:0.8``.
 
     The result is empty if the cell has only one pair, or other text between the pairs.
     """
@@ -119,9 +119,9 @@ def column_of_pairs(name: str, cells: Iterable[str]) -> Column:
 
 
 def _labelled(name: str, rows: Sequence[Sequence[tuple[str, float]]]) -> Column:
-    """Create a column in which each cell has several numbers, each with a label.
+    """Create a column from a list of ``(label, number)`` pairs for each row.
 
-    Cells with fewer numbers than others are filled up with NaN.
+    Shorter rows are padded with NaN.
     """
     width = max(map(len, rows), default=0)
     if not width:
@@ -137,14 +137,14 @@ def _labelled(name: str, rows: Sequence[Sequence[tuple[str, float]]]) -> Column:
 def column_of_objects(path: Path, name: str, objects: Sequence[object]) -> Column:
     """Convert cells that are lists or dicts to a column.
 
-    All cells are lists, all are dicts, or all are lists of dicts.
+    The cells must be of one kind: lists, dicts, or lists of dicts.
 
     Raises:
         DataError: the lists have different lengths.
     """
     first = next((one for one in objects if one is not None), None)
     if isinstance(first, dict) and any(isinstance(one, list) for one in first.values()):
-        # Pipelines of transformers return {"labels": ["cat", "dog"], "scores": [0.9, 0.1]}.
+        # Hugging Face pipelines return {"labels": ["cat", "dog"], "scores": [0.9, 0.1]}.
         rows = [cast("Mapping[str, Sequence[object]]", one) for one in objects]
         lists = [key for key, one in first.items() if isinstance(one, list) and one]
         numbers = next((key for key in lists if isinstance(first[key][0], float)), None)
@@ -155,7 +155,7 @@ def column_of_objects(path: Path, name: str, objects: Sequence[object]) -> Colum
         ]
         if not other_columns:
             return column_of_objects(path, name, [row[numbers] for row in rows])
-        # Words come before numbers such as ids.
+        # Prefer words to numeric ids as labels.
         labels = min(other_columns, key=lambda key: str(first[key][0]).isdigit())
         pairs = [zip(row[labels], row[numbers], strict=True) for row in rows]
         return _labelled(name, [[(str(a), cast("float", b)) for a, b in row] for row in pairs])
@@ -188,12 +188,11 @@ def _rectangular(path: Path, rows: Sequence[Sequence[object]]) -> AnyArray:
 
 
 _SCORE = re.compile(r"score|conf(idence)?|prob(ability)?", re.I)
-"""Pattern for the key of the number that says how likely a label is, such as ``score`` in
-``{"label": "cat", "score": 0.9}``."""
+"""Pattern for the key of a label's score, as in ``{"label": "cat", "score": 0.9}``."""
 
 
 def _named_numbers(cell: object) -> list[tuple[str, float]]:
-    """Return pairs of a label and its number from a dict.
+    """Extract ``(label, number)`` pairs from a dict.
 
     The dict can be like ``{"cat": 0.9, "dog": 0.1}`` or ``{"label": "cat", "score": 0.9}``.  The
     result is empty if a value of the dict is a list or another dict.

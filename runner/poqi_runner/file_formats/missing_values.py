@@ -1,4 +1,4 @@
-"""Words in a cell that count as no value, such as ``NA``, and which of them can also be labels."""
+"""Missing-value markers such as ``NA``, and which of them can also be labels."""
 
 _MISSING = frozenset(
     {
@@ -6,9 +6,9 @@ _MISSING = frozenset(
         *("#N/A", "#NA", "#NV", "#NULL!", "\\N", "missing"),
     }
 )
-"""Spellings of a missing value in R, pandas, Julia, data bases and English or German spreadsheets.
+"""Spellings of a missing value in R, pandas, Julia, databases and English or German spreadsheets.
 
-Other spellings can be answers: ``Na`` is sodium, and ``none`` can mean none of the others.
+Other spellings can be answers: ``Na`` is sodium, and ``none`` can mean "none of the above".
 """
 
 POSSIBLE_LABELS = frozenset({"NA", "None", "missing"})
@@ -18,17 +18,16 @@ _BESIDE_NUMBERS = frozenset(map(str.casefold, _MISSING))
 
 
 def is_missing(cell: str) -> bool:
-    """Return whether a cell in a column of labels has no label.
+    """Return whether a cell in a label column is empty or a missing-value marker such as ``NA``.
 
-    Such a cell is empty, or has a word for a missing value, such as ``NA``.  Upper and lower case
-    matter, because ``Na`` can be the label for sodium.
+    The comparison is case-sensitive, because ``Na`` can be the label for sodium.
     """
     return cell in _MISSING
 
 
 def has_no_number(cell: str) -> bool:
-    """Return whether a cell in a column of numbers has no number.
+    """Return whether a cell in a numeric column is empty or a missing-value marker.
 
-    Such a cell is empty, or has a word for a missing value, such as ``NA`` or ``na``.
+    The comparison ignores case, so both ``NA`` and ``na`` count.
     """
     return cell.casefold() in _BESIDE_NUMBERS

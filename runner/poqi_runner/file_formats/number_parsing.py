@@ -1,4 +1,4 @@
-"""Read numbers as people write them, such as 85 % or 1.234,5, and find the decimal mark."""
+"""Parse numbers such as 85 % or 1.234,5; detect a decimal comma or point."""
 
 import re
 from collections.abc import Sequence
@@ -21,24 +21,22 @@ _IN_THOUSANDS = {
     )
     for mark in ",. "
 }
-"""Patterns for numbers with a thousands separator, such as 1,234.5.  The keys are the characters
-that can be the separator: a comma, a point or a space."""
+"""Thousands separator (comma, point or space) -> pattern for numbers such as 1,234.5."""
 
 UNUSUAL_NOTATIONS = {
     r"(?<=\d)[Dd](?=[+-]\d\d)": "e",  # Fortran writes 0.1D+00 for 0.1e+00.
     r"(?<=[,;\t ])\*(?=[\d.])": "",  # WEKA writes *0.9 for the best class.
 }
-"""Patterns for characters in numbers that only some programs write, each with the text that
-replaces them."""
+"""Pattern -> replacement, to normalize number notations that only some programs write."""
 
 
 def to_number(cell: str, decimal: str = ".") -> float:
-    """Return the number in a cell; NaN if the cell is empty or has a word such as ``NA``.
+    """Parse the number in a cell; return NaN if it is empty or a marker such as ``NA``.
 
     ``85 %`` gives 85, and ``True`` gives 1.
 
     Raises:
-        ValueError: the cell has text that is not a number.
+        ValueError: the cell contains text that is not a number.
     """
     if has_no_number(cell):
         return float("nan")
@@ -56,10 +54,9 @@ def to_number(cell: str, decimal: str = ".") -> float:
 
 
 def to_numbers_quickly(cells: Sequence[str]) -> list[float] | None:
-    """Convert cells to numbers with Python's ``float``; return None if it cannot read a cell.
+    """Parse cells with the built-in ``float``; return None if any cell fails.
 
-    The function :func:`to_number` also reads cells such as ``1,234.5``, ``85 %`` or ``NA``, but is
-    slower.
+    :func:`to_number` is slower, but also accepts ``1,234.5``, ``85 %`` and ``NA``.
     """
     if "_" in "".join(cells):  # Python reads 18_24 as the number 1824, but it is a name.
         return None
@@ -70,7 +67,7 @@ def to_numbers_quickly(cells: Sequence[str]) -> list[float] | None:
 
 
 def is_number_or_missing(cell: str, decimal: str = ".") -> bool:
-    """Return whether a cell has a number, is empty, or has a word such as ``NA``."""
+    """Return whether a cell is a number, empty, or a missing-value marker such as ``NA``."""
     try:
         to_number(cell, decimal)
     except ValueError:
@@ -79,8 +76,8 @@ def is_number_or_missing(cell: str, decimal: str = ".") -> bool:
 
 
 def as_text(column: AnyArray) -> list[str]:
-    """Return the cells of a column as text; whole numbers have no decimals: ``1`` for 1.0."""
-    # Most names have only digits, and calling without_zero_decimals for each would take long.
+    """Return the cells of a column as strings, with integral numbers as ``1`` and not ``1.0``."""
+    # Fast path: most names consist of digits, and without_zero_decimals is slow.
     return [
         cell if cell.isdigit() else without_zero_decimals(cell)
         for cell in map(str, column.tolist())
@@ -91,8 +88,8 @@ _NUMBER = re.compile(r"[-+]?[0-9]+(\.[0-9]*)?(e[-+][0-9]+)?", re.I)
 
 
 def without_zero_decimals(cell: str) -> str:
-    """Remove the decimals of a whole number: ``1`` for ``1.0``.  Other text stays the same."""
-    # The last character alone tells that most names are not numbers.
+    """Strip the decimals of an integral number (``1.0`` -> ``1``); leave other text unchanged."""
+    # The last character rules out most names without running the regex.
     if cell[-1:] in "0123456789." and not cell.isdigit() and _NUMBER.fullmatch(cell):
         with suppress(ValueError, OverflowError):
             value = float(cell)
@@ -102,7 +99,7 @@ def without_zero_decimals(cell: str) -> str:
 
 
 def to_numbers(column: AnyArray) -> NDArray[np.float64] | None:
-    """Convert a column to numbers; return None if a cell has text that is not a number."""
+    """Convert a column to numbers; return None if a cell contains non-numeric text."""
     try:
         if not is_text(column):
             return column.astype(np.float64)
@@ -117,7 +114,7 @@ def to_numbers(column: AnyArray) -> NDArray[np.float64] | None:
 def as_numbers(column: AnyArray) -> NDArray[np.float64]:
     """Convert a column to numbers.
 
-    The caller must make sure that every cell has a number, or is empty.
+    The caller must ensure that every cell is numeric or missing.
     """
     values = to_numbers(column)
     assert values is not None
@@ -125,10 +122,7 @@ def as_numbers(column: AnyArray) -> NDArray[np.float64]:
 
 
 def decimals(rows: NDArray[np.float64]) -> int:
-    """Return how many digits after the decimal point are needed to write numbers exactly.
-
-    The result 9 means nine or more.
-    """
+    """Return how many decimal places are needed to write all numbers exactly, capped at 9."""
     return next((n for n in range(9) if np.allclose(rows, rows.round(n), 0, 1e-9)), 9)
 
 
@@ -137,11 +131,11 @@ _POINT = re.compile(r"[+-]?\d*\.\d+(e[+-]?\d+)? ?%?", re.I)
 
 
 def decimal_mark(rows: Sequence[Sequence[str]], path: Path) -> str:
-    """Find out whether a point or a comma is the decimal mark.
+    """Detect whether the decimal mark is a point or a comma, and return it.
 
     Raises:
-        DataError: some numbers have a decimal point and others a decimal comma, or it is unclear
-            whether a mark separates decimals or thousands.
+        DataError: the rows mix decimal points and decimal commas, or a mark could separate either
+            decimals or thousands.
     """
     found = {
         mark: next((cell for row in rows for cell in row if pattern.fullmatch(cell)), None)
@@ -166,7 +160,7 @@ def _check_thousands(rows: Sequence[Sequence[str]], mark: str, path: Path) -> No
     """Check that a mark, such as the point in 3.412, separates decimals and not thousands.
 
     Raises:
-        AmbiguousFileError: a column has numbers such as 3.412 and 384, so 3.412 can also mean 3412.
+        AmbiguousFileError: a column mixes numbers such as 3.412 and 384, so 3.412 could mean 3412.
     """
     marked = (
         cell for row in rows for cell in row if mark in cell and is_number_or_missing(cell, mark)

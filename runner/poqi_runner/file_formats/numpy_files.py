@@ -1,4 +1,4 @@
-"""Read files of NumPy, also sparse matrices, and decide which of their arrays are columns."""
+"""Read NumPy files and sparse matrices; decide which arrays are columns."""
 
 import json
 from collections import Counter
@@ -20,15 +20,14 @@ from poqi_runner.large_arrays import AnyArray, zeros
 
 
 def read_arrays(path: Path, *, mapped: bool = False) -> dict[str, AnyArray]:
-    """Read the arrays in a ``.npy`` or ``.npz`` file by their names.
+    """Read a ``.npy`` or ``.npz`` file, and return its arrays by name.
 
-    A ``.npy`` file is mapped into memory, so only the numbers that are used are read.  If
-    ``mapped`` is True, an ``.npz`` file is mapped, too, unless it is compressed.  By default the
-    whole ``.npz`` file is read, so that damage is noticed.
+    A ``.npy`` file is always memory-mapped.  An ``.npz`` file is read completely by default, so
+    that damage is detected.  With ``mapped``, its uncompressed arrays are memory-mapped instead.
 
     Raises:
-        DataError: the file is missing or damaged, has objects other than text and numbers, or was
-            written by a newer PoQI.
+        DataError: the file is missing or damaged, contains objects other than text and numbers, or
+            was written by a newer PoQI.
     """
     with naming_errors(path, "NumPy file", "save plain numbers with numpy.save"):
         with path.open("rb") as stream:
@@ -58,14 +57,14 @@ def read_arrays(path: Path, *, mapped: bool = False) -> dict[str, AnyArray]:
 
 
 def begin_of_member(stream: IO[bytes], member: ZipInfo) -> int:
-    """Return the position in a zip file at which the data of an uncompressed member begins."""
-    # Two numbers here say how long the name and the extra field are.
+    """Return the byte offset of an uncompressed member's data in a zip file."""
+    # The local file header stores the lengths of the name and the extra field at offset 26.
     stream.seek(member.header_offset + 26)
     return member.header_offset + 30 + sum(unpack("<HH", stream.read(4)))
 
 
 def _mapped(path: Path, member: ZipInfo) -> AnyArray:
-    """Map an uncompressed array in an ``.npz`` file into memory."""
+    """Memory-map an uncompressed array in an ``.npz`` file."""
     with path.open("rb") as stream:
         stream.seek(begin_of_member(stream, member))
         shape, is_fortran, dtype = header_of(stream)
@@ -86,12 +85,12 @@ def _in_pieces(stream: IO[bytes]) -> AnyArray:
             raise EOFError
         left[: len(piece)] = piece
         left = left[len(piece) :]
-    stream.read(1)  # Only at the end does ZipFile compare the checksum.
+    stream.read(1)  # ZipFile verifies the checksum only at the end of the stream.
     return found.T if is_fortran else found
 
 
 def dense(arrays: dict[str, AnyArray]) -> Mapping[str, AnyArray]:
-    """Convert a sparse matrix from ``scipy.sparse.save_npz`` to a full array.
+    """Convert a sparse matrix from ``scipy.sparse.save_npz`` to a dense array.
 
     If the arrays are not the parts of a sparse matrix, they are returned unchanged.
     """
@@ -108,8 +107,8 @@ def dense(arrays: dict[str, AnyArray]) -> Mapping[str, AnyArray]:
 def table_of_arrays(path: Path, arrays: Mapping[str, AnyArray]) -> Table:
     """Create a table from the arrays in a file.
 
-    Arrays of the most frequent length become columns.  All others, such as the names of the
-    classes, are kept in :attr:`Table.other_arrays`.
+    Arrays of the most frequent length become columns.  All others, such as the class names, are
+    kept in :attr:`Table.other_arrays`.
     """
     kept = {name: one for name, one in arrays.items() if np.ndim(one)}
     if len(kept) == 1:
@@ -119,7 +118,7 @@ def table_of_arrays(path: Path, arrays: Mapping[str, AnyArray]) -> Table:
             kept = {field: fields[field] for field in array.dtype.names}
         elif name == path.stem:
             kept = {"": array}
-    # An array with three axes has the models first, and then the samples.
+    # A 3-D array has the shape (models, samples, classes), so its length is on axis 1.
     lengths = {name: one.shape[max(one.ndim - 2, 0)] for name, one in kept.items()}
     large = [name for name, one in kept.items() if one.ndim > 1] or [*kept]
     usual = Counter(lengths[name] for name in large).most_common(1)

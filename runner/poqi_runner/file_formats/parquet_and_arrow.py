@@ -1,4 +1,4 @@
-"""Read Parquet, Feather and Arrow files, but not columns with pictures or other bytes."""
+"""Read Parquet, Feather and Arrow files, skipping binary columns such as images."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain, count
@@ -21,14 +21,14 @@ _ROWS = 1 << 14
 """Number of cells of a column that are read at a time."""
 
 _HEAD = 1000
-"""Number of first rows that are searched for equal cells.  Equal cells, such as the name of a
-sample, can mean that several rows belong to one sample."""
+"""Number of leading rows that are searched for duplicates.  A duplicate, such as a repeated sample
+name, suggests that several rows belong to one sample."""
 
 
 class _Source(NamedTuple):
     """Opened Parquet, Feather or Arrow file.
 
-    ``parts(name, 50)`` yields the first 50 cells of the column ``name``, piece by piece.
+    ``parts(name, 50)`` yields the first 50 cells of the column ``name``, in batches.
     """
 
     schema: "Schema"
@@ -39,7 +39,7 @@ class _Source(NamedTuple):
 def _of_parquet(path: Path) -> _Source:
     from pyarrow.parquet import ParquetFile
 
-    # By default pyarrow reads a group of rows at once, which can be the whole file.
+    # By default pyarrow reads a row group at once, which can be the whole file.
     file = ParquetFile(path, pre_buffer=False, buffer_size=1 << 16)
 
     def parts(name: str, rows: int) -> Iterator["Array"]:
@@ -77,7 +77,7 @@ SOURCES: Mapping[str, Callable[[Path], _Source]] = {
     ".feather": _of_arrow,
     ".arrow": _of_arrow,
 }
-"""Function that opens a file, by the suffix of the file."""
+"""File suffix -> function that opens such a file."""
 
 
 def read_columns(
@@ -85,12 +85,11 @@ def read_columns(
 ) -> tuple[tuple[Column, ...], int]:
     """Read the columns of a file.
 
-    ``most`` is the number of rows that are needed; None for all.  If several rows can belong to one
-    sample, all rows are read nevertheless.  ``progress`` is called with the share of the file that
-    has been read, from 0 to 1.
+    ``most`` is the number of rows needed, or None for all.  It is ignored if several rows may
+    belong to one sample.  ``progress`` is called with the fraction of the file read so far.
 
     Returns:
-        The columns, and the number of rows that were not read.
+        ``(columns, number of unread rows)``.
 
     Raises:
         DataError: the file is damaged or has no rows, or pyarrow is not installed.
@@ -108,10 +107,10 @@ def read_columns(
 
 
 def _can_repeat_samples(source: _Source) -> bool:
-    """Return whether several rows can belong to one sample.
+    """Return whether several rows may belong to one sample.
 
-    This is possible if a column of text or whole numbers has equal cells, such as the name of the
-    sample.
+    The sign is a duplicate in the first rows of a text or integer column, such as a repeated sample
+    name.
     """
     from pyarrow import types
 
@@ -124,7 +123,7 @@ def _can_repeat_samples(source: _Source) -> bool:
 
 
 def _columns(path: Path, source: _Source, rows: int, progress: FileProgress) -> Iterator[Column]:
-    """Read the first ``rows`` cells of each column, except columns of bytes."""
+    """Read the first ``rows`` cells of each column, skipping binary columns."""
     from pyarrow import types
 
     kinds = [one.type for one in source.schema]
@@ -132,7 +131,7 @@ def _columns(path: Path, source: _Source, rows: int, progress: FileProgress) -> 
     single = all(
         types.is_float32(kind) for kind, is_one in zip(kinds, has_fractions, strict=True) if is_one
     )
-    # All columns of numbers are parts of one array, so that side_by_side need not copy them.
+    # Float columns are views of one array, so that side_by_side need not copy them.
     numbers = zeros((sum(has_fractions), rows), np.float32 if single else np.float64)
     following = count()
     for index, (called, kind) in enumerate(zip(source.schema.names, kinds, strict=True)):
@@ -158,9 +157,9 @@ def _columns(path: Path, source: _Source, rows: int, progress: FileProgress) -> 
 
 
 def _filled(array: AnyArray, parts: Iterable[AnyArray]) -> AnyArray:
-    """Write the parts of a column into an array, one below the other, and return the array.
+    """Write the consecutive parts of a column into ``array``, and return it.
 
-    The result is a new array if a part needs another type, such as a longer text.
+    The result is a copy if a part needs a wider dtype, for example for a longer string.
 
     Raises:
         ValueError: the lists in the cells have different lengths.
@@ -169,7 +168,7 @@ def _filled(array: AnyArray, parts: Iterable[AnyArray]) -> AnyArray:
     for part in parts:
         if part.shape[1:] != array.shape[1:]:
             raise ValueError("lists of different lengths")
-        # A later part can need another type, for a longer text or an empty cell.
+        # A later part can need a wider dtype, for a longer text or an empty cell.
         array = array.astype(np.result_type(array, part), copy=False)
         array[begin : begin + len(part)] = part
         begin += len(part)
@@ -217,14 +216,14 @@ def _has_bytes(kind: "DataType") -> bool:
 
 
 def _texts(parts: Iterable["Array"]) -> AnyArray:
-    """Read cells as text; equal cells share one text in memory."""
+    """Read cells as text; equal cells share one string in memory."""
     known: dict[object, str] = {None: ""}
     found = []
     for part in parts:
-        # pyarrow cannot encode the text that polars writes.
+        # pyarrow cannot dictionary-encode the string_view type that polars writes.
         plain = part.cast("large_string") if str(part.type) == "string_view" else part
         coded = plain.dictionary_encode()
-        texts = [  # A day is written without its time, as in CSV.
+        texts = [  # Write a date without its time, as in CSV.
             known.setdefault(cell, cleaned(str(cell)).removesuffix(" 00:00:00"))
             for cell in coded.dictionary.to_pylist()
         ]

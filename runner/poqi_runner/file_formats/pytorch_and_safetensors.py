@@ -1,6 +1,6 @@
-"""Read tensors with any type of number from files of PyTorch and safetensors.
+"""Read PyTorch and safetensors files, with tensors of any dtype.
 
-Files are mapped into memory, so only the numbers that are used are read.
+Files are memory-mapped, so only the numbers that are used are read.
 """
 
 import json
@@ -23,7 +23,7 @@ Bytes: TypeAlias = NDArray[np.uint8]
 
 
 def read_safetensors(path: Path) -> dict[str, AnyArray]:
-    """Read the tensors in a safetensors file by their names.
+    """Read a safetensors file, and return its tensors by name.
 
     Raises:
         DataError: the file is missing or damaged.
@@ -44,14 +44,11 @@ def read_safetensors(path: Path) -> dict[str, AnyArray]:
         }
 
 
-# --- types of numbers ---
+# --- dtypes ---
 
 
 def _numbers(data: Bytes, kind: str) -> AnyArray:
-    """Convert bytes to an array of numbers.
-
-    ``kind`` is their type, as safetensors calls it, such as ``F32``.
-    """
+    """Interpret bytes as an array of the safetensors dtype ``kind``, such as ``F32``."""
     if kind in _CODES:
         return cast("AnyArray", data.view(_CODES[kind]))
     if kind == "BF16":
@@ -66,15 +63,14 @@ _CODES = {
     **{f"{kind}{8 * size}": f"<{kind.lower()}{size}" for kind in "IU" for size in (1, 2, 4, 8)},
     **{f"F{8 * size}": f"<f{size}" for size in (2, 4, 8)},
 }
-"""Name in NumPy, such as ``<f4``, for each type in safetensors, such as ``F32``.  Types that NumPy
-does not have are left out."""
+"""Safetensors dtype -> NumPy dtype, such as ``F32`` -> ``<f4``, for the types that NumPy
+supports."""
 
 
 def _from_halves(upper: NDArray[np.uint16]) -> AnyArray:
-    """Convert numbers of the type bfloat16 to float32.
+    """Convert bfloat16 numbers to float32.
 
-    ``upper`` has the 16 bits of each number.  They are the upper half of the same number in
-    float32.
+    ``upper`` contains the 16 bits of each number.  A bfloat16 is the upper half of a float32.
     """
     found = zeros((len(upper), 2), "<u2")
     for here in row_slices(len(upper), 1):
@@ -83,7 +79,7 @@ def _from_halves(upper: NDArray[np.uint16]) -> AnyArray:
 
 
 def _e4m3() -> NDArray[np.float32]:
-    """Return all 256 numbers of the type float8_e4m3fn, in the order of their bytes."""
+    """Return the lookup table for float8_e4m3fn: the value of each of the 256 bytes."""
     byte = np.arange(256)
     exponent, fraction = byte >> 3 & 15, (byte & 7) / 8
     size = np.where(exponent > 0, 1 + fraction, 2 * fraction) * 2.0 ** (exponent - 7)
@@ -92,13 +88,12 @@ def _e4m3() -> NDArray[np.float32]:
 
 
 def _e5m2() -> NDArray[np.float32]:
-    """Return all 256 numbers of the type float8_e5m2, in the order of their bytes."""
+    """Return the lookup table for float8_e5m2: the value of each of the 256 bytes."""
     return (np.arange(256, dtype="<u2") << 8).view("<f2").astype(np.float32)
 
 
 _OF_ONE_BYTE: Mapping[str, Callable[[], NDArray[np.float32]]] = {"F8_E4M3": _e4m3, "F8_E5M2": _e5m2}
-"""Function that returns all 256 numbers of a type, for each type of floating-point numbers with one
-byte."""
+"""8-bit float dtype -> function that returns its lookup table of 256 values."""
 
 
 # --- PyTorch ---
@@ -106,12 +101,11 @@ byte."""
 
 @dataclass(eq=False)
 class _Storage:
-    """Block of numbers in a file of PyTorch; several tensors can share it.
+    """Data buffer in a PyTorch file; several tensors can share it.
 
     Attributes:
-        kind: the type of the numbers, as safetensors calls it, such as ``F32``.
-        data: the bytes of the numbers.  They are read after the description of all tensors, and are
-            None until then.
+        kind: the dtype by its safetensors name, such as ``F32``.
+        data: the raw bytes; None until all tensors have been unpickled.
     """
 
     kind: str
@@ -119,7 +113,7 @@ class _Storage:
 
 
 class _Tensor(UnpickledArray):
-    """Tensor in a file of PyTorch, whose numbers are a part of a :class:`_Storage`."""
+    """Tensor in a PyTorch file: a view into a :class:`_Storage`."""
 
     def __init__(
         self,
@@ -129,12 +123,12 @@ class _Tensor(UnpickledArray):
         strides: tuple[int, ...],
         *rest: object,
     ) -> None:
-        """Store where the numbers of the tensor are.
+        """Record where the tensor lies in ``storage``.
 
-        ``offset`` and ``strides`` count numbers, and not bytes.
+        ``offset`` and ``strides`` count elements, not bytes.
         """
         self._storage, self._offset, self._shape, self._strides = storage, offset, shape, strides
-        # PyTorch adds the type of the numbers if the storage has only bytes.
+        # For an untyped storage, PyTorch passes the dtype as an extra argument.
         self._kind = next((one for one in rest if isinstance(one, str)), storage.kind)
 
     @property
@@ -142,7 +136,7 @@ class _Tensor(UnpickledArray):
         """The tensor as a NumPy array."""
         assert self._storage.data is not None
         flat = _numbers(self._storage.data, self._kind)
-        # Unlike as_strided, ndarray refuses a tensor that goes beyond the file.
+        # Unlike as_strided, ndarray rejects a tensor that extends beyond its buffer.
         return np.ndarray(
             tuple(self._shape),
             flat.dtype,
@@ -165,8 +159,7 @@ _TYPES_OF_STORAGE_CLASSES = {
     "Bool": "BOOL",
     "Untyped": "U8",
 }
-"""Name in safetensors, such as ``F32``, for the number type of each storage class in PyTorch.  The
-key ``Float`` stands for the class ``FloatStorage``."""
+"""PyTorch storage class -> safetensors dtype.  The key ``Float`` stands for ``FloatStorage``."""
 
 _TYPES_WITHOUT_STORAGE_CLASS = {
     "uint16": "U16",
@@ -175,15 +168,15 @@ _TYPES_WITHOUT_STORAGE_CLASS = {
     "float8_e4m3fn": "F8_E4M3",
     "float8_e5m2": "F8_E5M2",
 }
-"""Name in safetensors, such as ``U16``, for each number type without a storage class in PyTorch.
-PyTorch saves such numbers as plain bytes, and names their type in the description of the tensor."""
+"""PyTorch dtype -> safetensors dtype, for dtypes without a storage class.  PyTorch saves these as
+raw bytes, and records the dtype with the tensor."""
 
 
 class _TensorUnpickler(Unpickler):
-    """Reader for pickled tensors.
+    """Restricted unpickler that also accepts tensors.
 
     Attributes:
-        storages: the blocks of numbers that the tensors use, by their keys in the file.
+        storages: the data buffers of the tensors, by their keys in the file.
     """
 
     known: Mapping[str, object] = {
@@ -201,7 +194,7 @@ class _TensorUnpickler(Unpickler):
         self.storages: dict[str, _Storage] = {}
 
     def persistent_load(self, reference: tuple[str, str, str, str, int]) -> _Storage:
-        """Return the :class:`_Storage` of a tensor, still without its numbers."""
+        """Return the :class:`_Storage` of a tensor, whose data is loaded later."""
         _, kind, key, *_ = reference
         return self.storages.setdefault(str(key), _Storage(kind))
 
@@ -210,10 +203,10 @@ def read_torch(path: Path) -> dict[str, AnyArray]:
     """Read what ``torch.save`` has written: a tensor, or a dict of tensors.
 
     Returns:
-        The tensors by their names.  A tensor that is not in a dict has the name of the file.
+        The tensors by name.  A bare tensor is named after the file.
 
     Raises:
-        DataError: the file is missing or damaged, or has objects other than tensors.
+        DataError: the file is missing or damaged, or contains objects other than tensors.
     """
     hint = "save a tensor, or a dict of tensors, with torch.save"
     with naming_errors(path, "file of tensors", hint):
@@ -221,7 +214,7 @@ def read_torch(path: Path) -> dict[str, AnyArray]:
         if isinstance(content, list | tuple):
             shapes = [np.shape(array_of(one)) for one in content]
             if len({shape[1:] for shape in shapes}) == 1 < len({*shapes}):
-                # These are batches, of which the last is shorter.
+                # Only the lengths differ, so the list holds batches and not networks.
                 return {path.stem: array_of(content)}
             raise DataError(
                 f"{path} has a list; save torch.cat(list) if it has batches, or a dict if it has "
@@ -234,7 +227,7 @@ def read_torch(path: Path) -> dict[str, AnyArray]:
 
 
 def _in_archive(path: Path) -> object:
-    """Read a file of PyTorch 1.6 or newer: a zip file with a file for each block of numbers."""
+    """Read the format of PyTorch 1.6 and newer: a zip archive with one member per storage."""
     data: Bytes = np.memmap(path, mode="r")
     with ZipFile(path) as archive, path.open("rb") as stream:
         members = {member.filename.partition("/")[2]: member for member in archive.infolist()}
@@ -254,10 +247,10 @@ def _in_archive(path: Path) -> object:
 
 
 def _in_old_file(path: Path) -> object:
-    """Read a file of PyTorch 1.5 or older, in which the numbers of all tensors are at the end."""
+    """Read the legacy format of PyTorch 1.5 and older, with all tensor data at the end."""
     data: Bytes = np.memmap(path, mode="r")
     with path.open("rb") as stream:
-        for _ in range(3):  # These are a magic number, the version, and the sizes of numbers.
+        for _ in range(3):  # Skip the magic number, the version and the type sizes.
             Unpickler(stream).load()
         unpickler = _TensorUnpickler(stream)
         content = unpickler.load()
@@ -272,7 +265,7 @@ def _in_old_file(path: Path) -> object:
 
 
 def _size(kind: str) -> int:
-    """Return the size of a number in bytes, given its type: 4 for ``F32``."""
+    """Return the item size in bytes of a safetensors dtype: 4 for ``F32``."""
     bits = re.search("[0-9]+", kind)
     return int(bits[0]) // 8 if bits else 1
 
@@ -282,4 +275,4 @@ READERS = {
     ".pth": read_torch,
     ".safetensors": read_safetensors,
 }
-"""Function that reads a file, by the suffix of the file."""
+"""File suffix -> function that reads such a file."""

@@ -1,8 +1,7 @@
-"""Decide which Python objects in a file are safe to load, so that no code in the file runs.
+"""Restricted unpickling: which Python objects are safe to load without running code.
 
-A pickle names functions that Python calls to create its objects, and such a function could delete
-files, for example.  Here only the names in a short list are allowed, and each function is replaced
-by a harmless one.
+A pickle names the functions that rebuild its objects, so loading one can run arbitrary code.  Only
+the names on a short allowlist are accepted here, and each is replaced by a harmless stand-in.
 """
 
 import pickle
@@ -21,7 +20,7 @@ def header_of(stream: IO[bytes]) -> tuple[tuple[int, ...], bool, np.dtype[np.flo
     """Read the header of a ``.npy`` file.
 
     Returns:
-        The shape of the array, whether it is stored column by column, and the type of its elements.
+        ``(shape, fortran_order, dtype)`` of the array.
 
     Raises:
         ValueError: the file is not a ``.npy`` file.
@@ -34,16 +33,14 @@ def header_of(stream: IO[bytes]) -> tuple[tuple[int, ...], bool, np.dtype[np.flo
 
 
 def objects_in(stream: IO[bytes], name: str) -> dict[str, AnyArray] | None:
-    """Read a ``.npy`` file with Python objects; return None if it has only numbers or text.
+    """Read a ``.npy`` file of pickled objects as name -> array; return None for a plain array.
 
-    NumPy stores objects for a text column of pandas, a dict, records with text, or arrays of
-    different lengths.
+    NumPy uses pickle for pandas text columns, dicts, records with text, and ragged arrays.
 
-    ``name`` is the name of the array.  The arrays in a dict, and the fields of records, have their
-    own names.
+    A single array is returned under ``name``.  Dict entries and record fields keep their own names.
 
     Raises:
-        ForeignObjectError: there are objects that are neither arrays nor text nor numbers.
+        ForeignObjectError: an object is not an array, a string or a number.
         ValueError: the objects do not form an array.
     """
     _, _, dtype = header_of(stream)
@@ -62,10 +59,10 @@ def objects_in(stream: IO[bytes], name: str) -> dict[str, AnyArray] | None:
 
 
 def array_of(content: object) -> AnyArray:
-    """Convert an object from a pickle to an array.
+    """Convert an unpickled object to an array.
 
-    The object can be an array, a number, a text, or a list of these.  If arrays in a list have
-    different lengths, they are joined one below the other.
+    The object can be an array, a number, a string, or a list of these.  Arrays in a list are
+    stacked if they are equally long, and concatenated otherwise.
 
     Raises:
         ValueError: the objects do not form an array.
@@ -92,23 +89,23 @@ def _plain(array: AnyArray) -> AnyArray:
 
 
 class UnpickledArray:
-    """Array from a pickle."""
+    """Base class of the stand-ins for pickled arrays and tensors."""
 
     @property
     def array(self) -> AnyArray:
-        """The numbers or texts as a NumPy array."""
+        """The content as a NumPy array."""
         raise NotImplementedError
 
 
 class NumpyArray(UnpickledArray):
-    """Array that NumPy has written to a pickle, as bytes or as a list of objects."""
+    """Stand-in for a pickled NumPy array, whose content is raw bytes or a list of objects."""
 
     shape: tuple[int, ...] = ()
     cells: Sequence[object] = ()
     _numbers: AnyArray | None = None
 
     def __init__(self, *_: object) -> None:
-        """Ignore the arguments; ``pickle`` gives the content later, to ``__setstate__``."""
+        """Ignore the arguments; ``pickle`` passes the content to ``__setstate__`` later."""
 
     def __setstate__(self, state: tuple[object, ...]) -> None:
         _, shape, kind, is_fortran, data = state
@@ -121,7 +118,7 @@ class NumpyArray(UnpickledArray):
 
     @property
     def array(self) -> AnyArray:
-        """The numbers or texts as a NumPy array."""
+        """The content as a NumPy array."""
         if self._numbers is not None:
             return self._numbers
         found = array_of(self.cells)
@@ -129,10 +126,10 @@ class NumpyArray(UnpickledArray):
 
 
 class _ArrayType:
-    """Type of the numbers or texts in an array from a pickle."""
+    """Stand-in for a pickled ``numpy.dtype``."""
 
     def __init__(self, name: str, *_: object) -> None:
-        """Store the name of the type, such as ``U3`` for texts of three characters."""
+        """Store the type code, such as ``U3`` for strings of three characters."""
         self._name, self._order = name, "|"
 
     def __setstate__(self, state: tuple[object, ...]) -> None:
@@ -140,7 +137,7 @@ class _ArrayType:
 
     @property
     def code(self) -> str:
-        """The type as NumPy writes it, with the byte order in front, such as ``<U3``."""
+        """The dtype string, including the byte order, such as ``<U3``."""
         found = f"{self._order}{self._name}"
         if not re.fullmatch(r"[<>|=][Uifbu]\d+", found):
             raise ForeignObjectError(f"numpy.dtype({self._name!r})")
@@ -154,7 +151,7 @@ def _scalar(kind: _ArrayType, data: bytes) -> object:
 def _encode(text: str, encoding: str) -> bytes:
     """Convert text in a pickle back to the bytes that it stands for.
 
-    The oldest formats of ``pickle`` can store bytes only as text.
+    The oldest pickle protocols can store bytes only as text.
     """
     return text.encode("latin1") if encoding == "latin1" else b""
 
@@ -169,12 +166,12 @@ _KNOWN: Mapping[str, object] = {
     "_codecs.encode": _encode,
     "collections.OrderedDict": OrderedDict,
 }
-"""Harmless replacement for each function or class that a pickle may name.  A key has only the
-package and the last part of the name, because NumPy has moved some functions to other modules."""
+"""Allowlist: name in a pickle -> harmless stand-in.  Keys omit the submodule, because NumPy has
+moved some functions between modules."""
 
 
 class Unpickler(pickle.Unpickler):
-    """Reader for pickles that creates only arrays, text and numbers."""
+    """Restricted unpickler that creates only arrays, strings and numbers."""
 
     known: Mapping[str, object] = _KNOWN
 
@@ -182,8 +179,8 @@ class Unpickler(pickle.Unpickler):
         """Read the next object.
 
         Raises:
-            pickle.UnpicklingError: the pickle is damaged, or has objects other than arrays, text
-                and numbers.
+            pickle.UnpicklingError: the pickle is damaged, or contains objects other than arrays,
+                text and numbers.
         """
         try:
             return super().load()
@@ -191,9 +188,7 @@ class Unpickler(pickle.Unpickler):
             raise pickle.UnpicklingError("an object longer than the file") from None
 
     def find_class(self, module: str, name: str) -> object:
-        """Return the harmless replacement for a function or class that the pickle names.
-
-        ``pickle`` calls this method.
+        """Return the harmless stand-in for a function or class that the pickle names.
 
         Raises:
             ForeignObjectError: the function or class is not allowed.

@@ -1,6 +1,6 @@
-"""The supported file formats by file name extension, in order of preference, and their readers.
+"""Supported file extensions, in order of preference, and their readers.
 
-Packages such as pyarrow are imported only if a file needs them.  Code inside a file is never run.
+Packages such as pyarrow are imported lazily.  Code inside a file is never run.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -27,10 +27,9 @@ def ending_of(path: Path) -> str:
 def read_tables(
     path: Path, options: TableOptions, progress: FileProgress = lambda part: None
 ) -> list[Table]:
-    """Read the tables in a file.  A workbook can have several tables, and all other files have one.
+    """Read the tables in a file; only a workbook can contain more than one.
 
-    ``progress`` is called from time to time with the share of the file that has been read, from 0
-    to 1.
+    ``progress`` is called periodically with the fraction of the file read so far.
 
     Raises:
         DataError: the file is missing or damaged, its format is not supported, or a package to read
@@ -78,8 +77,8 @@ _READERS: Mapping[str, _Reader] = {
     **dict.fromkeys((".tsv", ".tab", ".txt", ".dat"), read_text),
     **dict.fromkeys((".json", ".jsonl", ".ndjson"), _json),
 }
-"""Function that reads a file, for each file name extension.  If a folder has a model in several
-formats, only the file whose extension comes first here is read."""
+"""File extension -> reader.  If a folder contains a model in several formats, only the one listed
+first here is read."""
 
 READ = tuple(_READERS)
 """File name extensions of all formats that can be read."""

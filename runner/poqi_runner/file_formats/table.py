@@ -1,4 +1,4 @@
-"""Types for a table in memory: columns of equal length, from a file of any format."""
+"""Types for an in-memory table: equally long columns, from any file format."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -15,12 +15,11 @@ class Column(NamedTuple):
     """Column of a table.
 
     Attributes:
-        name: the name.  If the column has no name in the file, this is its position, such as
-            ``column 2``, or an empty text.
-        cells: numbers or text, of shape (rows,).  If a cell has several values, the shape is (rows,
-            values).
-        labels: the label of each number, as text of the same shape, if cells are like
-            ``cat:0.9 dog:0.1``; otherwise None.
+        name: the name in the file.  An unnamed column has a default name such as ``column 2``, or
+            an empty one.
+        cells: numbers or text; shape (rows,), or (rows, values) if each cell contains a list.
+        labels: for cells such as ``cat:0.9 dog:0.1``, the label of each number, in the shape of
+            ``cells``; otherwise None.
     """
 
     name: str
@@ -32,13 +31,12 @@ class Table(NamedTuple):
     """Table from a file.
 
     Attributes:
-        other_arrays: arrays of another length in the same file, such as the names of the classes,
-            by name.
-        doubtful: True if it is unclear whether the first row has the names of the columns or is a
-            sample.
+        other_arrays: the file's arrays that differ in length from the columns, by name.  An example
+            is the list of class names.
+        doubtful: True if the first row could be either a header or a sample.
         sheet: the name of the sheet if the file is a workbook; otherwise empty.
-        unread: the number of rows at the end of the file that were not read, because the user needs
-            only the first samples.
+        unread: the number of trailing rows that were skipped, because the user needs only the first
+            samples.
     """
 
     path: Path
@@ -51,30 +49,26 @@ class Table(NamedTuple):
 
     @property
     def rows(self) -> int:
-        """The number of rows, without the names of the columns."""
+        """The number of rows, not counting the header."""
         shape = self.columns[0].cells.shape if self.columns else (0,)
-        return int(shape[len(shape) == 3])  # An array with three axes has the models first.
+        return int(shape[len(shape) == 3])  # A 3-D array has the models on axis 0.
 
 
 _LONG = 100
-"""Largest number of characters of a text in NumPy's own arrays of text.  In these arrays, each cell
-takes as much memory as the longest text, so columns with longer texts are stored as Python
-strings."""
+"""Maximum string length for NumPy's fixed-width string arrays.  These pad every cell to the longest
+one, so columns with longer strings are stored as Python objects."""
 
 
 def column_of_text(cells: Sequence[str]) -> AnyArray:
-    """Convert texts to an array.
-
-    If a text is long, the array has Python strings.
-    """
+    """Convert strings to an array: fixed-width, or of Python objects if any string is long."""
     is_long = max(map(len, cells), default=0) > _LONG
     return cast("AnyArray", np.array(cells, dtype=np.object_ if is_long else np.str_))
 
 
 def cleaned(cell: str) -> str:
-    """Remove spaces around a text, and write accents and unusual spaces in one way.
+    """Strip a cell, normalize it to Unicode NFC, and replace non-breaking spaces.
 
-    Then the same name from two files is equal, even if its characters were saved differently.
+    Names then compare equal even if two files encode their accents or spaces differently.
     """
     return (
         cell
@@ -84,5 +78,5 @@ def cleaned(cell: str) -> str:
 
 
 def is_text(column: AnyArray) -> bool:
-    """Return whether an array has text."""
+    """Return whether an array contains text."""
     return column.dtype.kind in "UO"

@@ -1,4 +1,4 @@
-"""Options with which a user says how to read tables, such as ``--sep`` and ``--header``."""
+"""User options for reading tables, such as ``--sep`` and ``--header``."""
 
 from collections.abc import Callable, Sequence
 from typing import NamedTuple, TypeAlias
@@ -8,29 +8,27 @@ from poqi_runner.file_formats.rows_looked_at import LEAST_ROWS_READ
 from poqi_runner.file_formats.table import Table
 
 FileProgress: TypeAlias = Callable[[float], object]
-"""Function that is called from time to time with the share of a file that has been read, from 0 to
-1."""
+"""Progress callback that receives the fraction of a file read so far, from 0 to 1."""
 
 NO_HEADER = -1
 """Value of :attr:`TableOptions.header` if the columns have no names."""
 
 
 class TableOptions(NamedTuple):
-    """Options of the user for reading tables, most of them named as in pandas.
+    """User options for reading tables, mostly named as in pandas.
 
-    If an option is None or empty, PoQI finds out the right value.
+    An option that is None or empty is inferred from the file.
 
     Attributes:
-        header: the row with the names of the columns, counted from 0 and without empty rows, or
-            :data:`NO_HEADER`.
-        index_col: the column with the names of the samples.
+        header: the index of the header row, not counting empty rows, or :data:`NO_HEADER`.
+        index_col: the column with the sample names.
         label_col: the column with the true labels.
         usecols: the columns with outputs.
         models_in: where the models are: ``files``, ``columns``, ``rows``, ``folder`` if all files
             belong to one model, or the column that names the model of each row.
-        nrows: the number of samples that the user needs, from the first one on; None for all.
-        labels_only: True if each model answers with a label only, and not with a number for each
-            class.  Numbers in the table are then labels.
+        nrows: the number of leading samples that the user needs; None for all.
+        labels_only: True if models give labels instead of class scores, so that numbers in the
+            table are labels too.
         free_texts: True if models answer in their own words, such as ``Paris`` and ``It is Paris``.
         labels: the possible labels, if the user names them.
     """
@@ -55,7 +53,7 @@ class TableOptions(NamedTuple):
 
 
 def check_named_columns(tables: Sequence[Table], options: TableOptions) -> None:
-    """Check that the columns that the user names exist.
+    """Check that every column named in ``options`` exists.
 
     Raises:
         DataError: a column does not exist.

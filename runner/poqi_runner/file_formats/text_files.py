@@ -1,4 +1,4 @@
-"""Read text files: find out how they are compressed and encoded, and what separates the cells."""
+"""Read text files: detect the compression, encoding and cell separator."""
 
 import bz2
 import codecs
@@ -23,7 +23,7 @@ from poqi_runner.file_formats.table import Table
 from poqi_runner.file_formats.table_options import FileProgress, TableOptions
 
 _LINES = 1000
-"""Number of lines between two reports of the progress."""
+"""Number of lines between progress reports."""
 
 COMPRESSED = (".gz", ".bz2", ".xz", ".zip")
 """Suffixes of compressed files."""
@@ -32,8 +32,7 @@ COMPRESSED = (".gz", ".bz2", ".xz", ".zip")
 def read_text(path: Path, options: TableOptions, progress: FileProgress) -> Iterator[Table]:
     """Read the table in a text file.
 
-    ``progress`` is called from time to time with the share of the file that has been read, from 0
-    to 1.
+    ``progress`` is called periodically with the fraction of the file read so far.
 
     Raises:
         DataError: the file is missing, in another encoding, or not a table.
@@ -63,7 +62,7 @@ def read_text(path: Path, options: TableOptions, progress: FileProgress) -> Iter
 
 
 def lines_in(path: Path, encoding: str | None = None) -> list[str]:
-    """Read the lines of a text file, without empty lines.
+    """Read the non-empty lines of a text file.
 
     Raises:
         DataError: the file is missing, or in another encoding.
@@ -74,12 +73,12 @@ def lines_in(path: Path, encoding: str | None = None) -> list[str]:
         decoded(file, path, TableOptions(encoding=encoding)) as text,
     ):
         names = [line.strip() for line in text]
-    # pandas and R put a name with a comma in quotes.
+    # pandas and R quote names that contain a comma.
     return [re.sub('^"(.*)"$', r"\1", name).replace('""', '"') for name in names if name]
 
 
 def watched(lines: Iterable[str], report: Callable[[], object]) -> Iterator[str]:
-    """Yield the lines, and call ``report`` every 1,000 lines to report the progress."""
+    """Yield the lines, calling the progress callback ``report`` every 1,000 lines."""
     for index, line in enumerate(lines):
         if index % _LINES == 0:
             report()
@@ -87,7 +86,7 @@ def watched(lines: Iterable[str], report: Callable[[], object]) -> Iterator[str]
 
 
 def _decompressed(file: io.BufferedReader, path: Path) -> IO[bytes]:
-    """Open a file, and decompress it if its first bytes show a compression."""
+    """Wrap ``file`` in a decompressor if its magic bytes indicate compression."""
     start = file.peek(6)
     if start.startswith(b"\x1f\x8b"):
         return cast("IO[bytes]", gzip.GzipFile(fileobj=file))
@@ -108,7 +107,7 @@ def _decompressed(file: io.BufferedReader, path: Path) -> IO[bytes]:
 
 @contextmanager
 def decoded(file: io.BufferedReader, path: Path, options: TableOptions) -> Iterator[TextIO]:
-    """Open a file as text, and decompress it if it is compressed.
+    """Open a file as text, decompressing it if necessary.
 
     The encoding is UTF-8 or UTF-16, unless the user names another one.
 
@@ -141,13 +140,12 @@ def decoded(file: io.BufferedReader, path: Path, options: TableOptions) -> Itera
 
 
 def separator(lines: Sequence[str], decimal: str | None, path: Path) -> str:
-    """Find the separator between cells: the character that occurs equally often in most lines.
+    """Detect the cell separator: the character that splits the lines most consistently.
 
-    ``decimal`` is the decimal mark, which cannot be the separator; None if the user does not name
-    it.
+    ``decimal`` is the decimal mark if the user gave one; it is ruled out as a separator.
 
     Raises:
-        DataError: a comma can be the separator as well as the decimal mark.
+        DataError: a comma could be either the separator or a decimal comma.
     """
     fitting: dict[str, tuple[float, float]] = {}
     for mark in "\t;|, ":
@@ -160,22 +158,20 @@ def separator(lines: Sequence[str], decimal: str | None, path: Path) -> str:
         numbers = sum(
             is_number_or_missing(cell, ".") or is_number_or_missing(cell, ",") for cell in cells
         )
-        # Spaces separate only numbers, as a name can have spaces.
+        # Names can contain spaces, so a space is a separator only in mostly numeric tables.
         if width > 1 and (mark != " " or 2 * numbers >= len(cells)):
             fitting[mark] = widths[width] / len(rows), numbers / len(cells)
     if not fitting:
         return "\t" if decimal == "," else ","
-    # Names can have other marks, but not equally many in each row.
+    # Names can contain the other marks, but not equally often in every row.
     return _checked(max(fitting, key=fitting.__getitem__), lines, path)
 
 
 def _checked(mark: str, lines: Sequence[str], path: Path) -> str:
-    """Check that a comma separates cells, and is not the decimal mark of a single column.
-
-    ``mark`` is the likely separator, which is returned.
+    """Return the likely separator ``mark``, unless it could be a decimal comma.
 
     Raises:
-        DataError: all lines are like ``0,123``, so it is unclear what the comma means.
+        DataError: all lines look like ``0,123``, which could be one number or two.
     """
     pairs = [re.fullmatch(r"[01],([0-9]+)", line.strip()) for line in lines[1:]]
     if mark == "," and all(pairs) and any(pair and len(pair[1]) > 2 for pair in pairs):

@@ -1,4 +1,4 @@
-"""Refuse tables whose last row has sums, means or an accuracy, and is not a sample."""
+"""Reject tables whose last row contains sums, means or an accuracy."""
 
 from pathlib import Path
 
@@ -14,19 +14,21 @@ _FEW = 3
 """Tables with up to this many rows are not checked by :func:`check_for_accuracy`."""
 
 _FEW_POSSIBLE_ROWS = 1000
-"""Tables with up to this many possible rows may end with the means of their columns, because this
-can happen by chance.  For example, two columns with whole numbers from 0 to 9 have 100 possible
-rows."""
+"""Threshold for accepting a last row that equals the column means as a coincidence.
+
+The row is accepted if the columns allow at most this many distinct rows.  For example, two columns
+of single digits allow 100.
+"""
 
 _LOOKED_AT = 1000
-"""Largest number of cells that :func:`check_for_accuracy` reads, besides the last one."""
+"""Maximum number of cells that :func:`check_for_accuracy` reads, besides the last one."""
 
 
 def check_for_totals(rows: NDArray[np.float64], path: Path) -> None:
-    """Check that the last row does not have the sums or means of the rows above it.
+    """Check that the last row is not the sum or mean of the rows above it.
 
     Raises:
-        DataError: the last row has the sums or means.
+        DataError: the last row contains the column sums or means.
     """
     above = rows[:-1]
     if len(above) < 3 or not rows.shape[1] or not np.ptp(above, axis=0).all():

@@ -1,4 +1,4 @@
-"""Read Excel and OpenDocument files: skip hidden sheets, refuse formulas without a result."""
+"""Read Excel and OpenDocument files: skip hidden sheets, reject uncomputed formulas."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -19,21 +19,21 @@ WORKBOOKS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods")
 """Suffixes of workbooks."""
 
 _HEAD = 1000
-"""Number of first rows that show which columns have numbers with decimals."""
+"""Number of leading rows that are examined to find the columns of decimal numbers."""
 
 
 def read_workbook(path: Path, options: TableOptions, _: FileProgress) -> Iterator[Table]:
-    """Read a table from each sheet, except from sheets with only notes.
+    """Yield a table for each sheet, skipping sheets that contain only notes.
 
     Raises:
-        DataError: no sheet has a table, the workbook is damaged or has a password, or the results
-            of formulas are missing.
+        DataError: no sheet contains a table, the workbook is damaged or password-protected, or
+            formula results are missing.
     """
     is_empty = True
     for sheet in sheets_in(path):
         rows = [*sheet.rows]
         if sum(sum(map(bool, row)) > 1 for row in rows) > 1:
-            # A sheet without two such rows has only notes.
+            # A table needs two rows with several filled cells; anything less is notes.
             is_empty = False
             yield table_of_rows(path, rows, options)._replace(sheet=sheet.name)
     if is_empty:
@@ -41,10 +41,7 @@ def read_workbook(path: Path, options: TableOptions, _: FileProgress) -> Iterato
 
 
 class Sheet(NamedTuple):
-    """Sheet of a workbook.
-
-    An empty cell is an empty text.
-    """
+    """Sheet of a workbook, with its cells as strings; an empty cell is ``""``."""
 
     name: str
     rows: Iterator[list[str]]
@@ -54,8 +51,7 @@ def sheets_in(path: Path) -> Iterator[Sheet]:
     """Read the sheets of a workbook, except hidden and empty ones.
 
     Raises:
-        DataError: the workbook is damaged or has a password, or the results of formulas are
-            missing.
+        DataError: the workbook is damaged or password-protected, or formula results are missing.
     """
     with needs("python-calamine", path, "'poqi[tables]'"):
         from python_calamine import CalamineWorkbook, PasswordError, SheetVisibleEnum
@@ -82,7 +78,7 @@ def _texts(row: Sequence[object]) -> list[str]:
 
 
 def _refuse_missing_values(path: Path, sheet: "CalamineSheet") -> None:
-    """Check that no score of a model is a formula without a result.
+    """Check that no score is a formula whose result was never computed.
 
     Excel saves each formula with its result.  Libraries such as openpyxl and XlsxWriter do not
     compute formulas, so they save 0 or nothing as the result.
@@ -102,7 +98,7 @@ def _refuse_missing_values(path: Path, sheet: "CalamineSheet") -> None:
     }
     for position, formula in formulas.items():
         used = {_column(letters) for letters in re.findall(r"\b\$?([A-Z]{1,3})\$?\d", formula)}
-        # Other formulas, such as those for the names of samples, can be without results.
+        # Only formulas that may use scores matter, not those for sample names, for example.
         if "!" in formula or used & decimal_columns:
             raise DataError(
                 f"{path} has a formula in {position} without a value; open the workbook in Excel "
@@ -119,12 +115,12 @@ def _column(letters: str) -> int:
 
 
 def _formulas_without_values(path: Path, name: str) -> dict[str, str]:
-    """Return the formulas of a sheet that have no results, by cell, such as ``B2``."""
+    """Return the uncomputed formulas of a sheet by cell reference, such as ``B2``."""
     if path.suffix.lower() not in (".xlsx", ".xlsm"):
         return {}
     with ZipFile(path) as archive:
         book = ElementTree.fromstring(archive.read("xl/workbook.xml"))
-        # XlsxWriter stores 0 for each, and asks Excel to compute all when it opens the file.
+        # XlsxWriter stores 0 as every result, and asks Excel to recalculate on load.
         missing = {"", "0"} if book.find("{*}calcPr[@fullCalcOnLoad='1']") is not None else {""}
         links = ElementTree.fromstring(archive.read("xl/_rels/workbook.xml.rels"))
         targets = {link.get("Id"): link.get("Target", "") for link in links}
