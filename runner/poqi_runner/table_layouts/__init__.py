@@ -1,1 +1,1 @@
-"""Find out what the rows, columns and numbers of a table mean, such as classes or models."""
+"""Infer what the rows, columns and numbers of a table mean: samples, classes, models."""

@@ -1,4 +1,4 @@
-"""Ask the user whether a model's answers or its scores count, if they contradict each other."""
+"""Ask the user to choose if a model's answers contradict its scores."""
 
 from collections.abc import Mapping, Sequence
 
@@ -16,11 +16,11 @@ from poqi_runner.table_layouts.name_matching import classes_of_labels
 def check_own_answers(
     rows: Rows, names: Sequence[str], other_columns: Mapping[str, AnyArray]
 ) -> None:
-    """Check that a column with a model's answers always names the class with the highest score.
+    """Check that a model's column of answers matches the argmax of its scores.
 
     Raises:
-        AmbiguousFileError: the column names another class.  For example, a model can answer yes
-            even if the probability of yes is only 30 %.
+        AmbiguousFileError: the two differ in more than 0.5 % of the rows.  For example, a model
+            with a low threshold can answer yes at a probability of 30 %.
     """
     for name, cells in other_columns.items():
         labels = as_text(thinned(cells)) if role_by_name(name) is ColumnRole.PREDICTION else []

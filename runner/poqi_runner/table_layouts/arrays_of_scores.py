@@ -1,4 +1,4 @@
-"""Decide whether each array in a file is a model, and which of its axes are samples and classes."""
+"""Infer which arrays in a file are models, and which axes are samples and classes."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -36,10 +36,9 @@ def layouts_of_arrays(
     other_columns: Mapping[str, AnyArray],
     shared: SharedColumns,
 ) -> Iterator[TableLayout]:
-    """Yield the possible layouts of arrays, or of a column with a list in each cell.
+    """Yield the possible layouts of ``lists``: arrays, or columns with a list in each cell.
 
-    An array has two axes, samples and classes, or three axes with the models first.  ``lists`` has
-    the arrays and the columns of lists.
+    An array has the shape (samples, classes) or (models, samples, classes).
     """
     labelled = [one for one in lists if one.labels is not None and _varies(one.cells)]
     if labelled:
@@ -64,7 +63,7 @@ def layouts_of_arrays(
     found = [
         one
         for one in found
-        # Of two arrays with equally many classes, either can be meant.
+        # Drop a less supported array only if its width differs; at equal width either may be meant.
         if not any(one.facts < each.facts and widths[one.key] != widths[each.key] for each in found)
     ]
     _check_classes(table, found)
@@ -79,7 +78,7 @@ def layouts_of_arrays(
 
 
 def _check_classes(table: Table, found: Sequence[TableLayout]) -> None:
-    """Check that several arrays, each of which is a model, have the same number of classes.
+    """Check that arrays that look like separate models have the same number of classes.
 
     Raises:
         DataError: the numbers of classes differ.
@@ -97,7 +96,7 @@ def _check_classes(table: Table, found: Sequence[TableLayout]) -> None:
 
 
 def _is_copy(one: TableLayout, other: TableLayout) -> bool:
-    """Return whether two arrays are of the same model, such as its logits and its probabilities."""
+    """Return whether two arrays come from one model, such as its logits and its probabilities."""
     kinds = [
         KINDS_OF_NUMBERS.fullmatch(words_of(layout.option.split()[-1])) for layout in (one, other)
     ]
@@ -107,10 +106,10 @@ def _is_copy(one: TableLayout, other: TableLayout) -> bool:
 def _classes_in_array(
     table: Table, column: Column, other_columns: Mapping[str, AnyArray], shared: SharedColumns
 ) -> Iterator[TableLayout]:
-    """Yield the layout in which each row of an array has the scores of all classes.
+    """Yield the layout in which each row of an array contains the class scores of a sample.
 
-    If the scores in each row descend, the classes are in another order in each row.  Then another
-    array must name the class of each score.
+    Rows sorted in descending order are top-k scores.  For these, the layout is yielded only if
+    another array names the class of each score.
     """
     cells, rows = column.cells, some_rows(column.cells)
     what = f"a list for each sample in {column.name}" if column.name else "a row for each sample"
@@ -148,9 +147,9 @@ def _built(
 
 
 def _array_for_each_model(found: Sequence[TableLayout]) -> Iterator[TableLayout]:
-    """Yield the layout in which each array has the outputs of a model, if this is possible.
+    """Yield the layout with one model per array, if the arrays allow it.
 
-    ``found`` has the layout of each array, as if the file had no other array.
+    ``found`` contains the layout of each array taken on its own.
     """
     if len(found) < 2 or len({one.some_scores[0].shape for one in found}) > 1:
         return
@@ -200,25 +199,24 @@ def _models_in_array(
 
 
 def _rows_along(cells: AnyArray, axis: int) -> Rows:
-    """Return up to 1,000 of the rows that lie along ``axis`` in an array with three axes."""
+    """Return up to 1,000 vectors along ``axis`` of a 3-D array, as rows."""
     rows = np.moveaxis(cells[:ROWS_LOOKED_AT, :ROWS_LOOKED_AT, :ROWS_LOOKED_AT], axis, 2)
     return some_rows(rows.reshape(-1, rows.shape[2]))
 
 
 def _varies(cells: AnyArray) -> bool:
-    """Return whether the rows of an array differ, so that they can be outputs.
+    """Return whether an array can be outputs: its rows differ, or it has only one row.
 
-    Equal rows are something else, such as settings that a program has saved.  A single row can
-    always be outputs.
+    Identical rows are something else, such as saved settings.
     """
     return len(cells) == 1 or not np.array_equal(cells[1:], cells[:-1], equal_nan=True)
 
 
 def _names_in_table(table: Table, count: int, usual_name: str) -> tuple[str, ...]:
-    """Return the names of the classes or models; an empty tuple if the table has none.
+    """Find a list of ``count`` class or model names in a table; return () if there is none.
 
-    The names can be in an array of their own, or in a column that has the same list in each row.
-    If several arrays fit, the array with the ``usual_name``, such as ``classes``, is taken.
+    The list can be a separate array, or be repeated in every row of a column.  Among several
+    candidates, the one called ``usual_name``, such as ``classes``, wins.
     """
     rows = {one.name: one.cells for one in table.columns if one.cells.ndim == 2}
     steady = {

@@ -1,6 +1,6 @@
-"""Read the boxes of a detector from a table: two corners, or a corner with width and height.
+"""Read a detector's bounding boxes from a table: two corners, or corner and size.
 
-COCO defines such a format, and users of YOLO and torchvision save similar tables.
+COCO results have this form, and users of YOLO and torchvision save similar tables.
 """
 
 import re
@@ -25,12 +25,12 @@ from poqi_runner.table_layouts.column_roles import (
 )
 
 FORMS = ("xywh", "xyxy")
-"""Ways to describe a box by four numbers.  ``xywh`` means left edge, top edge, width and height,
-and ``xyxy`` means left, top, right and bottom edge."""
+"""Bounding box formats: ``xywh`` is (left, top, width, height), and ``xyxy`` is
+(left, top, right, bottom)."""
 
 
 class BoxesError(DataError):
-    """Error for a file with boxes where a file with scores or labels for each sample is needed."""
+    """Error for a file that contains bounding boxes where scores or labels are expected."""
 
 
 class BoxColumns(NamedTuple):
@@ -41,9 +41,8 @@ class BoxColumns(NamedTuple):
         label: the column with the class.
         edges: the four columns that describe a box, or a single column with four numbers in each
             cell.
-        score: the column that says how sure the detector is; None if there is none.
-        form: ``xyxy`` for two corners, or ``xywh`` for a corner with width and height; empty if the
-            names of the columns do not show which.
+        score: the column with the detector's confidence; None if there is none.
+        form: ``xyxy`` or ``xywh`` (see :data:`FORMS`); empty if the column names leave it open.
     """
 
     picture: str
@@ -60,8 +59,8 @@ class DetectorBoxes(NamedTuple):
         pictures: the name of the picture for each box, as in the file.
         labels: the class of each box, as in the file.
         corners: the left, top, right and bottom edges; shape (boxes, 4).
-        scores: how sure the detector is of each box; None if the file does not say.
-        columns: which column of the file has the pictures, the classes and so on.
+        scores: the confidence of each box; None if the file has none.
+        columns: the columns from which these values were read.
     """
 
     pictures: AnyArray
@@ -72,14 +71,14 @@ class DetectorBoxes(NamedTuple):
 
 
 def box_columns(table: Table) -> BoxColumns | None:
-    """Find the columns of a table of boxes; return None if the table has something else."""
+    """Find the columns of a table of boxes; return None if the table does not contain boxes."""
     words = {column.name: words_of(column.name) for column in table.columns}
     pictures = [name for name, own_words in words.items() if BOX_PICTURES.fullmatch(own_words)]
     labels = [name for name in words if role_by_name(name) is ColumnRole.LABEL]
     scores = [name for name, own_words in words.items() if BOX_SCORES.fullmatch(own_words)]
     if not pictures or not labels:
         return None
-    # Beside a column such as file_name the ids count, as true boxes have only these.
+    # Prefer an id column to one such as file_name, because the true boxes have only ids.
     picture, label = (
         max(names, key=lambda name: words[name].endswith("id")) for names in (pictures, labels)
     )
@@ -101,10 +100,10 @@ def box_columns(table: Table) -> BoxColumns | None:
 
 
 def check_for_boxes(tables: Iterable[Table]) -> None:
-    """Check that no table has boxes, because their numbers would be read as scores of classes.
+    """Check that no table contains boxes, whose coordinates would be misread as class scores.
 
     Raises:
-        BoxesError: a table has boxes.
+        BoxesError: a table contains boxes.
     """
     for table in tables:
         columns = box_columns(table)
@@ -116,10 +115,10 @@ def check_for_boxes(tables: Iterable[Table]) -> None:
 def read_boxes(table: Table, form: str | None) -> DetectorBoxes:
     """Read the boxes in a table.
 
-    ``form`` is the user's choice from :data:`FORMS`; None if the user has made no choice.
+    ``form`` is one of :data:`FORMS` if the user chose one, otherwise None.
 
     Raises:
-        DataError: the table has no boxes, or it is unclear what their numbers mean.
+        DataError: the table contains no boxes, or their coordinates are invalid or ambiguous.
     """
     columns = box_columns(table)
     if columns is None:
@@ -159,10 +158,10 @@ def read_boxes(table: Table, form: str | None) -> DetectorBoxes:
 
 
 def _form_of(table: Table, columns: BoxColumns, edges: NDArray[np.float64]) -> str:
-    """Find out whether boxes are written as ``xywh`` or ``xyxy``, which :data:`FORMS` explains.
+    """Infer the box format (see :data:`FORMS`) from the coordinates.
 
     Raises:
-        DataError: the form is unclear.
+        DataError: the coordinates fit more than one format.
     """
     if len(columns.edges) > 1:
         raise DataError(

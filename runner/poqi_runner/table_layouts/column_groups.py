@@ -1,8 +1,8 @@
-"""Find the columns of scores that belong to one model, such as ``vgg_cat`` and ``vgg_dog``.
+"""Group score columns by model, such as ``vgg_cat`` and ``vgg_dog``.
 
-The numbers and names of the columns show which columns belong together.  For example, the
-probabilities of a model sum up to 1 in each row.  If several tables have the same columns, the
-decision uses rows from all these tables, so that each table is read in the same way.
+Both values and names show which columns belong together.  For example, a model's probabilities sum
+to 1 in each row.  Tables with the same columns are judged together, so that all are read in the
+same way.
 """
 
 from collections.abc import Iterator, Sequence
@@ -28,27 +28,27 @@ from poqi_runner.table_layouts.voters import without_summaries
 Names: TypeAlias = tuple[str, ...]
 
 ALL_USED = "no column of numbers is left over"
-"""Fact that speaks for a division of the columns among models, as a text for ``Grouping.facts``."""
+"""Entry of ``Grouping.facts`` for a grouping that uses every numeric column."""
 
 
 _MANY_ROWS = 12
-"""Number of rows that a table needs before its numbers can show that its columns are classes."""
+"""Minimum number of rows needed to conclude that anticorrelated columns are classes."""
 
 _MOST_ADDITIONS = 10**8
-"""Largest number of additions in the search for neighbouring columns with the same sum in each
-row."""
+"""Maximum number of additions in the search for adjacent columns with a constant row sum."""
 
 _MOST_COLUMNS = 2000
-"""Largest number of columns that :func:`_with_common_sums` divides into groups."""
+"""Maximum number of columns that :func:`_with_common_sums` divides into groups."""
 
 
 class Grouping(NamedTuple):
-    """Possible division of the columns of numbers among models.
+    """Candidate assignment of the numeric columns to models.
 
     Attributes:
         groups: the columns of each model.
-        facts: facts that speak for this division, such as ``no column of numbers is left over``.
-        hints: the number of column names that also speak for this division.
+        facts: observations that support this grouping, such as
+            ``no column of numbers is left over``.
+        hints: the number of clues in the column names that support this grouping.
     """
 
     groups: tuple[Names, ...]
@@ -59,23 +59,23 @@ class Grouping(NamedTuple):
 def groupings(
     names: Names, fractional: Names, rows: Rows, labels: int, is_alone: bool
 ) -> Iterator[Grouping]:
-    """Yield the possible ways to divide the columns of a table among models.
+    """Yield the plausible ways to group the columns of a table by model.
 
     Args:
-        names: the columns of numbers.
-        fractional: the columns among ``names`` that have fractions.
-        rows: some rows of all tables; shape (rows, columns).
-        labels: the number of different true labels; 0 if it is unknown.
+        names: the numeric columns.
+        fractional: the columns among ``names`` that contain non-integers.
+        rows: a subset of the rows of all tables; shape (rows, columns).
+        labels: the number of distinct true labels; 0 if unknown.
         is_alone: True if there is a single table, so that its columns can be models.
     """
     groups = _with_common_sums(names, rows)
-    if fractional:  # Beside fractions, whole numbers are not outputs.
+    if fractional:  # Next to fractional columns, all-integer groups are not outputs.
         groups = [group for group in groups if {*group} & {*fractional}]
     if groups:
         is_all = sum(map(len, groups)) == len(names)
         yield Grouping(tuple(groups), frozenset({ALL_USED} if is_all else ()))
         return
-    if not fractional:  # Rows of votes have no constant sum if some are missing.
+    if not fractional:  # Vote counts lack a constant sum if some votes are missing.
         yield Grouping((names,))
     if len(fractional) < 2:
         return
@@ -98,7 +98,7 @@ def groupings(
             yield Grouping(tuple((name,) for name in kept), facts)
     yield Grouping((fractional,), opposites)
     if models:
-        return  # Each column is a class of a model, so none can be something else.
+        return  # Every column is already a class of some model, so none can be an outlier.
     odd = _odd_columns(fractional, rows)
     if 0 < odd.sum() < len(fractional) - 1:
         others = [name for name, is_odd in zip(fractional, odd, strict=True) if is_odd]
@@ -114,29 +114,28 @@ def _agreement_of_columns(rows: Rows) -> float:
 
 
 def _facts_if_opposite(rows: Rows) -> frozenset[str]:
-    """Find out whether columns are like classes: in each row one is high and the others are low.
+    """Test whether columns are anticorrelated like classes: if one is high, the others are low.
 
     Returns:
-        A set with this fact as a text, for ``Grouping.facts``; empty if it is not true.
+        This fact as a one-element set for ``Grouping.facts``, or an empty set.
     """
-    # The classes of one model are like this, but several models are not.
+    # The classes of one model compete with each other, whereas separate models agree.
     against = agreements(np.split(rows, rows.shape[1], axis=1)) if len(rows) >= _MANY_ROWS else [0]
     are_opposite = max(against) < -1 and _agreement_of_columns(rows) < -SIGNIFICANT
     return frozenset({"one column is high where the others are low"} if are_opposite else ())
 
 
 def _with_common_sums(names: Names, rows: Rows) -> list[Names]:
-    """Find groups of columns that sum up to the same number in each row.
+    """Find groups of columns with a constant row sum, such as probabilities or vote counts.
 
-    Probabilities and votes do this.  A group has columns side by side, or columns with a common
-    word in their names.
+    The columns of a group are adjacent, or share a word in their names.
     """
     if constant_sum(rows):
         return [names]
     if len(names) > _MOST_COLUMNS:
         return []
     for groups in _by_each_word(names):
-        # Names come first: a class with only zeros would also fit the next group.
+        # Try names before adjacency: by its sum, an all-zero class fits either neighbouring group.
         if len(groups) > 1 and all(
             constant_sum(rows[:, _are_in(names, group)]) for group in groups
         ):
@@ -177,7 +176,7 @@ def _by_word(names: Names) -> Iterator[Names]:
 
 
 def _by_each_word(names: Names) -> Iterator[list[Names]]:
-    """Yield two divisions of the columns: by the first word of their names, and by the last one."""
+    """Yield two partitions of the columns: by the first word of their names, and by the last."""
     for index in (0, -1):
         groups: dict[str, list[str]] = {}
         for name in names:
@@ -187,13 +186,13 @@ def _by_each_word(names: Names) -> Iterator[list[Names]]:
 
 
 def _stems(names: Names) -> Names:
-    """Return the names that other names begin with, such as ``cat`` if there is ``cat_low``."""
+    """Return the names that are prefixes of other names, such as ``cat`` beside ``cat_low``."""
     stems = {one for one, after in pairwise(sorted(names)) if after.startswith(one)}
     return tuple(name for name in names if name in stems)
 
 
 def _models_by_names(names: Names, rows: Rows) -> Sequence[Names]:
-    """Find the columns of each model, if names are like ``resnet_cat`` or ``cat_resnet``."""
+    """Group columns by model, given names such as ``resnet_cat`` or ``cat_resnet``."""
     found: list[tuple[float, list[Names]]] = []
     for groups in _by_each_word(names):
         classes = [dict(zip(without_common_parts(group), group, strict=True)) for group in groups]
@@ -205,20 +204,23 @@ def _models_by_names(names: Names, rows: Rows) -> Sequence[Names]:
 
 
 def _odd_columns(names: Names, rows: Rows) -> NDArray[np.bool_]:
-    """Mark columns that are probably not classes, such as an entropy or a loss.
+    """Return a mask of the columns that are probably not classes, such as an entropy or a loss.
 
-    Such a column has fewer decimals or much higher numbers than most others.  Or it lacks negative
-    numbers although most others have some, or it repeats the highest number of each row.  With very
-    few rows, the names of the columns decide.
+    A column is marked if any of these holds:
+
+    - It has fewer decimals than most columns, or much larger values.
+    - It has no negative values, although most columns do.
+    - It repeats the maximum of each row.
+    - The table has very few rows, and the column has a name such as ``loss``.
     """
     odd = np.zeros(len(names), dtype=bool)
     if not 3 <= len(names) <= 200:
         return odd
     written = np.array([decimals(rows[:, [index]]) for index in range(len(names))])
-    # By chance this happens once in 1,000 times.
+    # A class column would lack this many digits by chance only once in 1,000 times.
     odd |= (np.median(written) - written) * len(rows) > 3
     called = np.array([MEASURES.search(words_of(name)) is not None for name in names])
-    if len(rows) < 4:  # So few numbers show nothing, so the names decide.
+    if len(rows) < 4:  # Too few rows for statistics, so the names decide.
         odd |= called
     negative = (rows < 0).mean(axis=0)
     if np.median(negative) * len(rows) > 6:
@@ -231,18 +233,18 @@ def _odd_columns(names: Names, rows: Rows) -> NDArray[np.bool_]:
         first, second = np.sort(rest, axis=1)[:, :-3:-1].T
         if np.array_equal(first, second):
             repeats = (rows == first[:, np.newaxis]).all(axis=0)
-            # If one class always wins, it looks the same.
+            # A class that always wins equals the maximum too, so the names break the tie.
             odd |= repeats & called if repeats.sum() > 1 else repeats
     return odd
 
 
 def _facts_if_computed(names: Names, rows: Rows, odd: NDArray[np.bool_]) -> frozenset[str]:
-    """Find columns that are computed from the scores of the classes, such as an entropy.
+    """Find columns that are derived from the class scores, such as an entropy.
 
     ``odd`` is True for each column that is probably not a class.
 
     Returns:
-        A text such as ``loss is computed from the classes`` for each column found.
+        A fact such as ``loss is computed from the classes`` for each such column.
     """
     best = np.sort(rows[:, ~odd], axis=1)[:, ::-1]
     powers = np.exp(best - best[:, :1])

@@ -1,8 +1,7 @@
-"""A possible layout of a table, and signs that speak for it, such as rows that add up to 1.
+"""Candidate layouts of a table, and facts that support them, such as rows summing to 1.
 
 A table can often be read in several ways.  For example, each column can be a class or a model.
-Facts about the numbers then decide.  If these facts are not enough, the names of the columns
-decide.
+Facts about the numbers decide first, and hints in the column names break ties.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -29,9 +28,8 @@ Indices: TypeAlias = NDArray[np.int64]
 
 
 _MOST_COLUMNS = 100
-"""Largest number of columns in :attr:`ModelOutputs.scores` for a model that gives only labels.
-Answers to open questions can have thousands of different labels, and a column for each would need
-much memory."""
+"""Maximum width of :attr:`ModelOutputs.scores` for a label-only model.  Open questions can have
+thousands of distinct answers, and a column for each would need too much memory."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -40,12 +38,12 @@ class ModelOutputs:
 
     Attributes:
         name: the name of the model; empty if the file has only one.
-        values: the scores of the classes; shape (samples, classes), or (samples, 1) with the scores
-            of the second of two classes.  If the model gives only labels, shape (samples, 1) with
-            the index of each label in ``classes``, or -1 without an answer.
-        classes: the names of the classes; empty if the file has none.
+        values: the class scores; shape (samples, classes).  A single column contains the score of
+            the second of two classes.  With ``labels_only``, it instead contains each label's index
+            in ``classes``, or -1 for no answer.
+        classes: the class names; empty if the file has none.
         other_columns: the other columns of the table by name, with a cell for each sample.
-        complete: False if only the best classes of a sample have scores.
+        complete: False if only the top-k classes of each sample have scores.
         one_sample: True if the whole table is about a single sample, with a row for each class.
         labels_only: True if the model gives labels without scores.
     """
@@ -61,11 +59,10 @@ class ModelOutputs:
 
     @property
     def scores(self) -> AnyArray:
-        """Scores of the classes, with which models can be compared; shape (samples, classes).
+        """Class scores for comparing models; shape (samples, classes).
 
-        If the model gives only labels, a label counts as 1 for its class, and as 0 for all others.
-        If there are more than 100 classes, several share a column, which hardly changes how much
-        models agree.
+        The labels of a label-only model are one-hot encoded.  Beyond 100 classes, several classes
+        share a column, which hardly affects the measured agreement.
         """
         if not self.labels_only:
             return self.values
@@ -76,16 +73,15 @@ class ModelOutputs:
 
 @dataclass(frozen=True, eq=False)
 class TableLayout:
-    """Possible layout of a table: where its models, samples and classes are.
+    """Candidate layout of a table: where its models, samples and classes are.
 
     Attributes:
-        description: where the classes are, as a text for the user, such as ``a column for each
-            class``.
-        some_scores: for each model the scores of some samples; shape (samples, classes).
+        description: a phrase for the user, such as ``a column for each class``.
+        some_scores: each model's scores for a subset of the samples; shape (samples, classes).
         build: function that returns the outputs of all models.
-        facts: facts about the table that speak for this layout, such as ``rows sum up``.
-        hints: the number of column names that speak for this layout.
-        option: the option with which the user chooses this layout.
+        facts: observations about the data that support this layout, such as ``rows sum up``.
+        hints: the number of clues in the names that support this layout; used to break ties.
+        option: the command-line option that selects this layout.
         models_in: ``columns`` if each model has its own columns, ``rows`` if each model has its own
             row, or else empty.
     """
@@ -115,27 +111,27 @@ class TableLayout:
 
     @property
     def key(self) -> tuple[str, str]:
-        """Key of the layout, which is equal for two tables with the same layout."""
+        """Key that identifies this layout across tables."""
         return self.description, self.option
 
     @property
     def labels_as_bytes(self) -> bytes:
-        """Labels that the models give if this layout is right, as bytes.
+        """The labels that the models predict under this layout, as bytes for comparison.
 
-        If two layouts lead to the same labels, either can be taken.
+        Layouts with equal labels are interchangeable.
         """
         return b"|".join(best_classes(rows).tobytes() for rows in self.some_scores)
 
 
 def as_option(option: str, *names: str) -> str:
-    """Write an option with names of columns, in quotes if the shell needs them."""
+    """Format a command-line option with comma-separated names, shell-quoted if necessary."""
     return f"{option} {quote(','.join(names))}"
 
 
 def encoded_texts(cells: AnyArray) -> tuple[list[str], Indices]:
-    """Return the different texts in a column, and for each row the index of its text.
+    """Dictionary-encode a column as ``(distinct texts, index of each row's text)``.
 
-    For a column with cat, dog and cat, these are [cat, dog] and [0, 1, 0].
+    For example, cat, dog, cat gives ``(["cat", "dog"], [0, 1, 0])``.
     """
     known: dict[str | float, int] = {}
     texts: dict[str, int] = {}
@@ -151,19 +147,19 @@ def encoded_texts(cells: AnyArray) -> tuple[list[str], Indices]:
 
 @dataclass(frozen=True, eq=False)
 class SharedColumns:
-    """What is known about the columns that several tables have in common.
+    """Context for inferring a layout, shared by tables that have the same columns.
 
     Attributes:
-        labels: the different true labels, if they are words.
-        label_count: the number of different true labels; 0 if there are none.
-        equal_columns: the columns that are equal in all files, so that they cannot be answers of a
-            model.
+        labels: the distinct true labels; empty unless they are words.
+        label_count: the number of distinct true labels; 0 if there are none.
+        equal_columns: the columns that are identical in all files, and so cannot be a model's
+            answers.
         tables: the number of tables.
         cell_kinds: the kind of cells in each column, as
             :func:`~poqi_runner.table_layouts.number_statistics.kind_of_cells` returns it.
-        fractional: the columns that can have scores, because their numbers have fractions.
-        groupings: the possible ways in which the columns can belong to one or several models.
-        columns: for each table the cells of each column.
+        fractional: the columns that contain non-integers, and so can be scores.
+        groupings: the candidate ways to group the columns by model.
+        columns: for each table, column name -> cells.
     """
 
     labels: tuple[str, ...] = ()
@@ -178,24 +174,21 @@ class SharedColumns:
     _codes: dict[int, tuple[list[str], Indices]] = field(default_factory=dict)
 
     def encoded(self, cells: AnyArray) -> tuple[list[str], Indices]:
-        """Return the different texts in a column, and for each row the index of its text.
-
-        The result is kept for the next call with the same column.
-        """
+        """Return ``(distinct texts, index of each row's text)`` for a column, with caching."""
         if id(cells) not in self._codes:
             self._codes[id(cells)] = encoded_texts(cells)
         return self._codes[id(cells)]
 
     def texts(self, name: str) -> list[str]:
-        """Return the different texts of a column in all tables, without missing values."""
+        """Return the distinct texts of a column across all tables, excluding missing values."""
         texts = {text for one in self.columns for text in self.encoded(one[name])[0]}
         return sorted(text for text in texts if not is_missing(text) or text in self.options.labels)
 
 
 def best_classes(rows: Rows) -> Indices:
-    """Return the index of the class with the highest score in each row.
+    """Return the argmax class of each row.
 
-    A single column has the scores of the second of two classes.  This class is the best one if its
+    With a single column, the score belongs to the second of two classes.  That class wins if its
     probability is above 0.5, or its logit above 0.
     """
     rows = np.nan_to_num(rows, neginf=-np.inf)
@@ -208,11 +201,10 @@ def best_classes(rows: Rows) -> Indices:
 def facts_about(
     rows: Rows, classes: Sequence[str], other_columns: Mapping[str, AnyArray], shared: SharedColumns
 ) -> frozenset[str]:
-    """Return facts that speak for a layout in which each column is a class.
+    """Return the facts that support reading each column of ``rows`` as a class.
 
-    For example, each row sums up to 1, or the columns are named like the true labels.  ``rows`` has
-    some rows of the table; shape (samples, classes).  ``classes`` has the names of the columns;
-    empty if there are none.
+    For example, each row sums to 1, or the columns are named after the true labels.  ``rows`` is a
+    subset of the table; shape (samples, classes).  ``classes`` contains the column names, if any.
     """
     found = set()
     if constant_sum(rows):
@@ -233,10 +225,7 @@ def facts_about(
 
 
 def _numbers(labels: Sequence[str], classes: int) -> dict[str, int]:
-    """Return the class of each label, if all labels are numbers of classes, such as ``3``.
-
-    The result is empty if a label is something else.
-    """
+    """Map labels such as ``"3"`` to class indices; return {} unless all are valid indices."""
     found = {label: int(label) for label in {*labels} if label.isdigit()}
     fits = len(found) == len({*labels}) and max(found.values(), default=classes) < classes
     return found if fits else {}

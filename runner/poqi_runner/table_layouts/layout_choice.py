@@ -1,4 +1,4 @@
-"""Choose the likeliest layout of a table, ask the user, or say why the table is useless."""
+"""Choose the likeliest layout of a table, ask the user, or explain why none fits."""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -44,7 +44,7 @@ def chosen_layouts(tables: Sequence[Table], shared: SharedColumns) -> list[Table
     """Return the layout of each table.  All tables must have the same columns.
 
     Raises:
-        DataError: no layout is possible, or several possible layouts lead to different labels.
+        DataError: no layout fits, or equally likely layouts lead to different labels.
     """
     shared = _with_groupings(tables, shared)
     models_in = shared.options.models_in
@@ -110,16 +110,13 @@ def _layouts(table: Table, shared: SharedColumns) -> Iterator[TableLayout]:
         ((name, scores),) = fractional.items()
         yield from layouts_with_number_in_each_row(name, scores, other_columns, shared)
     if not fractional and not _columns_of_ranks(table):
-        # A common sum means votes for each class; otherwise each of many columns can be a model.
+        # A constant row sum means vote counts per class; otherwise each column can be a model.
         are_counts = any(ALL_USED in grouping.facts for grouping in shared.groupings)
         yield from layouts_of_labels(other_columns if are_counts else columns, shared)
 
 
 def _with_groupings(tables: Sequence[Table], shared: SharedColumns) -> SharedColumns:
-    """Find out what kinds of cells the columns have, and which columns can belong to one model.
-
-    Return ``shared`` with the results.
-    """
+    """Return ``shared`` with the cell kind of each column and the candidate groupings filled in."""
     columns = [one for one in tables[0].columns if one.cells.ndim == 1]
     cells_by_table = [{one.name: one.cells for one in table.columns} for table in tables]
     cell_kinds = {
@@ -136,7 +133,7 @@ def _with_groupings(tables: Sequence[Table], shared: SharedColumns) -> SharedCol
         # If all columns sum up to 1, they are classes, even those that are equal in all files.
         excluded |= shared.equal_columns
     chosen = {cell_kinds[name] for name in options.usecols if name in cell_kinds}
-    # A single column of whole numbers has labels; several can have a number for each class.
+    # A single integer column contains labels, but several can be scores for the classes.
     are_numbers = "fraction" in chosen or (
         len(options.usecols) > 1 and options.models_in != "columns"
     )
@@ -144,7 +141,7 @@ def _with_groupings(tables: Sequence[Table], shared: SharedColumns) -> SharedCol
     for name, cell_kind in cell_kinds.items():
         if name not in options.usecols if options.usecols else name in excluded:
             continue
-        # A network that is always sure writes 1.0 and 0.0.
+        # A column of only 1.0 and 0.0 can still be scores, of a fully confident network.
         is_sure = cell_kind == "binary" and name in written and role_by_name(name) is None
         is_sure &= "fraction" in cell_kinds.values()
         if cell_kind == "fraction" or is_sure or (are_numbers and cell_kind in ("whole", "binary")):
@@ -155,9 +152,9 @@ def _with_groupings(tables: Sequence[Table], shared: SharedColumns) -> SharedCol
     if len(fractional) == 1 and not chosen and COSTS.search(words_of(fractional[0])):
         texts = [one.cells for one in columns if cell_kinds[one.name] == "text"]
         if any(len(np.unique(cells)) < len(cells) for cells in texts):
-            numbers, fractional = [], []  # The labels beside the time are the answers.
+            numbers, fractional = [], []  # The fractions are a time or price, not scores.
     if fractional and not chosen and _have_votes(columns, cell_kinds):
-        numbers, fractional = [], []  # They describe the samples, such as a latitude.
+        numbers, fractional = [], []  # The fractions describe the samples, such as a latitude.
     if len(fractional) > 1 and not chosen:
         answers = [
             one.name
@@ -169,9 +166,9 @@ def _with_groupings(tables: Sequence[Table], shared: SharedColumns) -> SharedCol
             sorted(without_common_parts(answers)) == sorted(without_common_parts(fractional))
             and not is_ranking
         ):
-            # Each model has two columns: its answers, and how sure it is.
+            # Each model has a column of answers and one of confidences; only the answers count.
             numbers, fractional = [], []
-    if fractional:  # Beside fractions, a class with only zeros is written 0.0, and a count 0.
+    if fractional:  # Drop counts, written as 0, but keep an all-zero class, written as 0.0.
         numbers = [name for name in numbers if name in written or name in fractional]
     shared = replace(
         shared, cell_kinds=cell_kinds, fractional=tuple(fractional), columns=cells_by_table
@@ -188,9 +185,9 @@ def _with_groupings(tables: Sequence[Table], shared: SharedColumns) -> SharedCol
 
 
 def _have_votes(columns: Sequence[Column], cell_kinds: Mapping[str, str]) -> bool:
-    """Return whether at least three columns of text look like the answers of models.
+    """Return whether at least three text columns look like the answers of models.
 
-    These columns must have words in common, and at least two of them must agree in most rows.
+    The columns must share their vocabulary, and at least two of them must agree in most rows.
     """
     texts_by_column = {
         one.name: as_text(thinned(one.cells)) for one in columns if cell_kinds[one.name] == "text"
@@ -217,9 +214,9 @@ def _has_decimals(cells: AnyArray) -> bool:
 def _numbers_of_all_tables(
     cells_by_table: Sequence[Mapping[str, AnyArray]], names: Sequence[str]
 ) -> Rows:
-    """Return up to 1,000 rows of each table, with the numbers in the columns ``names``.
+    """Stack up to 1,000 rows of each table into one array with the numeric columns ``names``.
 
-    Rows in which a cell is empty are left out.
+    Rows with a missing value are dropped.  If none would remain, missing values become 0 instead.
     """
     columns = [[as_numbers(thinned(each[name])) for name in names] for each in cells_by_table]
     rows = np.concatenate([np.stack(one, axis=1) for one in columns])
@@ -228,9 +225,9 @@ def _numbers_of_all_tables(
 
 
 def _columns_of_ranks(table: Table) -> list[str]:
-    """Return the columns that rank the classes, or an empty list.
+    """Return the columns that contain class ranks instead of scores, or an empty list.
 
-    Each row of such columns has the numbers 1, 2, 3 and so on, in any order.
+    In such columns, each row is a permutation of 1, 2, 3, ...
     """
     columns = {one.name: one.cells for one in table.columns if one.cells.ndim == 1}
     whole = {name: cells for name, cells in columns.items() if kind_of_cells([cells]) == "whole"}

@@ -1,4 +1,4 @@
-"""Match names of samples or classes that are spelled differently, such as ``7`` and ``007.png``."""
+"""Match differently spelled sample or class names, such as ``7`` and ``007.png``."""
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -9,12 +9,12 @@ from poqi_runner.file_formats.number_parsing import without_zero_decimals
 
 
 def are_consecutive(names: Sequence[str]) -> bool:
-    """Return whether names are consecutive whole numbers in ascending order, such as 5, 6, 7."""
+    """Return whether names are consecutive integers in ascending order, such as 5, 6, 7."""
     return are_consecutive_in_any_order(names) and [*map(int, names)] == sorted(map(int, names))
 
 
 def are_consecutive_in_any_order(cells: Sequence[str]) -> bool:
-    """Return whether names are consecutive whole numbers in any order, such as 7, 5, 6."""
+    """Return whether names are consecutive integers in any order, such as 7, 5, 6."""
     if not cells or not all(cell.isascii() and cell.isdigit() for cell in cells):
         return False
     values = sorted(map(int, cells))
@@ -27,13 +27,13 @@ def words(name: str) -> list[str]:
 
 
 def _clean(name: str) -> str:
-    """Remove spaces around a name, and the ``="..."`` with which Excel keeps zeros: ``="001"``."""
+    """Strip whitespace from a name, and unwrap ``="001"``, Excel's way to keep leading zeros."""
     name = normalize("NFC", name).replace("\xa0", " ").strip()
     return re.sub(r'^="(.*)"$', r"\1", name)
 
 
 def _number(name: str) -> str:
-    """Return ``name`` in its shortest form if it is a whole number, such as 7 for 007 and 7.0.
+    """Normalize an integer name: both ``007`` and ``7.0`` become ``7``.
 
     Dates lose the time 00:00:00.  Other names stay the same.
     """
@@ -44,18 +44,17 @@ def _number(name: str) -> str:
 
 
 def _file(name: str) -> str:
-    """Return the name of a file without its folder and suffix, in lower case."""
+    """Return the lower-case stem of a file path: ``a`` for ``images/A.png``."""
     return re.sub(r"\.[A-Za-z]{2,4}$", "", re.split(r"[/\\]", _clean(name))[-1]).casefold()
 
 
 def same_samples(ours: Sequence[str], theirs: Sequence[str]) -> dict[str, str] | None:
-    """Find the samples of one list in another, even if their names are spelled differently.
+    """Match the sample names in ``ours`` to those in ``theirs``, tolerating different spellings.
 
     For example, ``007`` and ``images/007.png`` are the same sample.
 
     Returns:
-        For each name in ``ours``, the name of the same sample in ``theirs``.  None if ``theirs``
-        lacks a sample.
+        Name in ``ours`` -> name in ``theirs``; None if a sample has no match.
     """
     for spelled in (_clean, _number, _file):
         known = {spelled(name): name for name in theirs}
@@ -69,17 +68,16 @@ def same_samples(ours: Sequence[str], theirs: Sequence[str]) -> dict[str, str] |
 
 
 def _known_end(name: str, known: Mapping[str, str]) -> str:
-    """Return the end of ``name`` that is a known name, such as ``cat`` for ``1a2b-cat``.
+    """Return the longest suffix of ``name`` that is in ``known``: ``cat`` for ``1a2b-cat``.
 
-    A hyphen, an underscore or a slash must stand before it.  Return an empty text if no end is
-    known.
+    The suffix must follow a hyphen, an underscore or a slash.  Return ``""`` if there is none.
     """
     ends = (name[mark.end() :] for mark in re.finditer(r"[/\\_-]", name))
     return next((end for end in ends if end in known), "")
 
 
 def without_common_parts(names: Sequence[str]) -> tuple[str, ...]:
-    """Remove the common beginning and end of all names.
+    """Strip the common prefix and suffix from all names.
 
     For example, ``P(cat)`` and ``P(dog)`` become ``cat`` and ``dog``.
     """
@@ -93,10 +91,10 @@ def without_common_parts(names: Sequence[str]) -> tuple[str, ...]:
 
 
 def classes_of_labels(labels: Iterable[str], classes: Sequence[str]) -> dict[str, int] | None:
-    """Find the class that each label names, even if the label is spelled differently.
+    """Match labels to class names, tolerating different spellings.
 
     Returns:
-        The index in ``classes`` for each label; None if a label names no class.
+        Label -> index in ``classes``; None if a label matches no class.
     """
     labels = [*labels]
     if not classes or not labels or not all(map(str.strip, labels)):
@@ -116,11 +114,11 @@ def classes_of_labels(labels: Iterable[str], classes: Sequence[str]) -> dict[str
 def _classes_with_label_inside(
     labels: Sequence[str], classes: Sequence[str]
 ) -> dict[str, int] | None:
-    """Find the class whose name contains a label, such as ``confidence(cat)`` for ``cat``.
+    """Match labels to class names that contain them, such as ``cat`` to ``confidence(cat)``.
 
     Returns:
-        The index in ``classes`` for each label.  None if a label has no class, or if the rest of
-        the name differs between the classes.
+        Label -> index in ``classes``.  None unless every label matches, with the same surrounding
+        text.
     """
     spelled = {label: _clean(label).casefold() for label in labels}
     if len(spelled) < 2:
@@ -139,7 +137,7 @@ def _classes_with_label_inside(
 
 
 def _classes_without_prefix(labels: Sequence[str], classes: Sequence[str]) -> dict[str, int] | None:
-    """Find classes for labels with a common beginning, such as ``__label__cat``."""
+    """Match labels to classes after stripping a common prefix, as in ``__label__cat``."""
     inner = without_common_parts([_clean(label) for label in labels])
     if inner == tuple(labels) or len({*inner}) < max(len(labels), 2) or not all(inner):
         return None

@@ -1,7 +1,10 @@
-"""Read tables with one number in each row: a certainty, or the probability of a class.
+"""Read tables with one number per row: a confidence, or a class probability.
 
-The number can say how sure a model is of the label in the same row.  It can be the probability of
-the second of two classes.  Or each sample has several rows, one for each class.
+The number can be:
+
+- the model's confidence in the label in the same row;
+- the probability of the second of two classes;
+- the score of one class, if each sample has a row for each class.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -31,17 +34,17 @@ from poqi_runner.table_layouts.only_labels import can_be_answers
 from poqi_runner.table_layouts.top_k_answers import outputs_of_best_classes
 
 _FEW = 15
-"""Largest number of rows in which a pattern can be chance.  For example, all rows with the label
-``yes`` may happen to have higher numbers than those with ``no``."""
+"""Number of rows up to which a pattern may be a coincidence.  For example, all ``yes`` rows may
+happen to have higher numbers than all ``no`` rows."""
 
 
 def layouts_with_number_in_each_row(
     name: str, scores: AnyArray, other_columns: Mapping[str, AnyArray], shared: SharedColumns
 ) -> Iterator[TableLayout]:
-    """Yield the layouts that a table with a single column of numbers can have."""
+    """Yield the possible layouts of a table whose only score column is ``name``."""
     values, usecols = as_numbers(scores), {*shared.options.usecols}
     labels = {other: texts for other in other_columns if len(texts := shared.texts(other)) > 1}
-    answers = {  # These columns can have the model's answers.
+    answers = {  # Columns that may contain the model's answers.
         other: texts
         for other, texts in labels.items()
         if (other in usecols if usecols else can_be_answers(other, shared))
@@ -53,11 +56,12 @@ def layouts_with_number_in_each_row(
         texts = shared.encoded(other_columns[other])[0]
         if len(texts) == len(values) and role_by_name(other) is not ColumnRole.SAMPLE:
             yield from _in_one_sample(values, texts, shared)
-    # How sure a model is can also be a logarithm, or in per cent.
+    # A confidence can also be a log-probability or a percentage.
     shares = np.exp(values) if values.max(initial=0) <= 0 else values
     shares = shares / 100 if 1 < np.nanmax(shares) <= 100 else shares
     for other, texts in answers.items():
-        # The best of K classes has at least 1/K; labels may lack classes that never were the best.
+        # The top of K classes has a probability of at least 1/K.  K is padded by 2, because classes
+        # that never win are missing from the labels.
         is_likely = len(values) <= _FEW or 1 / (len(texts) + 2) <= np.nanmin(shares)
         if np.nanmax(shares) <= 1 and (is_likely or np.nanmin(shares) > 0.05):
             cells = other_columns[other]
@@ -70,7 +74,7 @@ def layouts_with_number_in_each_row(
             what = f"the best class in {other}, and how sure it is in {name}"
             looked_at = _best_answers(thinned(cells), thinned(shares), {}, texts)[0].values
             yield TableLayout(what, (some_rows(looked_at),), build, facts, hints, option)
-    # If a column says only ``spam``, the numbers are about this class, and not the second of two.
+    # If a column says only ``spam``, the numbers are about this class, not the second of two.
     if usecols & {*other_columns} or any(
         _is_one_word(shared.texts(other)) for other in answer_columns
     ):
@@ -88,18 +92,18 @@ def layouts_with_number_in_each_row(
 
 
 def _is_one_word(labels: Sequence[str]) -> bool:
-    """Return whether all labels in a column are one and the same word, such as ``spam``.
+    """Return whether a column's distinct ``labels`` are a single word, such as ``spam``.
 
-    The same number in all rows does not count.
+    A single number does not count.
     """
     return len(labels) == 1 and not labels[0].isdigit()
 
 
 def _two_classes(name: str, labels: Sequence[str]) -> tuple[str, ...]:
-    """Return the first and the second of two classes; nothing if their order is unknown.
+    """Order two labels as ``(negative class, positive class)``; return () if that is unclear.
 
-    The numbers in a column such as ``p_yes`` are about the second class.  So the second class is
-    the label that occurs in the name of the column.
+    The positive class is the label that occurs in the column's ``name``, such as ``yes`` in
+    ``p_yes``.
     """
     first, second = labels if len(labels) == 2 else ("", "")
     inside = [label for label in (first, second) if label and label.casefold() in name.casefold()]
@@ -109,9 +113,9 @@ def _two_classes(name: str, labels: Sequence[str]) -> tuple[str, ...]:
 
 
 def _one_after_the_other(values: Rows) -> Iterator[TableLayout]:
-    """Yield the layout with all classes of the first sample, then all classes of the next one.
+    """Yield the layout in which the column is a flattened (samples, classes) array.
 
-    Each row has the score of one class.
+    The number of classes is inferred from where the cumulative sum reaches 1 or 100.
     """
     sums = values[:100_000].cumsum()
     ends = [np.flatnonzero(abs(sums - total) <= 0.1 * total) + 1 for total in (1, 100)]
@@ -133,7 +137,7 @@ def _in_one_sample(
     goes_down = bool((np.diff(values) <= 0).all()) and values[-1] >= 0 and values.sum() < 1.02
     if not (constant_sum(row) or goes_down):
         return
-    # Few numbers can be in descending order, or sum up to 1, by chance.
+    # A few numbers can descend, or sum to 1, by chance.
     sure = shared.tables * len(values) >= 12
     outputs = ModelOutputs("", row, tuple(names), one_sample=True, complete=bool(constant_sum(row)))
     what = "a row for each class of a single sample"
@@ -151,9 +155,9 @@ def _best_answers(
 
 
 def _have_two_sides(labels: AnyArray, rows: Rows) -> bool:
-    """Return whether all scores above the middle have one label, and all others another label.
+    """Return whether a threshold on the scores separates exactly two labels.
 
-    The middle is 0.5 for probabilities, and 0 for logits.
+    The threshold is 0.5 for probabilities, and 0 for logits.
     """
     texts, indices = encoded_texts(labels)
     sides = best_classes(rows)

@@ -1,4 +1,4 @@
-"""Find patterns in the numbers of a table, such as ranks, sorted rows, or models that agree."""
+"""Statistical tests on a table: ranks, descending rows, agreement between models."""
 
 from collections.abc import Sequence
 from math import lgamma
@@ -13,23 +13,23 @@ from poqi_runner.table_layouts.name_matching import without_common_parts
 from poqi_runner.table_layouts.probabilities_or_logits import sum_to
 
 SIGNIFICANT = 3.0
-"""Number of standard deviations above chance that counts as certain.  Chance reaches it once in 300
-times."""
+"""Significance threshold, in standard deviations above chance.  A false positive occurs about once
+in 300 tests."""
 
 _NUMBERS = 200_000
-"""Largest number of values of each model that are compared with the values of other models."""
+"""Maximum number of values per model that are used to measure agreement."""
 
 
 def _sound(rows: Rows) -> Rows:
-    """Leave out rows with NaN."""
+    """Drop rows that contain NaN."""
     lacking = np.isnan(rows).any(axis=1)
     return rows[~lacking] if lacking.any() else rows
 
 
 def constant_sum(rows: Rows) -> float | None:
-    """Return the number to which nearly every row sums up; None if rows have different sums.
+    """Return the sum that nearly all rows share, or None if there is none.
 
-    For probabilities it is 1 or 100, and for votes the number of voters.
+    The sum is 1 or 100 for probabilities, and the number of voters for vote counts.
     """
     rows = _sound(rows)
     if rows.shape[1] < 2 or not len(rows) or not rows.min() > -1e-6:
@@ -46,10 +46,10 @@ def constant_sum(rows: Rows) -> float | None:
 
 
 def is_descending(rows: Rows, *, few: bool = False) -> bool:
-    """Return whether the numbers descend in every row, as if the best class came first.
+    """Return whether every row is sorted in descending order, like top-k scores.
 
-    The result is False if the table is so small that this can be chance.  ``few`` is True if a
-    small table is enough, because something else also shows that the best class comes first.
+    A table so small that this could be chance gives False.  Pass ``few=True`` to accept small
+    tables when there is other support for a top-k layout.
     """
     rows = np.nan_to_num(rows, nan=-np.inf, neginf=-np.inf)
     samples, count = rows.shape
@@ -61,7 +61,7 @@ def is_descending(rows: Rows, *, few: bool = False) -> bool:
 def _agreement(one: Rows, other: Rows) -> float:
     """Return how much two models agree, in standard deviations above chance.
 
-    To measure chance, the samples of one model are shifted against those of the other.
+    The chance level is estimated by cyclically shifting the samples of one model.
     """
     if len(one) < 4:
         return 0.0
@@ -75,9 +75,8 @@ def _agreement(one: Rows, other: Rows) -> float:
 def agreements(models: Sequence[AnyArray]) -> list[float]:
     """Return how much each model agrees with all others, in standard deviations above chance.
 
-    This shows whether several arrays or columns are really models.  The result is high for models
-    with the same samples in the same order, negative for the classes of a single model, and near 0
-    for different samples.
+    The value is high for real models with the same samples in the same order, negative for the
+    classes of a single model, and near 0 for unrelated samples.
     """
     if len(models) < 2 or len({one.shape for one in models}) > 1:
         return [0.0] * len(models)
@@ -88,15 +87,15 @@ def agreements(models: Sequence[AnyArray]) -> list[float]:
 
 
 def are_ranks(rows: Rows) -> bool:
-    """Return whether each row has the numbers 1, 2, 3 and so on, in any order."""
+    """Return whether each row is a permutation of consecutive integers, such as 1, 2, 3."""
     indices = np.arange(rows.shape[1])
     return len(indices) > 2 and bool((np.sort(rows, axis=1) - rows.min() == indices).all())
 
 
 def is_ranked(rows: Rows, classes: Sequence[str]) -> bool:
-    """Return whether columns have the score of the best class, the second best class, and so on.
+    """Return whether the columns are top-k scores: best class, second best, and so on.
 
-    If the columns have names, these must be numbered, such as ``top1`` and ``top2``.
+    Any column names in ``classes`` must be numbered, such as ``top1`` and ``top2``.
     """
     is_counted = all(one.isdigit() for one in without_common_parts(classes))
     return rows.shape[1] > 2 and is_counted and is_descending(rows)
@@ -105,7 +104,7 @@ def is_ranked(rows: Rows, classes: Sequence[str]) -> bool:
 def rank_alike(one: Rows, other: Rows) -> bool:
     """Return whether two arrays rank the classes in the same order, in nearly every row.
 
-    Then they probably come from one model, such as its logits and its probabilities.
+    If so, they probably come from one model, such as its logits and its probabilities.
     """
     if one.shape != other.shape or one.shape[1] < 3 or len(one) < 8:
         return False
@@ -115,7 +114,7 @@ def rank_alike(one: Rows, other: Rows) -> bool:
 
 
 def common_variance(rows: Rows) -> float:
-    """Return how much the columns rise and fall together, from 0 to 1.
+    """Return the intraclass correlation: how much the columns vary together, from 0 to 1.
 
     The result is near 1 if each column is a model that gives a number for each sample.  It is lower
     if the columns are classes of one model.
@@ -135,16 +134,16 @@ def agreement_of_models(models: Sequence[AnyArray]) -> float:
 
 
 _LOOKED_AT = 2000
-"""Number of rows in which :func:`kind_of_cells` first looks for a fraction, such as 0.5.  If it
-finds none, it reads all rows."""
+"""Number of leading rows that :func:`kind_of_cells` checks for a non-integer before it scans all
+rows."""
 
 
 def kind_of_cells(columns: Sequence[AnyArray]) -> str:
-    """Return the kind of cells in a column that several tables have.
+    """Classify the cells of one column, given that column from each of several tables.
 
     Returns:
-        ``text``; ``fraction`` if a number has decimals; ``whole`` for whole numbers; ``binary`` if
-        these are only 0 and 1; ``nothing`` if all cells are empty.
+        ``text``; ``fraction`` if any number is not an integer; ``whole`` for integers; ``binary``
+        for only 0 and 1; ``nothing`` if all cells are empty.
     """
     found = "nothing"
     for column in columns:
@@ -165,5 +164,5 @@ def kind_of_cells(columns: Sequence[AnyArray]) -> str:
 
 
 def _has_parts(values: NDArray[np.float64]) -> bool:
-    """Return whether any of the numbers is a fraction or infinite."""
+    """Return whether any value is fractional or infinite, ignoring NaN."""
     return bool(((values != np.floor(values)) & ~np.isnan(values)).any() or np.isinf(values).any())

@@ -1,4 +1,4 @@
-"""Read tables in which models answer with labels, such as ``cat``, and not with scores."""
+"""Read tables of labels such as ``cat``, without scores; limit the number of models."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -30,22 +30,23 @@ from poqi_runner.table_layouts.voters import (
 )
 
 _MOST_MODELS = 100
-"""Largest number of models in a table.  If a table has more columns or rows, these are something
-else, such as pixels."""
+"""Maximum number of models in a table.  If both the columns and the distinct labels exceed it, the
+columns count as measurements, such as pixels.  It also limits the detection of one model per
+row."""
 
 _MANY = 20
-"""Number of rows above which a column with mostly different texts counts as the names of samples,
-and not as labels."""
+"""Number of rows above which a column of mostly distinct texts counts as sample names rather than
+labels."""
 
 ONLY_LABELS = "labels without numbers"
-"""Description, for the user, of a layout in which models give only labels.  Files with such a
-layout count as outputs only if no other file has scores."""
+"""Layout description, shown to the user, for tables of labels without scores.  Such tables count as
+outputs only if no other file contains scores."""
 
 
 def can_be_answers(name: str, shared: SharedColumns) -> bool:
-    """Return whether a column can have a model's answers, judged by its name and its texts.
+    """Return whether a column may contain a model's answers, judging by its name and values.
 
-    A column with a different text in each row has the names of the samples.
+    A column with a different text in each row contains sample names instead.
     """
     if is_model(name):
         return False
@@ -64,11 +65,11 @@ def layouts_of_labels(
 ) -> Iterator[TableLayout]:
     """Yield the possible layouts of a table in which models give only labels.
 
-    Each column can be a model, each row can be a model, or a single column can have all answers.
+    Each column can be a model, each row can be a model, or a single column can contain all answers.
 
     Raises:
-        AmbiguousFileError: a column such as ``correct`` compares two others, and either of them can
-            have the true labels.
+        AmbiguousFileError: a column such as ``correct`` compares two others, and either of them
+            could contain the true labels.
     """
     options = shared.options
     compared = {name: compared_columns(name, shared.columns) for name in columns}
@@ -119,13 +120,13 @@ def layouts_of_labels(
         layouts = [*_in_columns_or_rows(found, hints, option, shared)]
         yield from layouts
         if len(models) == 2 and not (true or options.usecols or layouts[0].facts):
-            groups = []  # One of them can have the true labels.
+            groups = []  # Either column may be the true labels, so also try each on its own.
     if not groups:
         yield from _in_one_column(texts, columns, shared)
 
 
 def _ask_for_true_labels(group: Sequence[str], compared: Mapping[str, Sequence[str]]) -> None:
-    """Raise an error if one of two columns must have the true labels, but it is unclear which.
+    """Raise an error if it is unclear which of two columns contains the true labels.
 
     This happens if a column such as ``correct`` says in which rows the two columns are equal.
 
@@ -134,7 +135,7 @@ def _ask_for_true_labels(group: Sequence[str], compared: Mapping[str, Sequence[s
         compared: for each column, the two columns that it compares (:func:`compared_columns`).
 
     Raises:
-        AmbiguousFileError: the user must say which column has the true labels.
+        AmbiguousFileError: the user must say which column contains the true labels.
     """
     for name, pair in compared.items():
         if pair and marks_right_answers(name) and {*pair} <= {*group}:
@@ -162,12 +163,12 @@ def _models_in_columns(
 def _in_one_column(
     texts: Mapping[str, Sequence[str]], columns: Mapping[str, AnyArray], shared: SharedColumns
 ) -> Iterator[TableLayout]:
-    """Yield the layouts in which a single column has all answers.
+    """Yield the layouts in which a single column contains all answers.
 
-    ``texts`` has the texts of each column that can have answers, without repetitions.
+    ``texts`` maps each candidate column to its distinct texts.
     """
     found = [name for name in texts if can_be_answers(name, shared)]
-    if not found and shared.options.labels_only:  # Each question has an answer of its own.
+    if not found and shared.options.labels_only:  # Every question may have a different answer.
         found = [
             name for name in texts if not names_samples(name) and name not in shared.equal_columns
         ]
@@ -181,7 +182,7 @@ def _in_one_column(
         for name in cells_by_column
         if is_model(name) or name == shared.options.models_in
     ]
-    # A model and a sample tell each row apart.
+    # A column that forms a unique key together with the model names the samples.
     samples = {
         name
         for name in found
@@ -200,7 +201,7 @@ def _in_one_column(
 
 
 def _samples_in_columns(columns: Mapping[str, AnyArray], shared: SharedColumns) -> list[str]:
-    """Return the columns with answers in a table that has a row for each model."""
+    """Return the columns that are samples, in a table with one row per model."""
     if shared.options.usecols:
         return [name for name in columns if name in shared.options.usecols]
     counts = Counter(text for name in columns for text in shared.texts(name))
@@ -218,14 +219,14 @@ def _samples_in_columns(columns: Mapping[str, AnyArray], shared: SharedColumns) 
 def _in_columns_or_rows(
     models: Sequence[ModelOutputs], hints: int, option: str, shared: SharedColumns
 ) -> Iterator[TableLayout]:
-    """Yield the layout with a model in each column, and other possible layouts.
+    """Yield the layout with one model per column, followed by plausible alternatives.
 
-    For example, one column may be something other than a model, or each row may be a model.
+    The alternatives are that one column is not a model, or that each row is a model.
 
     Args:
         models: the outputs of the models, if each column is a model.
-        hints: the number of column names that speak for these layouts.
-        option: the option with which the user chooses the first layout.
+        hints: the number of clues in the names that support these layouts.
+        option: the command-line option that selects the first layout.
         shared: what is known about the columns.
     """
     names, other_columns = [one.name for one in models], models[0].other_columns
@@ -262,8 +263,7 @@ def _with_rows_of_models(
 ) -> TableLayout:
     """Return the layout with a model in each row.
 
-    Each column in ``names`` is a sample.  One of the other columns can have the names of the
-    models.
+    Each column in ``names`` is a sample.  One of ``other_columns`` may contain the model names.
     """
     columns = {name: shared.columns[0][name] for name in names}
     samples = _labelled(names, columns, shared)
@@ -282,12 +282,12 @@ def _with_rows_of_models(
 
 
 def _are_words(labels: Iterable[str]) -> bool:
-    """Return whether no label is a number."""
+    """Return whether all labels are non-numeric."""
     return not any(map(str.isdigit, labels))
 
 
 def _identify(columns: Iterable[Sequence[object]]) -> bool:
-    """Return whether no two rows are equal in these columns."""
+    """Return whether the columns together form a unique key for the rows."""
     rows = [*zip(*columns, strict=True)]
     return bool(rows) and len({*rows}) == len(rows)
 
@@ -295,7 +295,7 @@ def _identify(columns: Iterable[Sequence[object]]) -> bool:
 def _labelled(
     names: Sequence[str], columns: Mapping[str, AnyArray], shared: SharedColumns
 ) -> list[ModelOutputs]:
-    """Return the outputs of models that have a column of labels each."""
+    """Build a label-only model from each column in ``names``, all with the same classes."""
     labels = sorted({text for name in names for text in shared.texts(name)})
     others = {name: cells for name, cells in columns.items() if name not in names}
     numbers = {label: number for number, label in enumerate(labels)}

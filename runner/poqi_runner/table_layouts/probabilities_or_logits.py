@@ -1,4 +1,4 @@
-"""Find out whether scores are probabilities, per cent or logits, and make them probabilities."""
+"""Detect whether scores are probabilities, percentages or logits; convert to probabilities."""
 
 from collections.abc import Iterator, Mapping
 from functools import cache
@@ -12,22 +12,22 @@ from poqi_runner.file_formats.rows_looked_at import Rows
 from poqi_runner.large_arrays import AnyArray, row_slices
 
 KINDS = ("probabilities", "logits")
-"""Kinds of numbers that the user can name if it is unclear which kind a file has."""
+"""Kinds of scores that the user can specify for an ambiguous file."""
 
 _LOOKED_AT = 1000
 """Approximate number of rows, spread over a file, that are examined to tell probabilities from
 logits."""
 
 _FEW = 8
-"""Least number of rows that show that a single column has probabilities.  In fewer rows, logits can
-all be between 0 and 1 by chance."""
+"""Minimum number of rows to trust that a single column contains probabilities.  With fewer rows,
+logits can all lie between 0 and 1 by chance."""
 
 _ROUNDING = 1e-6
-"""Largest distance below 0 that a probability can have because of rounding."""
+"""Rounding tolerance for slightly negative probabilities."""
 
 _LEAST_TOTAL = 1e-200
-"""Least sum of exponentials that is precise enough.  If a row has a smaller sum, the exponentials
-are computed again in a slower way."""
+"""Smallest row sum of unshifted exponentials that is precise enough.  Below it, the softmax falls
+back to the slower form that subtracts the row maximum."""
 
 
 class DoubtfulKind(str):
@@ -37,20 +37,18 @@ class DoubtfulKind(str):
 def kinds_of(
     outputs: Mapping[str, AnyArray], given_kind: str | None = None
 ) -> tuple[dict[str, str], tuple[str, ...]]:
-    """Find out whether numbers are probabilities, logits or log-probabilities.
+    """Detect whether each network's outputs are probabilities, logits or log-probabilities.
 
     Args:
-        outputs: the numbers of each network, by its name; shape (samples, classes), or (samples, 1)
-            for two classes.
-        given_kind: ``probabilities`` or ``logits``, if the user names the kind.  It counts only for
-            numbers that do not show their kind.
+        outputs: network name -> scores; shape (samples, classes), or (samples, 1) for two classes.
+        given_kind: ``probabilities`` or ``logits`` if the user specified it.  Applies only to
+            ambiguous scores.
 
     Returns:
-        The kind of numbers of each network, and warnings about networks for which the kind is
-        unclear.
+        ``(kinds, warnings)``: the kind by network name, and warnings about ambiguous scores.
 
     Raises:
-        DataError: numbers look like labels, or like the results of a regression.
+        DataError: the numbers look like labels or regression outputs.
     """
     found = {name: _kind(_looked_at(array), name, given_kind) for name, array in outputs.items()}
     sure = {kind for kind, doubt in found.values() if not doubt}
@@ -72,7 +70,7 @@ def kinds_of(
 
 
 def _looked_at(outputs: AnyArray) -> NDArray[np.float64]:
-    """Return some rows of a file, without rows that have NaN or infinite numbers or only zeros."""
+    """Return evenly spaced rows, skipping those that are all zero or contain NaN or +inf."""
     rows = outputs[:: max(1, len(outputs) // _LOOKED_AT)].astype(np.float64)
     sound = rows[~(np.isnan(rows) | (rows == np.inf)).any(axis=1) & rows.any(axis=1)]
     # If all rows are damaged, any valid row will do: as_probabilities then reports the damage.
@@ -80,19 +78,19 @@ def _looked_at(outputs: AnyArray) -> NDArray[np.float64]:
 
 
 def _kind(rows: NDArray[np.float64], name: str, given_kind: str | None) -> tuple[str, str]:
-    """Find out whether numbers are probabilities, logits or log-probabilities.
+    """Detect whether scores are probabilities, logits or log-probabilities.
 
     Returns:
-        The likeliest kind, and why it is unclear; the reason is empty if the kind is clear.
+        ``(kind, doubt)``: the likeliest kind, and why it is uncertain, or ``""`` if it is certain.
 
     Raises:
-        DataError: the numbers look like labels, or like the results of a regression.
+        DataError: the numbers look like labels or regression outputs.
     """
     whole, least, greatest = bool((rows == np.floor(rows)).all()), rows.min(), rows.max()
     if rows.shape[1] == 1:
         if whole and greatest > 1:
             raise _labels(name)
-        # A model that predicts numbers from 0 on can be a little below 0.
+        # A regression on non-negative targets can dip slightly below 0.
         if least > -0.5 and greatest > 1 and given_kind != "logits":
             raise DataError(
                 f"{name} has one column of numbers from {least:g} to {greatest:g}: per cent, or "
@@ -111,7 +109,7 @@ def _kind(rows: NDArray[np.float64], name: str, given_kind: str | None) -> tuple
     if sum_to(100, rows):
         return "probabilities", ""
     if whole and least == 0 and np.ptp(rows.sum(axis=1)) == 0:
-        # These are votes, such as those of the trees in a random forest.
+        # These are vote counts, such as those of the trees in a random forest.
         return "probabilities", ""
     if sum_to(1, np.exp(-rows)):
         raise DataError(
@@ -132,17 +130,17 @@ def _labels(name: str) -> DataError:
 def as_probabilities(
     outputs: AnyArray, kind: str, name: str
 ) -> Iterator[tuple["slice[int, int, None]", NDArray[np.float64]]]:
-    """Convert numbers to probabilities, which sum up to 1 in each row.
+    """Convert scores to probabilities that sum to 1 in each row.
 
-    If there is a single column, it has the numbers for the second of two classes.  ``outputs`` has
-    the shape (samples, classes), and ``kind`` comes from :func:`kinds_of`.
+    ``outputs`` has the shape (samples, classes); a single column is the score of the second of two
+    classes.  ``kind`` comes from :func:`kinds_of`.
 
     Yields:
-        The converted rows in pieces, each with its slice of the samples, to save memory.
+        ``(slice of the samples, probabilities)``, in chunks to save memory.
 
     Raises:
-        DataError: a row has NaN or infinity, or has a negative number or only zeros among
-            probabilities.
+        DataError: a row contains NaN or infinity, or a row of probabilities is all zero or contains
+            a negative number.
     """
     samples, classes = outputs.shape
     sound, finite = np.empty((2, samples), dtype=bool)
@@ -202,22 +200,22 @@ def _powers(logits: AnyArray) -> tuple[NDArray[np.float64], NDArray[np.float64]]
 
 @cache
 def _powers_of_halves() -> NDArray[np.float64]:
-    """Return exp(x) for each half-precision number x, in the order of their bits."""
+    """Return a lookup table of exp(x) for every float16 x, indexed by its bit pattern."""
     # Looking up an exponential takes a tenth of the time of computing it.
     with np.errstate(all="ignore"):
         return np.exp(np.arange(1 << 16, dtype=np.uint16).view(np.float16).astype(np.float64))
 
 
 def _rounding(rows: Rows) -> float:
-    """Return the largest error that rounding can have caused, such as 0.005 for two decimals."""
+    """Return the maximum rounding error of the numbers, such as 0.005 for two decimals."""
     written = decimals(rows)
     if written == 9:
-        return 1e-4  # Even with all decimals, numbers can come from float16.
+        return 1e-4  # Numbers written at full precision can still come from float16.
     return 0.5 * 10.0**-written if written else 0.0
 
 
 @np.errstate(over="ignore")  # Sums of the numbers in a damaged file can be infinite.
 def sum_to(total: float, rows: Rows) -> bool:
-    """Return whether at least 90 % of the rows sum up to ``total``, apart from rounding."""
+    """Return whether at least 90 % of the rows sum to ``total``, within rounding error."""
     allowed = 0.01 * total + min(rows.shape[1] * _rounding(rows), 0.1 * total)
     return bool((abs(rows.sum(axis=1) - total) <= allowed).mean() >= 0.9)

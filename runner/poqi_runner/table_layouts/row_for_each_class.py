@@ -1,4 +1,4 @@
-"""Read tables with a row for each pair of sample and class, as ``pandas.melt`` makes them."""
+"""Read long-format tables with one row per sample and class, as from ``pandas.melt``."""
 
 from collections.abc import Iterator, Mapping
 from itertools import combinations
@@ -25,7 +25,7 @@ from poqi_runner.table_layouts.top_k_answers import lowest_scores
 
 
 class _Key(NamedTuple):
-    """Texts in a column, without repetitions, and for each row the index of its text."""
+    """Dictionary-encoded column: its distinct texts, and the index of each row's text."""
 
     texts: list[str]
     indices: Indices
@@ -34,21 +34,21 @@ class _Key(NamedTuple):
 def layouts_with_row_for_each_class(
     fractional: Mapping[str, AnyArray], other_columns: Mapping[str, AnyArray], shared: SharedColumns
 ) -> Iterator[TableLayout]:
-    """Yield the layouts that a table with a row for each sample and class can have.
+    """Yield the possible layouts of a long-format table with one row per sample and class.
 
-    ``fractional`` has the columns that can have the scores.  ``other_columns`` has those that can
-    name the sample and the class of each row.
+    ``fractional`` contains the candidate score columns, and ``other_columns`` the candidates for
+    the sample and class names.
     """
     keys = {name: _Key(*shared.encoded(cells)) for name, cells in other_columns.items()}
     for name, key in keys.items():
         if len(key.texts) == len(key.indices) and role_by_name(name) is ColumnRole.SAMPLE:
             if not are_consecutive(key.texts):
-                return  # Each row is another sample.
+                return  # Each row is a different sample, so the table is not in long format.
     keys = {name: one for name, one in keys.items() if 1 < len(one.texts) < len(one.indices)}
     labels = [name for name in keys if not is_model(name)]
     labels = [name for name in labels if role_by_name(name) is not ColumnRole.SAMPLE] or labels
     for others in (0, 1):
-        # Two columns can name the samples together.
+        # Try one column as the sample key first, then pairs of columns.
         is_sure = False
         for label in labels:
             rest = [name for name in keys if name != label]
@@ -68,7 +68,7 @@ def layouts_with_row_for_each_class(
 
 
 class _Grid(NamedTuple):
-    """Table with a row for each sample and class.
+    """Mapping from the rows of a long-format table to samples and classes.
 
     Attributes:
         label: the column that names the class.
@@ -92,14 +92,13 @@ class _Grid(NamedTuple):
         """Find the sample and the class of each row.
 
         Args:
-            keys: the texts in each column.
+            keys: the dictionary-encoded columns by name.
             label: the column that names the class.
-            samples: the columns that name the sample.  An empty name means that the order of the
-                rows tells samples apart.
+            samples: the columns that name the sample.  An empty name stands for the row order.
 
         Returns:
-            The table with the samples and classes.  None if the columns do not fit: each sample
-            must have the same number of rows, at least two, with a different class in each row.
+            The mapping, or None if the columns do not fit.  All samples must have the same number
+            of rows, at least two, and no class twice.
         """
         classes, columns = keys[label]
         sample_keys = [keys[name] for name in samples if name]
@@ -139,20 +138,20 @@ def _pivoted(
     other_columns: Mapping[str, AnyArray],
     shared: SharedColumns,
 ) -> TableLayout | None:
-    """Return the layout with the samples and classes of ``grid``, and the scores in ``scores``.
+    """Return the layout that pivots ``scores`` into the samples and classes of ``grid``.
 
     Return None if the column ``grid.label`` does not name classes.
     """
     looked_at = grid.filled(scores, ROWS_LOOKED_AT)
     if is_ranked(looked_at, grid.classes):
         return None
-    if is_unnamed(grid.label):  # If labels rise and fall together, they are models, and no classes.
+    if is_unnamed(grid.label):  # Scores that vary together belong to models, not to classes.
         are_models = all(map(is_unnamed, grid.samples)) and common_variance(looked_at.T) > 0.8
         if are_models or common_variance(looked_at) > 0.8:
             return None
 
     def build() -> tuple[ModelOutputs, ...]:
-        cells = {  # A column that differs within a sample describes the class.
+        cells = {  # Drop columns that vary within a sample: they describe the class.
             other: one[grid.first]
             for other, one in other_columns.items()
             if other != grid.label
@@ -173,8 +172,8 @@ def _pivoted(
 def _repeats_regularly(keys: Indices) -> bool:
     """Return whether keys form groups, as in 0, 0, 1, 1, or repeat in one order, as in 0, 1, 0, 1.
 
-    Programs write the names of samples and classes in such an order.  In other columns, the order
-    is irregular, even if each text occurs equally often.
+    Programs write sample and class names in such patterns.  Other columns are irregular, even if
+    all their values are equally frequent.
     """
     indices, rows = _numbered_by_appearance(keys), np.arange(len(keys))
     count = int(indices.max()) + 1
@@ -184,7 +183,7 @@ def _repeats_regularly(keys: Indices) -> bool:
 
 
 def _numbered_by_appearance(keys: Indices) -> Indices:
-    """Replace keys by numbers from 0, in the order in which they first appear.
+    """Renumber keys from 0 in order of first appearance.
 
     For example, 7, 3, 7 becomes 0, 1, 0.
     """
@@ -193,9 +192,9 @@ def _numbered_by_appearance(keys: Indices) -> Indices:
 
 
 def _first_rows(indices: Indices) -> Indices:
-    """Return where each number first appears, such as 0, 2 and 4 for the numbers 0, 0, 1, 1, 2."""
+    """Return the first position of each number: 0, 2, 4 for the input 0, 0, 1, 1, 2."""
     first = np.empty(indices.max() + 1, dtype=np.int64)
-    # The first index is written last, and stays.
+    # Assign in reverse, so that the earliest position is written last and wins.
     first[indices[::-1]] = np.arange(len(indices))[::-1]
     return first
 

@@ -1,4 +1,4 @@
-"""Read tables with a row for each pair of sample and model, and find the column of the models."""
+"""Read long-format tables with one row per sample and model; find the model column."""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -19,8 +19,8 @@ from poqi_runner.table_layouts.number_statistics import SIGNIFICANT, agreement_o
 from poqi_runner.table_layouts.sample_names import possible_sample_names
 
 _MANY = 8
-"""Least number of different texts in a column with the names of samples.  A column with fewer texts
-describes the samples, such as the sex of patients."""
+"""Minimum number of distinct values in a column of sample names.  A column with fewer is an
+attribute of the samples, such as a patient's sex."""
 
 
 def split_by_model(
@@ -54,7 +54,7 @@ def split_by_model(
     named = [name for name in found if is_model(name)]
     if named:
         return max((found[name] for name in named), key=lambda one: one[0])[1]
-    # Names of samples are repeated like names of models, but only models agree.
+    # Sample names repeat just like model names, but only a split by model gives parts that agree.
     sure = {name: agreed for name, (agreed, _) in found.items() if agreed > SIGNIFICANT}
     again = {name: found[name][0] for name in found if _repeats_samples(name, keys, is_alone)}
     if not sure and not again:
@@ -73,13 +73,13 @@ def split_by_model(
 
 
 def _check_row_numbers(outputs: ModelOutputs, keys: Mapping[str, AnyArray], table: Table) -> None:
-    """Check that a table does not have several models, one below the other, without their names.
+    """Check that a table is not a concatenation of several unnamed models.
 
-    ``pandas.concat(tables)`` makes such a table, in which the numbers of the rows start again with
-    each model.
+    ``pandas.concat(tables)`` produces such a table, in which the row numbers restart for each
+    model.
 
     Raises:
-        DataError: the table seems to have several models.
+        DataError: the table seems to contain several models.
     """
     for name, cells in keys.items():
         rows = len({*cells.tolist()})
@@ -96,13 +96,13 @@ def _check_row_numbers(outputs: ModelOutputs, keys: Mapping[str, AnyArray], tabl
 
 
 def _repeats_samples(name: str, keys: Mapping[str, AnyArray], is_alone: bool) -> bool:
-    """Return whether a column seems to name the models, with a row for each sample and model.
+    """Return whether column ``name`` and a column of sample names together identify each row.
 
-    ``keys`` has the columns that can name models or samples.  ``is_alone`` is True if there is no
-    other table.
+    If so, ``name`` probably names the models.  ``keys`` contains the candidate model and sample
+    columns.  ``is_alone`` is True if there is no other table.
     """
-    # If there is no other table, this one must have several models.  Then a column with many
-    # different texts names the samples, whatever it is called.
+    # A lone table must contain several models, so any column with many distinct values counts as
+    # sample names, whatever it is called.
     rows = len(keys[name])
     for other, cells in keys.items():
         samples = len({*cells.tolist()})
@@ -118,7 +118,7 @@ def _models_by_column(
 ) -> Iterator[ModelOutputs]:
     """Yield the outputs of each model in a table.
 
-    ``column`` names the model of each row.  ``keys`` has all columns that can name models or
+    ``column`` names the model of each row.  ``keys`` contains all columns that can name models or
     samples.
     """
     cells = keys[column]
@@ -128,7 +128,7 @@ def _models_by_column(
         names = [texts[one][order] for one, order in zip(rows.values(), orders, strict=True)]
         if name != column and len({*names[0].tolist()}) == len(names[0]):
             if all(np.array_equal(one, names[0]) for one in names):
-                first = np.argsort(orders[0])  # All get the order of the first model.
+                first = np.argsort(orders[0])  # Use the first model's sample order for all.
                 rows = {
                     model: one[order][first]
                     for (model, one), order in zip(rows.items(), orders, strict=True)
@@ -139,7 +139,7 @@ def _models_by_column(
 
 
 def _selected_rows(outputs: ModelOutputs, rows: Indices) -> ModelOutputs:
-    """Return some rows of the outputs of a model; rows that follow each other are not copied."""
+    """Select rows of a model's outputs; a contiguous range is not copied."""
     begin, end = int(rows[0]), int(rows[-1]) + 1
     if end - begin == len(rows) and (np.diff(rows) == 1).all():
         other_columns = {name: cells[begin:end] for name, cells in outputs.other_columns.items()}

@@ -1,4 +1,4 @@
-"""Read tables with a row for each sample and a column for each class, or the other way round."""
+"""Read wide-format tables: a row per sample and a column per class, or transposed."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -37,12 +37,12 @@ def layouts_with_row_for_each_sample(
     other_columns: Mapping[str, AnyArray],
     shared: SharedColumns,
 ) -> Iterator[TableLayout]:
-    """Yield the layout in which each column is a class, a model, or a class of one of the models.
+    """Yield the wide-format layout for ``grouping``, in which each group of columns is a model.
 
-    ``other_columns`` has the columns that are not scores.
+    ``other_columns`` contains the columns that are not scores.
 
     Raises:
-        DataError: the lowest score is the best one, as for distances.
+        DataError: the column names say that lower is better, as for distances.
         AmbiguousFileError: a column with a model's answers contradicts the scores.
     """
     found, facts = [], grouping.facts
@@ -95,20 +95,18 @@ def layouts_with_row_for_each_sample(
 
 
 def matrix(columns: Sequence[AnyArray]) -> AnyArray:
-    """Join columns into one array of numbers, with the shape (rows, columns).
+    """Stack columns into a numeric array of shape (rows, columns).
 
-    Columns that already lie side by side in memory are not copied.
+    Columns that are already adjacent in memory are not copied.
     """
     return side_by_side([one if one.dtype.kind == "f" else as_numbers(one) for one in columns])
 
 
 def _labels_beside(other_columns: Mapping[str, AnyArray], count: int) -> AnyArray | None:
-    """Find the columns that name the best class, the second best class and so on of each sample.
-
-    ``count`` is the number of these columns.
+    """Find the ``count`` columns with the class names that belong to top-k scores.
 
     Returns:
-        The names of the classes; shape (samples, count); None if there are no such columns.
+        The class names, of shape (samples, count), or None if there are no such columns.
     """
     groups: dict[str, list[AnyArray]] = {}
     for name, cells in other_columns.items():
@@ -125,7 +123,7 @@ def layouts_with_column_for_each_sample(
     columns: Mapping[str, AnyArray], other_columns: Mapping[str, AnyArray], tables: int
 ) -> Iterator[TableLayout]:
     """Yield the layout with a column for each sample, and a row for each class."""
-    # One or two samples can sum up to 1 by chance.
+    # One or two columns can sum to 1 by chance, so require more.
     if len(columns) < 2 or len(columns) * tables < 4:
         return
     rows = np.stack([as_numbers(cells[: 10 * ROWS_LOOKED_AT]) for cells in columns.values()])

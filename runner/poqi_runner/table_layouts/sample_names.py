@@ -1,4 +1,4 @@
-"""Find the names of the samples: in a column beside the outputs, or in a file of their own."""
+"""Find the sample names: in a column beside the outputs, or in a separate file."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -24,7 +24,7 @@ from poqi_runner.table_layouts.number_statistics import kind_of_cells
 
 
 def possible_sample_names(outputs: ModelOutputs) -> list[list[str]]:
-    """Return the cells of each column that can name the samples; the likeliest column is first."""
+    """Return the cells of each column that could be the sample names, likeliest first."""
     found = []
     for name, cells in outputs.other_columns.items():
         texts = as_text(cells)
@@ -39,11 +39,11 @@ def possible_sample_names(outputs: ModelOutputs) -> list[list[str]]:
 
 
 def repeated_sample_names(models: Sequence[ModelOutputs]) -> tuple[str, ...]:
-    """Return the names of the samples from a column in which names can occur several times.
+    """Return the sample names of label-only models, allowing duplicates such as repeated questions.
 
     Returns:
-        The name of each sample, in order.  The result is empty if models give scores and not
-        labels, or if no column has the same names in the same order in all files.
+        The names in order.  Empty if the models give scores, or if no column has the same names in
+        the same order in all files.
     """
     for name, cells in models[0].other_columns.items():
         if models[0].labels_only and names_samples(name):
@@ -54,10 +54,10 @@ def repeated_sample_names(models: Sequence[ModelOutputs]) -> tuple[str, ...]:
 
 
 def column_for_missing_samples(models: Sequence[ModelOutputs]) -> str | None:
-    """Find the column that names the samples, if the models answered different samples.
+    """Find the column of sample names by which to align models that answered different samples.
 
-    Within a file, each row must have a different text in this column.  If several columns fit, the
-    one with the most texts in common between the files is taken.
+    The column must be free of duplicates within each file.  Among several candidates, the one with
+    the fewest distinct values across all files wins.
 
     Returns:
         The name of the column; None if there is none, or if all models answered the same samples.
@@ -76,7 +76,7 @@ def column_for_missing_samples(models: Sequence[ModelOutputs]) -> str | None:
 
 
 def column_with_repeated_names(outputs: ModelOutputs) -> str:
-    """Find a column that names the samples, but gives several rows the same name.
+    """Find a column of sample names that contains duplicates.
 
     Returns:
         The name of the column; empty if there is no such column.
@@ -90,24 +90,23 @@ def column_with_repeated_names(outputs: ModelOutputs) -> str:
 
 
 def common_sample_names(columns: Sequence[Sequence[Sequence[str]]]) -> list[tuple[str, ...]]:
-    """Find the column with the names of the samples in each file, and return these names.
+    """Choose the column of sample names in each file, and return its names.
 
-    The best choice is a column that has the same names in all files.  If there is no such column,
-    the likeliest column of each file is taken.
+    A column with the same names in all files is preferred.  Failing that, each file's likeliest
+    column is used.
 
     Args:
-        columns: for each file, the columns in which no text occurs twice; the likeliest column is
-            first.
+        columns: for each file, its duplicate-free columns, likeliest first.
 
     Returns:
-        The names for each file, in the order of the file.  A sample has the same spelling in all
-        files.  The names are empty if a file has only the numbers of its rows.
+        The names for each file in its own order, spelled alike across files.  Empty for a file that
+        has only row numbers.
     """
     for first in columns[0]:
         found = [_spelled_as(first, others) for others in columns]
         if all(found):
             return found
-    # Numbers of rows do not name samples: pandas counts them from 0, and R from 1.
+    # Row numbers are not sample names: pandas counts from 0, and R from 1.
     return [
         next((tuple(one) for one in own_columns if not _is_row_numbers(one)), ())
         for own_columns in columns
@@ -115,10 +114,10 @@ def common_sample_names(columns: Sequence[Sequence[Sequence[str]]]) -> list[tupl
 
 
 def names_from_several_columns(tables: Sequence[Mapping[str, AnyArray]]) -> list[tuple[str, ...]]:
-    """Name each sample by the texts in several columns, such as the patient and the visit.
+    """Build composite sample names from several columns, such as patient and visit.
 
-    A column is used if it has the same texts in all tables; the order of the rows can differ.
-    ``tables`` has the columns of each table, without labels.
+    A column is used if it contains the same values in all tables, in any order.  ``tables``
+    contains the non-label columns of each table.
 
     Returns:
         The names of the rows in each table, such as ``anna, 2``.  The result is empty if no column
@@ -138,9 +137,9 @@ def names_from_several_columns(tables: Sequence[Mapping[str, AnyArray]]) -> list
 
 
 def _spelled_as(first: Sequence[str], columns: Sequence[Sequence[str]]) -> tuple[str, ...]:
-    """Find the column that names the same samples as ``first``, even if it spells them differently.
+    """Find the column that names the same samples as ``first``, tolerating different spellings.
 
-    ``first`` has the names of the samples in one file, and ``columns`` the columns of another file.
+    ``first`` contains the sample names of one file, and ``columns`` the columns of another.
 
     Returns:
         The names in the order of the column, but spelled as in ``first``.  The result is empty if
@@ -158,14 +157,12 @@ def _spelled_as(first: Sequence[str], columns: Sequence[Sequence[str]]) -> tuple
 
 
 def _is_row_numbers(names: Sequence[str]) -> bool:
-    """Return whether names are only the numbers of the rows, from 0 or 1."""
+    """Return whether names are just row numbers, counted from 0 or 1."""
     return names[0] in ("0", "1") and are_consecutive(names)
 
 
 def names_in_file(path: Path, options: TableOptions, samples: int) -> list[str]:
-    """Read the names of all samples from a file that the user gives.
-
-    The file must have the names in the order of the outputs.
+    """Read the sample names from a file that lists them in the order of the outputs.
 
     Raises:
         DataError: the file has more or fewer names than there are samples.

@@ -1,4 +1,4 @@
-"""If a file has only the best classes of each sample, choose a score for all other classes."""
+"""Top-k outputs: choose the score for the classes that a file omits."""
 
 from collections.abc import Mapping, Sequence
 
@@ -11,10 +11,9 @@ from poqi_runner.table_layouts.number_statistics import constant_sum
 
 
 def lowest_scores(scores: AnyArray, samples: int, classes: int) -> Rows:
-    """Create an array for the scores of all classes, filled with the lowest possible score.
+    """Create a (samples, classes) array filled with the score for omitted classes.
 
-    If some of the known ``scores`` are negative, the lowest possible score is minus infinity, and
-    otherwise 0.
+    The fill value is minus infinity if any of the known ``scores`` is negative, and 0 otherwise.
     """
     found = zeros((samples, classes), np.float64)
     if float(np.nanmin(scores, initial=0)) < 0:
@@ -29,14 +28,14 @@ def outputs_of_best_classes(
     other_columns: Mapping[str, AnyArray],
     known: Sequence[str] = (),
 ) -> ModelOutputs:
-    """Return the outputs of a model that gives only the best classes of each sample.
+    """Expand a model's top-k labels and scores into outputs for all classes.
 
     Args:
         model: the name of the model.
-        labels: the names of the best classes; shape (samples, k).  An empty text stands for none.
+        labels: the top-k class names; shape (samples, k).  An empty string is padding.
         scores: the score of each of these classes; shape (samples, k).
         other_columns: the other columns of the table.
-        known: classes that the result must have even if they are not in ``labels``.
+        known: classes to include even if they do not occur in ``labels``.
     """
     texts, indices = encoded_texts(labels.ravel())
     texts = [text.removeprefix("__label__") for text in texts]  # fastText writes __label__cat.
