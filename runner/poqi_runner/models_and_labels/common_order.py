@@ -1,7 +1,7 @@
-"""Bring the classes and samples of all files into one order, even if a file lacks a class.
+"""Align the classes and samples of all files, even if a file lacks a class.
 
-Classes and samples are matched by their names.  A file without names is assumed to have the order
-of the other files.  This is possible only if all other files have the same order.
+Classes and samples are matched by name.  A file without names is assumed to follow the order of the
+other files, which must then all agree.
 """
 
 from collections.abc import Sequence
@@ -31,7 +31,7 @@ class Names(NamedTuple):
     """Names of the classes, or of the samples, in a file.
 
     Attributes:
-        title: the file, as errors and warnings name it.
+        title: the name of the file for errors and warnings.
         names: the names in the order of the file; empty if it has none.
     """
 
@@ -41,14 +41,14 @@ class Names(NamedTuple):
 
 
 class Axis(NamedTuple):
-    """Classes, or samples, of all files in one order.
+    """Common order of the classes, or of the samples, across all files.
 
     Attributes:
         names: the names in the common order; empty if the names are only the numbers from 0.
-        indices: for each file, the index in the common order of each of its classes or samples;
-            None if the file has the common order already.
+        indices: for each file, the position of each of its entries in the common order; None if the
+            file is already in that order.
         ordered: True if a file without names can be assumed to have this order.
-        warnings: sentences about classes that a file does not have.
+        warnings: messages about classes that a file lacks.
     """
 
     size: int
@@ -63,15 +63,14 @@ def common_axes(
 ) -> tuple[Axis, Axis]:
     """Find a common order for the classes of all models, and another for their samples.
 
-    ``class_names`` and ``sample_names`` have the names that the user gives, in order.  They are
-    empty if the user gives none.
+    ``class_names`` and ``sample_names`` are the names that the user gave, in order, or empty.
 
     Returns:
-        The axis of the classes, and the axis of the samples.
+        ``(class axis, sample axis)``.
 
     Raises:
-        DataError: the models have different samples or classes, or it is unclear which of them are
-            the same.
+        DataError: the models have different samples or classes, or these cannot be matched
+            unambiguously.
     """
     titles = [title_of(one) for one in models]
     columns = [possible_sample_names(one) for one in models]
@@ -128,10 +127,10 @@ def align(files: Sequence[Names], what: str, given_names: tuple[str, ...] = ()) 
     """Find one order for the classes, or the samples, of all files.
 
     ``what`` is ``class`` or ``sample``.  A file can lack a class that its network never saw, but it
-    cannot lack a sample.  ``given_names`` has names that the user gives, in order.
+    cannot lack a sample.  ``given_names`` are the names that the user gave, in order.
 
     Raises:
-        DataError: the files have different names, or it is unclear which names belong together.
+        DataError: the files have different names, or the names cannot be matched unambiguously.
     """
     if what == "class":
         files = _spelled_alike(files)
@@ -197,10 +196,11 @@ def _spelled_alike(files: Sequence[Names]) -> Sequence[Names]:
 
 
 def _common_order(lists: Sequence[tuple[str, ...]]) -> tuple[tuple[str, ...], bool]:
-    """Join the names of the classes, or samples, of all files to one list without repetitions.
+    """Merge the class or sample names of all files into one list without duplicates.
 
     Returns:
-        The names, and whether a file without names can be assumed to have this order.
+        ``(names, ordered)``, where ``ordered`` is True if a file without names can be assumed to
+        follow this order.
     """
     longest = max(lists, key=lambda one: len(one))
     names = tuple(dict.fromkeys(chain(longest, *lists)))
@@ -208,7 +208,7 @@ def _common_order(lists: Sequence[tuple[str, ...]]) -> tuple[tuple[str, ...], bo
     if not are_consecutive_in_any_order(names):
         return names, alike
     counted = tuple(sorted(names, key=int))
-    # If the numbers from 0 are in another order, a file without names can have either.
+    # With shuffled names 0, 1, ..., a file without names could be in that order or sorted.
     return (names, names == counted or "0" not in names) if alike else (counted, True)
 
 
@@ -240,19 +240,18 @@ def _check_lacking(
     lists: Sequence[tuple[str, ...]],
     given_names: tuple[str, ...],
 ) -> None:
-    """Check that a file is allowed to lack some names.
+    """Check that ``file`` is allowed to lack the names in ``lacking``, which other files have.
 
-    A network can have been trained without some classes, but every file must have all samples.
-    ``what`` is ``class`` or ``sample``, and ``lacking`` has the names that other files have, but
-    not this one.
+    A network may have been trained without some classes, but every file must contain all samples.
+    ``what`` is ``class`` or ``sample``.
 
     Raises:
-        DataError: a sample is missing, the file seems to have a missing class under another name,
-            or it is unclear which class is missing.
+        DataError: a sample is missing, a missing class seems to be present under another name, or
+            it is unclear which class is missing.
     """
     others = {name for one in lists if one is not file.names for name in one}
     own = [name for name in file.names if name not in others]
-    # A search for similar names takes hours if there are many samples.
+    # Limit the fuzzy search, which would take hours with many samples.
     close = [
         name
         for one in own[:_MOST_COMPARED_NAMES]

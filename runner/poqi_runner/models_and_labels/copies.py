@@ -1,4 +1,4 @@
-"""Recognize copies: a model that is there twice, or labels that repeat the answers of a model.
+"""Detect copies: a duplicated model, or labels that repeat a model's answers.
 
 For example, a browser saves ``a (1).csv`` beside ``a.csv``.
 """
@@ -16,22 +16,21 @@ _LARGEST_DIFFERENCE = 1e-3  # A copy can have fewer decimals.
 """Largest difference between two probabilities that count as equal."""
 
 _LEAST_EQUAL_DECIMALS = 12
-"""Least number of equal decimals with which two files count as copies, such as 4 rows with 3
-decimals each."""
+"""Minimum number of matching decimal digits, summed over the rows, for two files to count as
+copies: for example, 4 rows with 3 decimals each."""
 
 SAME_LABELS = 0.98
-"""Least share of equal labels with which a column of labels counts as a copy of a model's
-answers."""
+"""Fraction of matching labels above which a column counts as a copy of a model's answers."""
 
 _COPY = re.compile(r"\(\d+\)|\b(copy|kopie)\b", re.I)
-"""Parts of names that browsers and file managers give to copies."""
+"""Pattern for what browsers and file managers add to the name of a copy."""
 
 
 def warnings_about_copies(names: Sequence[str], outputs: Sequence[AnyArray]) -> tuple[str, ...]:
     """Return a warning for each model that has the same outputs as an earlier one.
 
-    ``outputs`` has the probabilities that each model gives for the same samples; shape (samples,
-    classes).
+    ``outputs`` contains the probabilities that each model gives for the same samples; shape
+    (samples, classes).
     """
     found = []
     for index, name in enumerate(names):
@@ -48,7 +47,7 @@ def warnings_about_copies(names: Sequence[str], outputs: Sequence[AnyArray]) -> 
 def repeat_answers(labels: Sequence[str], answers: Sequence[Indices]) -> bool:
     """Return whether labels are a copy of a model's answers.
 
-    ``answers`` has the classes that each model gives for the same samples.
+    ``answers`` contains the classes that each model gives for the same samples.
     """
     classes = np.unique(labels, return_inverse=True)[1]
     return any(len(one) == len(labels) and (one == classes).mean() > SAME_LABELS for one in answers)
@@ -57,10 +56,9 @@ def repeat_answers(labels: Sequence[str], answers: Sequence[Indices]) -> bool:
 def _are_copies(one: AnyArray, other: AnyArray, names: str) -> bool:
     """Return whether two files have the outputs of the same model.
 
-    ``one`` and ``other`` have the probabilities, and ``names`` has the names of both files in
-    one text.
+    ``one`` and ``other`` are the probabilities, and ``names`` is both file names in one string.
     """
-    # Most models differ in the first row already, which saves time.
+    # Fast path: most models already differ in the first row.
     if (
         abs(one[0] - other[0]).max() > _LARGEST_DIFFERENCE
         or abs(one - other).max() > _LARGEST_DIFFERENCE
@@ -69,5 +67,5 @@ def _are_copies(one: AnyArray, other: AnyArray, names: str) -> bool:
     # Different models can all answer 0.00 and 1.00, so such samples do not count.
     rows = np.count_nonzero(((one > 0.01) & (one < 0.99)).any(axis=1))
     is_sure = rows * decimals(one) >= _LEAST_EQUAL_DECIMALS
-    # A few samples can be equal by chance, so the names must show that one file is a copy.
+    # A few samples can be equal by chance, so without enough digits a name must suggest a copy.
     return bool(is_sure or (_COPY.search(names) and np.array_equal(one, other)))

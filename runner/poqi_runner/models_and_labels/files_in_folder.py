@@ -1,4 +1,4 @@
-"""Decide what each file in a folder has: a model, true labels, names of classes, or no data."""
+"""Classify the files in a folder: models, true labels, class names, or no data."""
 
 import re
 from collections import Counter
@@ -32,11 +32,10 @@ class GivenFiles:
     """Files that the user gives: single files, or all files in a folder.
 
     Attributes:
-        models: the tables of each model, by the name of the model.  A model has several tables if
-            its file is a workbook with several sheets, for example.
+        models: model name -> its tables.  There can be several, such as the sheets of a workbook.
         truth: the table with the true labels; None if there is none.
-        classes: the names of the classes, if a file has them.
-        left_out: the names of files that can have outputs, but are not used.
+        classes: the class names, if a file has them.
+        left_out: the names of files that may contain outputs, but are not used.
         others: the names of files without data, such as ``README.md``.
         warnings: for each file that is left out, a sentence that says why.
         in_folder: True if the user names a folder, and not its files.
@@ -62,13 +61,13 @@ class GivenFiles:
 
 
 def is_labels(path: Path) -> bool:
-    """Return whether the name of a file says that it has true labels, as in ``labels.csv``."""
+    """Return whether a file name, such as ``labels.csv``, suggests true labels."""
     called = role_by_name(path.name.partition(".")[0])
     return called in (ColumnRole.TRUTH, ColumnRole.LABEL) and ending_of(path) in READ
 
 
 def in_natural_order(name: str) -> tuple[list[str | int], str]:
-    """Return a key for sorting names, by which ``net_2`` comes before ``net_10``."""
+    """Return a natural sort key, by which ``net_2`` comes before ``net_10``."""
     parts = re.split(r"([0-9]+)", name)
     return [int(part) if index % 2 else part for index, part in enumerate(parts)], name
 
@@ -79,10 +78,10 @@ def files_in(
     options: TableOptions,
     progress: Callable[[float, int], object],
 ) -> GivenFiles:
-    """Read single files, or all files in a folder, and find out which of them are models.
+    """Read single files, or all files in a folder, and determine which of them are models.
 
-    ``true`` is the file with the true labels, if the user names it.  ``progress`` is called with
-    the number of files that have been read, and the number of all files.
+    ``true`` is the file with the true labels, if the user named one.  ``progress`` is called with
+    ``(files read, total files)``.
 
     Raises:
         DataError: a file is missing or damaged, or the folder has no outputs.
@@ -94,7 +93,7 @@ def files_in(
         paths, labels = _sorted_by_purpose(given[0], found)
     elif len(given) == 1 and not given[0].exists() and not ending_of(given[0]):
         raise DataError(f"there is no folder {given[0]}; it should hold a file for each node")
-    elif len(given) > 1:  # The shell can have added the true labels, for a pattern such as *.csv.
+    elif len(given) > 1:  # A shell glob such as *.csv may have included the true labels.
         labels = [path for path in given if is_labels(path)]
         paths = [path for path in given if path not in labels] or [*given]
         labels = [path for path in labels if path not in paths]
@@ -143,9 +142,9 @@ def stem_of(path: Path) -> str:
 
 
 def _sorted_by_purpose(folder: Path, found: GivenFiles) -> tuple[list[Path], list[Path]]:
-    """Return the files of a folder that can be models, and the files that can have true labels.
+    """Classify the files in a folder, and return ``(model files, true-label files)``.
 
-    All other files are noted in ``found``.
+    All other files are recorded in ``found``.
 
     Raises:
         NoFilesError: no file can be a model.
@@ -156,7 +155,7 @@ def _sorted_by_purpose(folder: Path, found: GivenFiles) -> tuple[list[Path], lis
     folders = [path for path in inside if path.is_dir() and _tables_in(path)]
     readable = [path for path in inside if ending_of(path) in READ and path not in folders]
     labels = [path for path in readable if is_labels(path)]
-    chosen: dict[str, Path] = {}  # Of a model in several formats, one file is read.
+    chosen: dict[str, Path] = {}  # Read only one format of each model.
     for path in sorted(readable, key=lambda path: READ.index(ending_of(path))):
         if path not in labels:
             chosen.setdefault(stem_of(path), path)
@@ -195,9 +194,9 @@ def _tables_in(folder: Path) -> list[Path]:
 
 
 def _parts(path: Path) -> list[Path]:
-    """Return the files that together are one table: all files in a folder, or a single file.
+    """Return the files that make up one table: the tables in a folder, or ``path`` itself.
 
-    Programs such as Spark and Dask write a folder with a part of the table in each file.
+    Programs such as Spark and Dask write a table as a folder with one file per partition.
 
     Raises:
         DataError: the folder has no tables, or tables that do not belong together.
@@ -214,7 +213,7 @@ def _parts(path: Path) -> list[Path]:
 def _take_labels(
     path: Path, found: GivenFiles, options: TableOptions, sample_counts: set[int]
 ) -> None:
-    """Take the true labels, or the names of the classes, from a file such as ``labels.csv``."""
+    """Record a file such as ``labels.csv`` in ``found``, as true labels or as class names."""
     table = table_in(path, options, sample_counts)
     if has_agreed_labels(table):
         found.leave_out(path, HAS_AGREED_LABELS)
@@ -227,7 +226,7 @@ def _take_labels(
 
 
 def _names_of_classes(table: Table, sample_counts: set[int]) -> tuple[str, ...]:
-    """Return the names of the classes if a table has only these; otherwise nothing."""
+    """Return the class names if the table is just a list of them, otherwise ()."""
     last = table.columns[-1]
     if last.cells.ndim > 1 or table.rows >= min(sample_counts):
         return ()

@@ -1,4 +1,4 @@
-"""Decide whether a file with only labels has the true labels, if other files have scores."""
+"""Decide whether a label-only file contains the true labels, if other files contain scores."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -18,15 +18,15 @@ from poqi_runner.table_layouts.layout import ModelOutputs, best_classes
 def explain_files_with_only_labels(
     tables: Sequence[Table], outputs: Mapping[int, list[ModelOutputs]], files: GivenFiles
 ) -> None:
-    """Decide what a file with only labels is for, if other files have a number for each class.
+    """Decide what each label-only table is for, given that other files contain class scores.
 
-    The file can have the true labels.  It can also repeat the labels of a model whose numbers are
-    in another file; then the file is left out.  ``outputs`` has the models in the other tables.
-    The decision is noted in ``files``.
+    The table becomes the true labels, unless it repeats the predictions of a model in another file;
+    then it is left out.  ``outputs`` contains the models of the other tables.  The decision is
+    recorded in ``files``.
 
     Raises:
-        DataError: a file seems to have the labels of one more model.  Without a number for each
-            class, this model cannot vote with the others.
+        DataError: a file seems to contain the labels of another model, which cannot vote with the
+            others without class scores.
     """
     answers = [best_classes(some_rows(one.values)) for models in outputs.values() for one in models]
     series = {_series(path) for path in files.paths if path not in [one.path for one in tables]}
@@ -48,10 +48,10 @@ def explain_files_with_only_labels(
 
 
 def _series(path: Path) -> str | None:
-    """Return the name of a file with 0 in place of each number, such as ``m0`` for ``m12.csv``.
+    """Return a file's stem with each number replaced by 0, such as ``m0`` for ``m12.csv``.
 
-    Files of one series, such as ``m1.csv`` and ``m2.csv``, get the same result.  It is None if the
-    name has no number.
+    Files of one series, such as ``m1.csv`` and ``m2.csv``, get the same result.  Return None if the
+    name contains no number.
     """
     name, numbers = re.subn("[0-9]+", "0", path.stem)
     return name if numbers else None

@@ -1,7 +1,6 @@
-"""Find files in a folder that are not the outputs of a model, such as confusion matrices.
+"""Leave out files in a folder: unreadable formats, confusion matrices, the mean of other models.
 
-Other examples are the mean of all models, and the ``sample_submission.csv`` of a Kaggle contest.
-Outputs in a format that PoQI cannot read are left out, too.
+Another example is the ``sample_submission.csv`` of a Kaggle contest.
 """
 
 import re
@@ -21,7 +20,7 @@ _UNREADABLE = re.compile(
     r"|sav|sas7bdat|db|sqlite|out|prn|data|msgpack|pb|tfrecord|html?)$",
     re.I,
 )
-"""Suffixes of files that can have outputs, but that PoQI cannot read."""
+"""Pattern for suffixes of files that may contain outputs in an unsupported format."""
 
 
 HAS_AGREED_LABELS = "it has agreed labels, written by --save-labels"
@@ -29,7 +28,7 @@ HAS_AGREED_LABELS = "it has agreed labels, written by --save-labels"
 
 
 def is_unreadable(path: Path) -> bool:
-    """Return whether a file can have outputs, but in a format that PoQI cannot read."""
+    """Return whether a file may contain outputs, but in an unsupported format."""
     return _UNREADABLE.search(path.name) is not None
 
 
@@ -47,10 +46,10 @@ def has_agreed_labels(table: Table) -> bool:
 
 
 def reason_to_leave_out(table: Table, tables: int, *, in_folder: bool) -> str:
-    """Return why a table is not a model; an empty text if it can be a model.
+    """Return why a table is not a model, or ``""`` if it can be one.
 
-    ``tables`` is the number of all tables.  ``in_folder`` is True if the user names only the
-    folder, and not this file.
+    ``tables`` is the total number of tables.  ``in_folder`` is True if the user named the folder
+    rather than this file.
     """
     if has_agreed_labels(table):
         return HAS_AGREED_LABELS
@@ -80,13 +79,13 @@ def _is_constant(table: Table) -> bool:
 
 
 def unlike_the_others(models: Sequence[ModelOutputs]) -> dict[str, str]:
-    """Find files in a folder that are not outputs of a model, because they differ from all others.
+    """Find files in a folder that do not fit in with the others, and so are not models.
 
-    For example, a file can have the mean of all models, or other classes and another number of
-    rows.
+    Such a file contains the mean of the other models, or differs in both its classes and its number
+    of rows.
 
     Returns:
-        The reason to leave out a file, by the name of its model.
+        Model name -> reason to leave it out.
     """
     counts = Counter((*one.values.shape, one.classes) for one in models)
     samples, width, classes = max(counts, key=lambda one: (counts[one], one))

@@ -1,7 +1,6 @@
-"""Give a model an empty answer for each sample that it has skipped.
+"""Fill in an empty answer for each sample that a model skipped.
 
-This is possible only for models that answer with a label.  Models that give a number for each class
-must answer all samples.
+Only label-only models may skip samples; models with class scores must answer all of them.
 """
 
 from collections.abc import Sequence
@@ -20,14 +19,14 @@ from poqi_runner.table_layouts.sample_names import column_for_missing_samples
 def with_classes(one: ModelOutputs, classes: tuple[str, ...]) -> ModelOutputs:
     """Renumber the labels of a model: each label becomes its index in ``classes``.
 
-    ``classes`` must have all labels of the model, and can have more.
+    ``classes`` must include all labels of the model.
     """
     numbers = np.array([*map(classes.index, one.classes), -1])
     return replace(one, classes=classes, values=cast("AnyArray", numbers[one.values.astype(int)]))
 
 
 def with_all_answers(models: Sequence[ModelOutputs]) -> list[ModelOutputs]:
-    """Give all models the same samples and classes: those that occur in any of the models.
+    """Extend all models to the union of their samples and classes.
 
     A missing answer becomes -1.
     """

@@ -1,4 +1,4 @@
-"""Go through the tables of all files, and collect the outputs of each model."""
+"""Collect the outputs of each model from the tables of all files."""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -34,14 +34,14 @@ def read_models(
 ) -> tuple[list[ModelOutputs], tuple[str, ...]]:
     """Return the outputs of each model.
 
-    A file can have one model, several models, or only a part of a model.
+    A file can contain one model, several models, or part of a model.
 
     Returns:
-        The models, and short descriptions of the layouts of their tables, such as
+        ``(models, layouts)``, where ``layouts`` contains short descriptions such as
         ``a column for each model``.
 
     Raises:
-        DataError: a table can be read in several ways, or in none.
+        DataError: a table's layout is ambiguous, or none fits.
     """
     tables = [table for own_tables in files.models.values() for table in own_tables]
     check_for_boxes(tables)
@@ -107,9 +107,9 @@ def _distinct(texts: Iterable[str]) -> tuple[str, ...]:
 
 
 def _labels_in(truth: Table | None) -> tuple[tuple[str, ...], int]:
-    """Return the different true labels in a table, and how many there are.
+    """Return ``(distinct true labels, their count)`` for a table.
 
-    Numbers, such as ``3``, are only counted: the first result is then empty.
+    Numeric labels, such as ``3``, are only counted: the first element is then empty.
     """
     columns = () if truth is None else truth.columns
     texts = [as_text(one.cells) for one in columns if one.cells.ndim == 1]
@@ -124,8 +124,7 @@ def _read_alike(
     """Find the models in each table; tables with the same columns are all read in the same way.
 
     Returns:
-        The models in each table, and a short description of its layout, both by the ``id`` of the
-        table.
+        ``(models, layout descriptions)``, both keyed by the ``id`` of the table.
     """
     groups: dict[tuple[object, ...], list[Table]] = {}
     for table in tables:
@@ -170,7 +169,11 @@ def _read_alike(
 
 
 def _is_like(table: Table, others: Sequence[Table]) -> bool:
-    """Return whether a table resembles one of ``others`` in file suffix, rows and columns."""
+    """Return whether a table resembles one of ``others``.
+
+    The file suffixes must match.  In addition, the two tables must be equally long or share a
+    column name, unless ``table`` has no column names.
+    """
     names = {one.name for one in table.columns if not is_unnamed(one.name)}
     return any(
         table.path.suffix == other.path.suffix
@@ -180,9 +183,9 @@ def _is_like(table: Table, others: Sequence[Table]) -> bool:
 
 
 def _check_one_place(names: Sequence[Sequence[str]], first: Path) -> None:
-    """Check that it is clear what the models are: the files, or the columns in them.
+    """Check that it is unambiguous whether the files or their columns are the models.
 
-    ``names`` has the names of the models in each file.
+    ``names`` contains the names of the models in each file.
 
     Raises:
         DataError: several files have the same columns, and each column looks like a model.

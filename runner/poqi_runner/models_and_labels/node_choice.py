@@ -1,4 +1,4 @@
-"""Choose by name which models take part and which lie, and suggest names if one is misspelt."""
+"""Select by name which models take part and which lie; suggest names for typos."""
 
 from collections.abc import Sequence
 from difflib import get_close_matches
@@ -8,8 +8,8 @@ from pathlib import Path
 from poqi_runner.data_errors import DataError
 
 EXCLUDED_BY_DEFAULT = ("*crossval*",)
-"""Patterns for the names of models that are left out by default.  Cross-validated outputs come from
-models that were trained with some of the test samples."""
+"""Glob patterns for models that are left out by default.  Cross-validated outputs come from models
+that were trained on some of the test samples."""
 
 
 def matching(pattern: str, names: Sequence[str]) -> list[str]:
@@ -69,8 +69,8 @@ def choose_nodes(
 def faulty_numbers(listing: str, names: Sequence[str]) -> tuple[int, ...]:
     """Return the numbers of the models that ``--faulty-nodes`` lists, in ascending order.
 
-    The list has numbers, names or patterns such as ``vgg*``, separated by commas.  ``names`` has
-    the names of all models, in the order of their numbers.
+    The list contains numbers, names or patterns such as ``vgg*``, separated by commas.  ``names``
+    contains the names of all models, in the order of their numbers.
 
     Raises:
         DataError: no model has a listed number or name, a model is listed twice, or a number is

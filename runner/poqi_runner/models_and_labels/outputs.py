@@ -1,4 +1,4 @@
-"""Read the outputs of all models as probabilities, and choose how much memory a number takes.
+"""Load all models' outputs as probabilities; choose their dtype to save memory.
 
 Each network is a node of the protocol.  The networks are numbered from 0 in the order of their
 names, with ``net_2`` before ``net_10``.
@@ -37,26 +37,26 @@ from poqi_runner.table_layouts.sample_names import (
 )
 
 ReadProgress: TypeAlias = Callable[[float, int], object]
-"""Function that is told how far the work has come.  Its arguments are the number of finished files
-or rows, which can be a fraction such as 1.5, and their total number."""
+"""Progress callback that receives ``(done, total)`` in files or rows.  ``done`` can be fractional,
+such as 1.5."""
 
 
 def _unwatched(done: float, total: int) -> None:
-    """Ignore a report of the progress."""
+    """Ignore a progress report."""
 
 
 class OutputsPlan(NamedTuple):
-    """What to read: the files, the choice of models, and how the files are to be read.
+    """Specification of which files and models to read, and how.
 
     Attributes:
         paths: a folder, a file, or files in the order of the nodes.
         wanted: names or patterns of the models that take part, in order; None for all.
         unwanted: names or patterns of models to leave out; None for the default.
         true: the file with the true labels; None to look for one.
-        classes: the names of the classes in order; empty to take the names in the files.
-        samples: the names of the samples in order; empty to take the names in the files.
-        kind: ``probabilities`` or ``logits``, if the user says what the numbers are.  It counts
-            only for files in which this is unclear.
+        classes: the class names in order; empty to take the names in the files.
+        samples: the sample names in order; empty to take the names in the files.
+        kind: ``probabilities`` or ``logits`` if the user specified it.  Applies only to ambiguous
+            files.
     """
 
     paths: tuple[Path, ...]
@@ -87,15 +87,15 @@ class Outputs:
 
     Attributes:
         sources: the file of each node.
-        vectors: shape (nodes, samples, classes); each vector sums up to 1.  The type is float64, or
-            float32 to save memory if all files have float16.
+        vectors: shape (nodes, samples, classes); each vector sums to 1.  The dtype is float64, or
+            float32 to save memory if all files contain float16.
         left_out: the names of files and models that are not used.
-        class_names: the names of the classes; empty if no file has them.
-        sample_names: the names of the samples; empty if no file has them.
-        columns: what each column of the tables means, by its name.
-        warnings: sentences about files that may have been read otherwise than the user meant.
-        layouts: short descriptions of how the tables are arranged, such as
-            ``a column for each model``.  Tables with the same arrangement have one description.
+        class_names: the class names; empty if no file has them.
+        sample_names: the sample names; empty if no file has them.
+        columns: column name -> its role.
+        warnings: messages about files that may have been misread.
+        layouts: the distinct descriptions of the tables' layouts, such as
+            ``a column for each model``.
         other_files: the names of files without data, such as ``README.md``.
     """
 
@@ -132,20 +132,21 @@ class Outputs:
 
 @dataclass(frozen=True, eq=False)
 class StoredOutputs:
-    """Outputs of all networks as they are in the files, before they become probabilities.
+    """Raw outputs of all networks as stored in the files, before conversion to probabilities.
 
     Attributes:
         class_axis: the common order of the classes.
         sample_axis: the common order of the samples.
         plan: the files and options with which the outputs were read.
-        truth: a table with the true labels from the same folder; None if there is none.
+        truth: the table of true labels, named in ``plan`` or found among the files; None if there
+            is none.
         left_out: the names of files and models that are not used.
-        warnings: sentences about files that may have been read otherwise than the user meant.
-        layouts: short descriptions of how the tables are arranged, such as
-            ``a column for each model``.  Tables with the same arrangement have one description.
+        warnings: messages about files that may have been misread.
+        layouts: the distinct descriptions of the tables' layouts, such as
+            ``a column for each model``.
         other_files: the names of files without data, such as ``README.md``.
-        unread: the number of samples at the end of the files that were not read, because the user
-            needs only the first samples.
+        unread: the number of trailing samples that were skipped, because the user needs only the
+            first ones.
     """
 
     models: tuple[ModelOutputs, ...]
@@ -161,7 +162,7 @@ class StoredOutputs:
 
     @property
     def true(self) -> Path | None:
-        """The file with the true labels; None if there is none in the same folder."""
+        """The path of :attr:`truth`, the table of true labels; None if there is none."""
         return None if self.truth is None else self.truth.path
 
     @property
@@ -181,7 +182,7 @@ class StoredOutputs:
 
     @property
     def columns(self) -> dict[str, ColumnRole]:
-        """What each column of the tables means, by its name."""
+        """Column name -> its role, for all tables."""
         found: dict[str, ColumnRole] = {}
         first = self.sample_axis.names[:1]
         for one in self.models:
@@ -199,28 +200,22 @@ class StoredOutputs:
     def ordered(
         self, model: int, array: AnyArray, samples: "Indices | slice[None, int | None, None]"
     ) -> AnyArray:
-        """Return the rows of some samples from an array that has the row order of a model's file.
+        """Select the rows for ``samples`` from an array that is in the row order of a model's file.
 
-        ``model`` is the index of the model.  ``samples`` has the positions of the samples in the
-        common order of all models (:attr:`sample_axis`).  The result has the order of ``samples``.
+        ``model`` is the index of the model.  ``samples`` contains positions in the common order
+        (:attr:`sample_axis`), and determines the order of the result.
         """
         rows = self.sample_axis.indices[model]
         return array[samples] if rows is None else rows_in_order(array, np.argsort(rows)[samples])
 
     @property
     def compared(self) -> Indices:
-        """Indices of up to 2,000 samples for which the answers of the models are compared.
-
-        These samples are spread evenly over the data set.
-        """
+        """Indices of up to 2,000 evenly spaced samples on which models are compared."""
         return compared_samples(self.samples)
 
     @cached_property
     def answers(self) -> Indices:
-        """The class that each model gives, for up to 2,000 samples; shape (models, samples).
-
-        The attribute :attr:`compared` has the indices of these samples.
-        """
+        """Predicted classes for the samples in :attr:`compared`; shape (models, samples)."""
         found = []
         for number, one in enumerate(self.models):
             if one.labels_only:
@@ -233,27 +228,24 @@ class StoredOutputs:
 
     @property
     def labels_only(self) -> bool:
-        """True if all models answer with a label only, and not with a number for each class."""
+        """True if all models give only labels, without class scores."""
         return all(one.labels_only for one in self.models)
 
     @property
     def label_names(self) -> tuple[str, ...]:
-        """The name of each class, in order; a class without a name has its number as text."""
+        """The class names in order; unnamed classes are called ``"0"``, ``"1"`` and so on."""
         return self.class_axis.names or tuple(map(str, range(self.classes)))
 
     def labels(self, model: int, samples: "Indices | slice[None, int | None, None]") -> Indices:
-        """Return the classes that a model gives; -1 where it has no answer.
-
-        The model must be one that answers with a label only, and not with a number for each class.
-        """
+        """Return a label-only model's class for each of ``samples``, or -1 for no answer."""
         found = self.ordered(model, self.models[model].values, samples)[:, 0].astype(np.int64)
         indices = self.class_axis.indices[model]
         return found if indices is None else np.append(indices, -1)[found]
 
     def named(self, path: Path, options: TableOptions) -> "StoredOutputs":
-        """Return the same outputs, but with names of the samples from another file.
+        """Return a copy with the sample names from the file ``path``.
 
-        The file must have the names in the order of the outputs.
+        The file must list the names in the order of the outputs.
 
         Raises:
             DataError: the file has more or fewer names than there are samples.
@@ -272,13 +264,14 @@ class StoredOutputs:
         """Convert the outputs to probabilities.
 
         Args:
-            samples: the number of samples to convert, from the first one on; None for all.
-            progress: called with the number of rows that are done, and the number of all rows.
-            greatest: True to save memory.  Then the result has no probabilities, but True for the
-                class with the highest output, and False for all other classes.
+            samples: the number of leading samples to convert; None for all.
+            progress: called with ``(rows done, total rows)``.
+            greatest: True to save memory.  The result then contains booleans that mark the classes
+                with the maximum output, instead of probabilities.
 
         Raises:
-            DataError: there are fewer samples, or numbers are neither logits nor probabilities.
+            DataError: ``samples`` is out of range, or the numbers are neither logits nor
+                probabilities.
         """
         count = self.samples if samples is None else samples
         if not 1 <= count <= self.samples:
@@ -300,7 +293,7 @@ class StoredOutputs:
                 if here.start == 0:
                     heads.append(np.zeros((len(found), self.classes)))
                     heads[-1][:, columns] = found
-                if greatest:  # NumPy finds the maximum of a few long rows faster.
+                if greatest:  # Transposed, because NumPy reduces a few long rows faster.
                     found = found == found.T.copy().max(axis=0)[:, np.newaxis]
                 vectors[number, here][:, columns] = found
                 progress(number * count + here.stop, len(self.models) * count)
@@ -308,10 +301,9 @@ class StoredOutputs:
         return self._with_vectors(vectors, [*kinds.values()], (*doubts, *copies))
 
     def _read_labels(self, count: int) -> Outputs:
-        """Convert the label that each model gives for a sample to probabilities.
+        """Convert the models' labels for the first ``count`` samples to one-hot vectors.
 
-        The label gets 1, and all other classes get 0.  If a model has no answer, all classes get
-        the same probability.  Only the first ``count`` samples are converted.
+        A missing answer becomes the uniform distribution.
         """
         vectors = zeros((len(self.models), count, self.classes), np.float64)
         for number, rows in enumerate(vectors):
@@ -326,8 +318,7 @@ class StoredOutputs:
         """Create the result of :meth:`read` from the probabilities of all networks.
 
         ``vectors`` has the shape (networks, samples, classes).  ``kinds`` says what the numbers in
-        the file of each network were, such as ``logits``.  ``doubts`` has new warnings for the
-        user.
+        the file of each network were, such as ``logits``.  ``doubts`` contains additional warnings.
         """
         return Outputs(
             tuple(
@@ -346,14 +337,14 @@ class StoredOutputs:
 
 
 def open_outputs(plan: OutputsPlan | Path, progress: ReadProgress = _unwatched) -> StoredOutputs:
-    """Read the files with outputs, and find out where they have models, samples and classes.
+    """Read the output files, and infer their models, samples and classes.
 
     Args:
         plan: what to read; a path alone stands for a folder or file with the default options.
-        progress: called with the number of files that have been read, and the number of all files.
+        progress: called with ``(files read, total files)``.
 
     Raises:
-        DataError: a file is missing or damaged, or the files do not fit each other.
+        DataError: a file is missing or damaged, or the files are inconsistent.
     """
     if isinstance(plan, Path):
         plan = OutputsPlan((plan,))
@@ -363,7 +354,7 @@ def open_outputs(plan: OutputsPlan | Path, progress: ReadProgress = _unwatched) 
             # The first rows are enough only if all files have the same samples in the same order.
             if unread == {0}:
                 return begun
-            # A file with only labels can lack samples, but this shows only if all rows are read.
+            # A label-only file can lack samples, which shows only when all rows are read.
             are_alike = all(indices is None for indices in begun.sample_axis.indices)
             if len(unread) == 1 and are_alike and not begun.labels_only:
                 return replace(begun, unread=unread.pop())
@@ -374,9 +365,8 @@ def _opened(plan: OutputsPlan, progress: ReadProgress) -> tuple[StoredOutputs, s
     """Read the files of ``plan``, or only their first rows if the user needs no more.
 
     Returns:
-        The outputs; and how many rows at the end of the tables were not read.  This is a set,
-        because the tables can differ: {0, 50} if some were read completely, and others have 50 rows
-        left.
+        ``(outputs, unread)``.  ``unread`` is the set of the tables' unread row counts: {0, 50} if
+        some were read completely, and others have 50 rows left.
     """
     given = files_in(plan.paths, plan.true, plan.tables, progress)
     models, layouts = read_models(given, plan.tables)
@@ -398,10 +388,10 @@ def aligned(
     given: GivenFiles | None = None,
     layouts: tuple[str, ...] = (),
 ) -> StoredOutputs:
-    """Bring the classes and samples of all models into one order.
+    """Align the classes and samples of all models in one common order.
 
-    ``given`` is None if there are no files.  ``layouts`` has short descriptions of how the tables
-    are arranged, such as ``a column for each model``.
+    ``given`` is None if there are no files.  ``layouts`` contains descriptions such as
+    ``a column for each model``.
 
     Raises:
         DataError: the models have different samples or classes.

@@ -1,4 +1,4 @@
-"""Save rounded outputs of networks, and list the outputs that come with PoQI."""
+"""Save network outputs rounded to float16; list the outputs shipped with PoQI."""
 
 import io
 import json
@@ -22,20 +22,20 @@ from poqi_runner.models_and_labels.true_labels import TrueLabels
 from poqi_runner.table_layouts.layout import ModelOutputs
 
 SHIPPED = ("cifar10", "fashion_mnist")
-"""Names of the data sets for which outputs of networks come with PoQI."""
+"""Names of the data sets for which PoQI ships network outputs."""
 
 
 def shipped_outputs(name: str) -> Path:
-    """Return the file with the outputs of networks that comes with PoQI for a data set."""
+    """Return the path of the network outputs that PoQI ships for a data set."""
     return Path(str(files("poqi_runner"))) / "data" / f"{name}.npz"
 
 
 def open_shipped(plan: OutputsPlan) -> tuple[StoredOutputs, TrueLabels] | None:
-    """Open outputs that come with PoQI, and their true labels, faster than files of a user.
+    """Open shipped outputs and their true labels by a fast path that skips layout inference.
 
     Returns:
-        The outputs and the labels; None if the plan has options that say how to read the file, so
-        that it must be opened like a file of a user.
+        ``(outputs, labels)``, or None if ``plan`` has reading options, which require the general
+        path.
     """
     plain = OutputsPlan(plan.paths, plan.wanted, plan.unwanted)
     if plan != plain._replace(tables=TableOptions(nrows=plan.tables.nrows)):
@@ -69,7 +69,7 @@ class OutputsFile:
 
 
 def rounded(probabilities: NDArray[np.float64]) -> NDArray[np.float16]:
-    """Round probabilities to float16; the highest one in each row stays higher than all others."""
+    """Round probabilities to float16, keeping the maximum of each row strictly above the rest."""
     values = probabilities.astype(np.float16)
     rows = np.arange(len(values))
     greatest = probabilities.argmax(axis=1)

@@ -1,4 +1,4 @@
-"""Recognize files that are parts of one table or model, such as ``a_part1.csv``, and join them."""
+"""Detect and join files that are parts of one table or model, such as ``a_part1.csv``."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -25,14 +25,12 @@ from poqi_runner.table_layouts.sample_names import possible_sample_names
 _PART = re.compile(
     r"[-_. ]*(part|shard|chunk|fold|batch|rank|split)?[-_. ]*\d+([-_]of[-_]\d+)?", re.I
 )
-"""Pattern for the end of a file's name if the file has only some of the samples, such as ``_part2``
-or ``-1-of-4``."""
+"""Pattern for the shard marker in a file name, such as ``_part2`` or ``-1-of-4``."""
 
 
 _MANY_FILES = 10
-"""If a folder has at least this many files, they count as parts of one table, whatever their names
-are.  If it has fewer files, their names must differ only in numbers, as in ``part-0`` and
-``part-1``."""
+"""File count at or above which a folder is one partitioned table, whatever the file names.  With
+fewer files, the names must differ only in numbers, as in ``part-0`` and ``part-1``."""
 
 
 def check_parts(folder: Path, files: Sequence[Path]) -> None:
@@ -57,10 +55,10 @@ def join_tables(
 ) -> list[ModelOutputs]:
     """Return the models in the tables of one file or folder.
 
-    If the tables have different samples, they are parts of the same models, and are joined.  If the
-    sheets of a workbook have the same samples, each sheet is a model.
+    Tables with different samples are parts of the same models, and are concatenated.  Workbook
+    sheets with the same samples are separate models.
 
-    ``outputs`` has the models in each table, by the ``id`` of the table.
+    ``outputs`` maps the ``id`` of each table to its models.
     """
     parts = [outputs[id(table)] for table in tables]
     if len(parts) < 2:
@@ -75,10 +73,10 @@ def join_tables(
 
 
 def join_parts(parts: Sequence[ModelOutputs], names: Sequence[str] = ()) -> ModelOutputs:
-    """Join parts of the outputs of a model, one below the other.
+    """Concatenate parts of a model's outputs along the sample axis.
 
-    ``names`` has the names of the files of the parts.  If each part has a single sample, the name
-    of its file becomes the name of the sample.
+    ``names`` contains the file name of each part.  If each part is a single sample, these become
+    the sample names.
     """
     classes = tuple(dict.fromkeys(name for part in parts for name in part.classes))
     values: list[AnyArray] = []
@@ -106,16 +104,16 @@ def join_parts(parts: Sequence[ModelOutputs], names: Sequence[str] = ()) -> Mode
 
 
 def join_files(models: list[ModelOutputs], models_in: str | None) -> list[ModelOutputs]:
-    """Join the outputs in several files if each file has only a part of a model.
+    """Join the files that each contain only part of a model.
 
     A part can be some of the samples, a single sample, or a single class.  Files with a whole model
     stay as they are.
 
-    ``models_in`` is ``folder`` if the user says that all files belong to one model, and None if the
-    user says nothing.  With any other text, nothing is joined.
+    ``models_in`` is the user's option: ``folder`` joins all files into one model, None detects
+    parts automatically, and any other value joins nothing.
 
     Raises:
-        DataError: it is unclear whether each file is a model, or has a single sample.
+        DataError: it is unclear whether each file is a model or a single sample.
     """
     if len(models) < 2 or models_in not in (None, "folder"):
         return models
@@ -143,9 +141,9 @@ def join_files(models: list[ModelOutputs], models_in: str | None) -> list[ModelO
 
 
 def _are_classes(outputs: Sequence[ModelOutputs]) -> bool:
-    """Return whether each file has the probabilities of one class.
+    """Return whether each file contains the probabilities of one class.
 
-    If so, the numbers in all files together sum up to 1 for each sample.
+    The test is that the files sum to 1 for each sample.
     """
     shapes = {one.values.shape for one in outputs}
     if outputs[0].labels_only or len(shapes) > 1 or next(iter(shapes))[1] > 1:
@@ -154,7 +152,7 @@ def _are_classes(outputs: Sequence[ModelOutputs]) -> bool:
 
 
 def _are_parts(models: Sequence[ModelOutputs]) -> bool:
-    """Return whether the files have one model's answers to different samples."""
+    """Return whether the files contain one model's answers to different samples."""
     if len({one.classes for one in models}) > 1 or answer_same_samples(models):
         return False
     names = [possible_sample_names(one)[:1] for one in models]
@@ -168,7 +166,7 @@ def _are_parts(models: Sequence[ModelOutputs]) -> bool:
 def answer_same_samples(outputs: Sequence[ModelOutputs]) -> bool:
     """Return whether several outputs are the answers of different models to the same samples.
 
-    If so, the outputs are similar row by row.  Otherwise they are answers of one model to different
-    samples, which are similar only by chance.
+    The test is that they agree row by row.  One model's answers to different samples agree only by
+    chance.
     """
     return agreement_of_models([one.scores for one in outputs]) > SIGNIFICANT

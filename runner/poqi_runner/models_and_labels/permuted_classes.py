@@ -1,4 +1,4 @@
-"""Warn of models that seem to have the classes or samples in another order than the other models.
+"""Warn of models whose classes or samples seem permuted relative to the others.
 
 The answers of such a model match the true labels, or those of the other models, only by chance.
 """
@@ -16,24 +16,24 @@ _COMPARED = 2000
 """Number of samples, spread over a data set, for which the answers of models are compared."""
 
 _LEAST_MIX_UPS = 5
-"""How often a network must take one class for another before the two count as exchanged."""
+"""Minimum number of confusions between two classes before they count as swapped."""
 
 _GAIN = 0.01
-"""Smallest gain in accuracy for which there is a warning that a network has its classes in a wrong
-order.  The gain is what the network would win in the right order; 0.01 means 1 % of the samples."""
+"""Minimum gain in accuracy, from reordering a network's classes, that triggers a warning.  The
+value 0.01 means one percentage point."""
 
 _LEAST_SAMPLES = 20
-"""Least number of samples for a warning that a model agrees with the others only by chance."""
+"""Minimum number of samples for a warning that a model agrees with the others only by chance."""
 
 _MANY = 100
-"""Least number of samples with which every useful network is right more often than by chance.  With
-fewer samples, a good network can be wrong by bad luck."""
+"""Sample count at or above which every useful network should beat chance.  With fewer samples, a
+good network can fall short by bad luck."""
 
 
 def compared_samples(samples: int) -> Indices:
     """Return the indices of up to 2,000 samples, spread evenly over the data set.
 
-    The answers of models are compared for these samples.
+    The models' answers are compared on these samples.
     """
     return np.unique(np.linspace(0, samples - 1, _COMPARED).astype(np.int64))
 
@@ -41,9 +41,9 @@ def compared_samples(samples: int) -> Indices:
 def warnings_about_accuracy(
     names: Sequence[str], answers: NDArray[np.int64], true: NDArray[np.int64], classes: int
 ) -> tuple[str, ...]:
-    """Warn of networks that are right only by chance, or whose classes seem to be exchanged.
+    """Return warnings for networks that are no better than chance, or seem to swap classes.
 
-    ``answers`` has the classes that the networks give; shape (networks, samples).
+    ``answers`` contains the predicted classes; shape (networks, samples).
     """
     expected, deviation = len(true) / classes, np.sqrt(len(true) * (classes - 1)) / classes
     # With few samples, a good network can be wrong by bad luck.
@@ -65,13 +65,13 @@ def warnings_about_accuracy(
 def _exchanged(
     given: NDArray[np.int64], true: NDArray[np.int64], classes: int
 ) -> tuple[list[tuple[int, int]], int]:
-    """Find classes of a network that seem to mean another label.
+    """Find output classes of a network that consistently correspond to a different true label.
 
-    For example, a network can always answer 3 if the true label is 5.
+    For example, a network may answer 3 whenever the true label is 5.
 
     Returns:
-        Pairs of a class and the label that it seems to mean; and the number of samples that become
-        right if these classes are exchanged.
+        ``(pairs, gain)``: the ``(output class, true label)`` pairs, and the number of correct
+        samples that relabelling would gain.
     """
     pairs, counts = np.unique(given * classes + true, return_counts=True)
     column, label = np.divmod(pairs, classes)
@@ -79,8 +79,8 @@ def _exchanged(
     most_of_class, most_of_label = np.zeros((2, classes), dtype=np.int64)
     np.maximum.at(most_of_class, column, counts)
     np.maximum.at(most_of_label, label, counts)
-    # Most samples of the class have this label, most samples with the label get this class, and
-    # the class is rarely right.
+    # Select cells of the confusion matrix that are the maximum of both their row and their column,
+    # and more than twice the diagonal entries of both.
     together = (counts == most_of_class[column]) & (counts == most_of_label[label])
     few = counts > 2 * np.maximum(right[column], right[label])
     chosen = together & few & (counts >= _LEAST_MIX_UPS)
@@ -90,7 +90,7 @@ def _exchanged(
 
 
 def warnings_about_agreement(models: Sequence[ModelOutputs], answers: Indices) -> tuple[str, ...]:
-    """Warn of models that agree with the others no more often than by chance.
+    """Return warnings for models that agree with the others no more often than by chance.
 
     Args:
         models: at least three models.

@@ -1,8 +1,7 @@
-"""Find the true labels: the column that has them, and the sample and class that each belongs to.
+"""Find the true labels: their column, and each label's sample and class.
 
-It can be unclear which column has the labels, which row belongs to which sample, and which class a
-label means.  Then PoQI tries all possibilities, and takes the one with which the models are right
-most often.
+The label column, the sample of each row and the class of each label can all be ambiguous.  PoQI
+tries every combination, and picks the one under which the models are most accurate.
 """
 
 import re
@@ -53,8 +52,8 @@ class TrueLabels(NamedTuple):
     Attributes:
         values: the number of the true class of each sample; int64, shape (samples,).
         column: the name of the column with the labels.
-        never_predicted: true labels that no model ever gives.  They are numbered after the classes
-            of the models: with 3 classes, the first of these labels has the number 3.
+        never_predicted: true labels that no model ever gives.  They are numbered after the models'
+            classes: with 3 classes, the first gets the number 3.
     """
 
     path: Path
@@ -68,9 +67,9 @@ class TrueLabels(NamedTuple):
 
 
 class _Interpretation(NamedTuple):
-    """One way to understand a table with true labels.
+    """One way to interpret a table of true labels.
 
-    For the user, the attributes are joined to a text such as ``label by id, counted from 1``.
+    Messages join the attributes into a phrase such as ``label by id, counted from 1``.
 
     Attributes:
         column: the column with the labels.
@@ -86,19 +85,19 @@ class _Interpretation(NamedTuple):
 
 
 _BY_ALPHABET = ", classes in the order of the alphabet"
-"""Words for the user if PoQI guesses that the first label in the alphabet is class 0, the second is
-class 1, and so on."""
+"""Phrase in messages for the guess that classes are numbered in the alphabetical order of the
+labels."""
 
 _BY_ROW = " in the order of the rows"
-"""Words for the user if PoQI guesses that the true labels have the order of the samples."""
+"""Phrase in messages for the guess that the true labels are in sample order."""
 
 
 def load_labels(path: Path, outputs: StoredOutputs | None = None) -> TrueLabels:
-    """Read the true labels in a file: numbers, names of classes, or one-hot vectors.
+    """Read the true labels in a file: numbers, class names, or one-hot vectors.
 
     If the file has several arrays or columns, one must have a name such as ``labels``.  The labels
-    get the same order of samples and classes as ``outputs``.  If ``outputs`` is None, they keep
-    the order of the file.
+    are aligned with the samples and classes of ``outputs``, or keep the file's order if ``outputs``
+    is None.
 
     Raises:
         DataError: the file is missing or damaged, or its labels do not fit the outputs.
@@ -118,7 +117,7 @@ def load_labels(path: Path, outputs: StoredOutputs | None = None) -> TrueLabels:
 
 
 def labels_in_outputs(outputs: StoredOutputs) -> TrueLabels | None:
-    """Return the true labels from the files of the outputs; None if there are none.
+    """Return the true labels from ``outputs.truth`` or a column beside the outputs, or None.
 
     Raises:
         DataError: files have different true labels.
@@ -141,10 +140,10 @@ def labels_in_outputs(outputs: StoredOutputs) -> TrueLabels | None:
 
 
 def _column_beside_answers(outputs: StoredOutputs, columns: Collection[str]) -> str | None:
-    """Find the column with the true labels in files in which models answer with labels.
+    """Find which of ``columns`` contains the true labels, in files of label-only models.
 
-    Its labels must be among the classes of the models.  And it must have a name such as ``truth``,
-    or be the same in the files of all models.  The column is one of ``columns``.
+    The column's values must overlap with the models' classes.  It must also have a name such as
+    ``truth``, or be identical in all files.
 
     Returns:
         The name of the column; None if there is no such column.
@@ -168,10 +167,10 @@ def _column_beside_answers(outputs: StoredOutputs, columns: Collection[str]) -> 
 
 
 def _labels_in_column(name: str, outputs: StoredOutputs, *, is_doubtful: bool) -> TrueLabels | None:
-    """Read the true labels in a column of the files with outputs.
+    """Read the true labels from column ``name`` of the output files.
 
-    ``is_doubtful`` is True if the column can have something else, such as the answers of the
-    models.  In this case the result is None if the column does not seem to have the true labels.
+    ``is_doubtful`` is True if the column could be something else, such as the models' answers.  A
+    doubtful column that does not look like true labels gives None.
 
     Raises:
         DataError: files have different true labels, or a label does not match any class.
@@ -210,7 +209,7 @@ def labels_in_folder(
 ) -> TrueLabels | None:
     """Return the true labels from a file such as ``labels.csv`` beside the outputs.
 
-    The result is None if the folder of ``outputs_path`` does not have such a file.
+    The result is None if the folder of ``outputs_path`` contains no such file.
     """
     for path in sorted(outputs_path.absolute().parent.iterdir()):
         if is_labels(path) and path.is_file():
@@ -227,8 +226,8 @@ def _labels_in(table: Table, outputs: StoredOutputs, column: str | None) -> True
     ``column`` is the column with the labels if the user names it.
 
     Raises:
-        DataError: no column can have the true labels, the labels do not match the samples or
-            classes of the outputs, or it is unclear how to read the table.
+        DataError: no column can contain the true labels, the labels do not match the samples or
+            classes of the outputs, or the table is ambiguous.
     """
     candidates = _candidates(table, column)
     if not candidates:
@@ -262,14 +261,14 @@ def _labels_in(table: Table, outputs: StoredOutputs, column: str | None) -> True
 def _orders(table: Table, outputs: StoredOutputs) -> Iterator[tuple[str, LabelNumbers]]:
     """Yield each possible way to match the rows of a table to the samples.
 
-    Rows are matched by the names of the samples, or by their order.
+    Rows are matched by the sample names, or by their order.
 
     Yields:
-        A description for the user, such as ``by id``, and the index of the row for each sample.
+        ``(description, rows)``: a phrase such as ``by id``, and the row index of each sample.
 
     Raises:
-        DataError: the table has no names of samples, and the files of the outputs have the samples
-            in different orders.
+        DataError: the table has no sample names, and the output files order their samples
+            differently.
     """
     ours, counted = list(outputs.sample_axis.names), False
     for one in table.columns:
@@ -338,10 +337,10 @@ def _unknown_order_error(table: Table, outputs: StoredOutputs) -> DataError:
 
 
 def _candidates(table: Table, column: str | None) -> dict[str, AnyArray]:
-    """Return the columns that can have the true labels, by name, with their cells as text.
+    """Return the columns that could contain the true labels, as name -> text cells.
 
-    If a table has one-hot columns, such as ``cat`` and ``dog`` with 0 and 1, the result is a single
-    column with the labels ``cat`` and ``dog``.
+    One-hot columns, such as ``cat`` and ``dog`` with 0 and 1, are decoded into a single column of
+    labels.
 
     ``column`` is the column with the labels if the user names it.
     """
@@ -371,11 +370,11 @@ def _candidates(table: Table, column: str | None) -> dict[str, AnyArray]:
 
 def _labels_never_predicted(cells: AnyArray, outputs: StoredOutputs) -> tuple[str, ...]:
     if not outputs.labels_only:
-        return ()  # Models that give a number for each class know all labels.
+        return ()  # With class scores, every true label must be a known class.
     known = {name.casefold() for name in outputs.label_names}
     labels = sorted({*cells.tolist()})
     new = tuple(label for label in labels if label.casefold() not in known)
-    # Labels such as 0 and 1 can be numbers of the classes.
+    # If no label is known, they are probably class indices such as 0 and 1.
     are_numbers = len(new) == len(labels) and not outputs.plan.tables.free_texts
     return () if are_numbers else new
 
@@ -383,10 +382,10 @@ def _labels_never_predicted(cells: AnyArray, outputs: StoredOutputs) -> tuple[st
 def _meanings(cells: AnyArray, outputs: StoredOutputs) -> Iterator[tuple[str, LabelNumbers]]:
     """Yield each possible way to convert true labels to classes.
 
-    For example, labels from 1 to 10 are the classes from 0 to 9.
+    For example, labels from 1 to 10 can mean the classes from 0 to 9.
 
     Yields:
-        A description for the user, such as ``counted from 1``, and the class of each row.
+        ``(description, classes)``: a phrase such as ``counted from 1``, and the class of each row.
     """
     classes, count = outputs.class_axis.names, outputs.classes
     distinct, indices = np.unique(cells, return_inverse=True)
@@ -446,14 +445,13 @@ def _unknown_label_error(path: Path, cells: AnyArray, outputs: StoredOutputs) ->
 def _best(
     found: dict[_Interpretation, LabelNumbers], table: Table, outputs: StoredOutputs
 ) -> _Interpretation:
-    """Choose the best of several ways to understand a table with true labels.
+    """Choose the interpretation of the true labels under which the models are most accurate.
 
-    The labels from each way are compared with the answers of the models.  The best way is the one
-    with by far the highest accuracy.
+    The winner must lead by a clear margin.
 
     Raises:
-        DataError: several ways have almost the same accuracy, or all ways are guesses with an
-            accuracy no better than chance.
+        DataError: the best interpretations are nearly tied, or all are guesses that do no better
+            than chance.
     """
     interpretations = [*found]
     is_open = len({labels.tobytes() for labels in found.values()}) > 1
