@@ -1,1 +1,1 @@
-"""Simulate the protocol on a test set for ``poqi evaluate``; some of the nodes can lie."""
+"""Simulate the protocol on a test set for ``poqi evaluate``, with optional liars."""

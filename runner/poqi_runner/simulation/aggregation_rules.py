@@ -1,13 +1,13 @@
-"""Simple rules to combine the outputs of nodes, such as a majority vote, to compare with PoQI.
+"""Aggregation rules compared with PoQI, and labels that liars can force on a vote or average.
 
-The paper compares its protocol with a weighted average and a majority vote.  Two medians and the
-trimmed mean limit what a few lying nodes can do.  All rules work on the outputs that one node has
-received, an array of shape (nodes, samples, classes).
+The paper compares its protocol with a weighted average and a majority vote.  The coordinate-wise
+median, the geometric median and the trimmed mean limit what a few lying nodes can do.  All rules
+work on the outputs that one node has received, an array of shape (nodes, samples, classes).
 
 A lying node can send different outputs to each receiver, so honest nodes can get different labels.
 :func:`possible_majority_winners` and :func:`possible_average_winners` find all labels that liars
-can force on an honest node.  Both functions let all liars fully support a class.  If the class does
-not win in this case, liars cannot make it win at all.
+can force on an honest node.  Both test each class in its best case, in which all liars fully
+support it.
 """
 
 from collections.abc import Sequence
@@ -28,10 +28,10 @@ def received(
     faulty: Sequence[int],
     receiver: int,
 ) -> NDArray[np.float64]:
-    """Return the outputs of all nodes as one honest node receives them.
+    """Return the outputs of all nodes as the honest node ``receiver`` sees them.
 
-    ``vectors`` has the outputs of the nodes' own networks; shape (nodes, samples, classes).
-    ``faulty_outputs`` has the outputs that faulty nodes send instead; shape (faulty nodes,
+    ``vectors`` contains the outputs of the nodes' own networks; shape (nodes, samples, classes).
+    ``faulty_outputs`` contains the outputs that faulty nodes send instead; shape (faulty nodes,
     receivers, samples, classes).
 
     Returns:
@@ -59,7 +59,8 @@ def label_of_greatest(
 
 
 WEIGHTS = "each node's own accuracy on these samples, by the outputs in its file"
-"""Words with which reports explain the weights of the nodes in a weighted average."""
+"""Description of the weighted average's weights, for reports.  The weights are computed in
+:func:`~poqi_runner.simulation.evaluation.evaluate`."""
 
 
 def weighted_average(
@@ -92,26 +93,25 @@ def majority_vote(vectors: NDArray[np.float64]) -> NDArray[np.int64]:
 
 
 _SMOOTHED = (1e-2, 1e-4, 1e-7)
-"""Lower limits for distances in the search for a geometric median.  The search runs once with each
-limit, and begins where the previous run ended."""
+"""Successive lower bounds on distances in the smoothed Weiszfeld iteration for the geometric
+median.  Each pass starts from the result of the previous one."""
 
 _TOLERANCE = 1e-7
-"""Length of a step, relative to the outputs, at which the search for a geometric median ends."""
+"""Step size, relative to the outputs, at which the iteration for a geometric median has
+converged."""
 
 _TIE = 1e-5
-"""Relative difference up to which the numbers for two classes in a geometric median count as equal.
-The search for the median is no more precise than this."""
+"""Relative difference up to which two classes of a geometric median are tied, because the iteration
+is no more precise than this."""
 
 _MOST_STEPS = 500
 
 _STEPS = 4
-"""Number of steps that the search for geometric medians takes before it checks again which samples
-need no further steps."""
+"""Number of iterations for the geometric median between convergence checks."""
 
 
 _FEW = 8
-"""Largest number of nodes whose outputs are sorted faster by swapping whole arrays than by
-``np.sort``."""
+"""Maximum number of nodes for which a bubble sort of whole arrays beats ``np.sort``."""
 
 
 def _sorted_by_output(vectors: NDArray[np.float64]) -> Sequence[NDArray[np.float64]]:
@@ -129,10 +129,7 @@ def _sorted_by_output(vectors: NDArray[np.float64]) -> Sequence[NDArray[np.float
 
 
 def _without_extremes(ordered: Sequence[NDArray[np.float64]], trimmed: int) -> NDArray[np.float64]:
-    """Return the mean of sorted outputs without the lowest and the highest ones.
-
-    ``trimmed`` is the number of outputs to leave out at each end.
-    """
+    """Return the trimmed mean of sorted outputs, dropping ``trimmed`` of them at each end."""
     left = ordered[trimmed : len(ordered) - trimmed]
     return left[0] if len(left) == 1 else np.asarray(sum(left[1:], left[0]) / len(left))
 
@@ -145,10 +142,10 @@ def _middle(ordered: Sequence[NDArray[np.float64]]) -> NDArray[np.float64]:
 def _labels_of_geometric_medians(
     vectors: NDArray[np.float64], middle: NDArray[np.float64]
 ) -> NDArray[np.int64]:
-    """Return for each sample the best class of the geometric median.
+    """Return the argmax class of the geometric median for each sample.
 
-    The median is computed only for samples on which the nodes disagree.  If all nodes have the same
-    best class, it is also the best class of the median, which is an average of the outputs.
+    The median is computed only where the nodes disagree.  It is a convex combination of their
+    outputs, so a class that wins at every node also wins in the median.
     """
     labels = argmax_labels(vectors[0])
     greatest = np.take_along_axis(vectors, labels[np.newaxis, :, np.newaxis], axis=2)
@@ -165,33 +162,32 @@ def geometric_medians(
 ) -> NDArray[np.float64]:
     """Return the geometric median of the nodes' outputs for each sample; shape (samples, classes).
 
-    The geometric median is the vector with the least sum of distances to the outputs of all nodes.
-    Weiszfeld's iteration finds it; distances have a lower limit, as in Pillutla, Kakade, Harchaoui,
-    "Robust aggregation for federated learning", IEEE Transactions on Signal Processing 70, 2022,
-    algorithm 2.  Why liars have little influence on it: Minsker, "Geometric median and robust
-    estimation in Banach spaces", Bernoulli 21(4), 2015.
+    The geometric median is the vector that minimizes the sum of distances to the outputs of all
+    nodes.  Weiszfeld's iteration finds it; distances are bounded below, as in Pillutla, Kakade,
+    Harchaoui, "Robust aggregation for federated learning", IEEE Transactions on Signal Processing
+    70, 2022, algorithm 2.  Why liars have little influence on it: Minsker, "Geometric median and
+    robust estimation in Banach spaces", Bernoulli 21(4), 2015.
 
     Args:
         vectors: shape (nodes, samples, classes).
-        middle: the median of each class over all nodes, at which the search begins; shape (samples,
-            classes).
+        middle: the coordinate-wise median, at which the iteration starts; shape (samples, classes).
     """
-    # The median over the nodes, as a liar can send huge numbers.
+    # Take the median over the nodes, because a liar can send huge numbers.
     scale = np.median(np.maximum(vectors.max(axis=2), -vectors.min(axis=2)), axis=0)
     scale[scale == 0] = 1.0
-    # The median is an average of the outputs, so the search needs only their inner products, and
-    # takes no longer with more classes.
+    # The median is a convex combination of the outputs, so the iteration needs only their inner
+    # products, and its cost is independent of the number of classes.
     rows = (vectors - middle).swapaxes(0, 1)
     inner = rows @ rows.swapaxes(1, 2) / np.square(scale)[:, None, None]
     return np.asarray((_weights_in_medians(inner)[:, None] @ rows)[:, 0] + middle)
 
 
 def _weights_in_medians(inner: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Return the weights with which the nodes' outputs add up to the geometric median of a sample.
+    """Return the weights that combine the nodes' outputs into each sample's geometric median.
 
     Args:
-        inner: the inner products of the nodes' outputs, after subtracting the point at which the
-            search begins; shape (samples, nodes, nodes).
+        inner: the Gram matrices of the nodes' outputs, centred on the starting point; shape
+            (samples, nodes, nodes).
 
     Returns:
         Shape (samples, nodes).
@@ -199,7 +195,7 @@ def _weights_in_medians(inner: NDArray[np.float64]) -> NDArray[np.float64]:
     inner = np.ascontiguousarray(inner.transpose(1, 2, 0))
     squares = np.einsum("nns->ns", inner)
     distances, weights = np.sqrt(squares), np.empty_like(squares)
-    # Close to an output the steps get tiny, so the first searches keep a larger distance.
+    # Steps get tiny near an output, so the first passes use a larger bound on distances.
     for least in _SMOOTHED:
         moving = np.arange(squares.shape[1])
         for _ in range(0, _MOST_STEPS, _STEPS):
@@ -222,7 +218,7 @@ def _weights_in_medians(inner: NDArray[np.float64]) -> NDArray[np.float64]:
 def aggregated(
     vectors: NDArray[np.float64], weights: NDArray[np.float64], faults: int
 ) -> NDArray[np.int64]:
-    """Compute the labels of all samples by five rules.
+    """Compute the label of every sample under each of the five aggregation rules.
 
     The median and the trimmed mean are taken for each class separately.  Source: Yin, Chen,
     Ramchandran, Bartlett, "Byzantine-robust distributed learning: towards optimal statistical
@@ -256,8 +252,8 @@ def possible_majority_winners(
 ) -> NDArray[np.bool_]:
     """Find the classes that can win a majority vote if the faulty nodes choose their votes.
 
-    On a tie, the lowest class wins.  ``vectors`` has the nodes' outputs, shape (nodes, samples,
-    classes).
+    On a tie, the lowest class wins.  ``vectors`` contains the nodes' outputs, shape
+    (nodes, samples, classes).
 
     Returns:
         True for each class that can win; shape (samples, classes).
@@ -276,10 +272,11 @@ def possible_average_winners(
 ) -> NDArray[np.bool_]:
     """Find the classes that can win a weighted average if the faulty nodes choose their outputs.
 
-    On a tie, the lowest class wins.  Faulty nodes can send any probabilities, but no other numbers.
-    With other numbers, a single faulty node could make every class win.
+    On a tie, the lowest class wins.  Faulty nodes are restricted to probability vectors; otherwise
+    a single one could make any class win.
 
-    ``vectors`` has the nodes' outputs, shape (nodes, samples, classes).  No weight may be negative.
+    ``vectors`` contains the nodes' outputs, shape (nodes, samples, classes).  No weight may be
+    negative.
 
     Returns:
         True for each class that can win; shape (samples, classes).
@@ -296,6 +293,6 @@ def _can_win(scores: NDArray[np.int64] | NDArray[np.float64], more: float) -> ND
     raised = scores + more
     least = np.maximum(raised, scores.max(axis=1, keepdims=True)) * (1 - ROUNDING)
     attained = np.asarray(raised >= least)
-    # A class must have more than all lower classes, as these win a tie.
+    # A class must strictly beat all lower-numbered classes, because these win ties.
     attained[:, 1:] &= np.maximum.accumulate(scores, axis=1)[:, :-1] < least[:, 1:]
     return attained

@@ -1,19 +1,18 @@
-"""How lying nodes deceive others in a simulation: what they know, and what they send to whom.
+"""Attacks in a simulation: what liars know, and what they send to whom.
 
-To add an attack, write a subclass of :class:`Attack` and enter it in :data:`ATTACKS`.
+To add an attack, write a subclass of :class:`Attack` and register it in :data:`ATTACKS`.
 
 Every node runs a neural network, and the nodes vote on the label of each sample.  Before they
 exchange messages about a sample, the attack chooses an output for each faulty node and each
 receiver.  The faulty node pretends to this receiver that its network gave this output.  Otherwise
 it acts like an honest node: it proposes the label, and accepts or rejects the proposals of others.
 
-So a faulty node can tell two honest nodes different labels, and the honest nodes can count
-different votes.  This is a Byzantine fault, but Byzantine nodes could do worse.  For example, they
-could send one receiver a vote against a proposal and then a vote for it.  Only ``poqi check`` tries
-such contradictions.
+So a faulty node can equivocate, and honest nodes can count different votes.  This is a Byzantine
+fault, but Byzantine nodes could do worse.  For example, they could send one receiver a vote against
+a proposal and then a vote for it.  Only ``poqi check`` tries such contradictions.
 
-A faulty node runs the protocol's own code, :mod:`poqi_core`, once for each receiver.  The messages
-of each run go only to the receiver of this run.
+A faulty node runs one copy of the protocol's own code, :mod:`poqi_core`, for each receiver.  Each
+copy sends only to its receiver.
 """
 
 from collections import Counter
@@ -37,7 +36,7 @@ class AttackView(NamedTuple):
     vectors: NDArray[np.float64]
     """Softmax outputs of the nodes' own networks; shape (nodes, classes)."""
     labels: Sequence[Label]
-    """Label with the highest output of each node; -1 if all its outputs are equal."""
+    """Argmax label of each node; -1 if all its outputs are equal."""
     rewards: tuple[Fraction, ...]
     """Reward of every node, as the first honest node counts it.  Nodes earn rewards with proposals
     that the others accept."""
@@ -45,17 +44,16 @@ class AttackView(NamedTuple):
 
 @dataclass(frozen=True)
 class Attack:
-    """Base class of attacks.  Here faulty nodes send the true outputs of their own networks.
+    """Base class of attacks; by default, faulty nodes send their networks' real outputs.
 
-    In subclasses, faulty nodes send lies instead.
+    Subclasses override :meth:`show` to lie.
 
     Attributes:
         faulty: the faulty nodes, in ascending order.
         seed: the seed of all random choices.
-        amplitude: the sum of the numbers that a lying node sends for a sample.  If it is 1, the
-            numbers look like probabilities.  A larger sum gives the node more weight in an average,
-            because the paper does not check the sum.  It has no effect on majority votes and on the
-            protocol, which use only labels.
+        amplitude: the sum of each output vector that a liar sends; 1 looks like probabilities.  A
+            larger sum gives the liar more weight in an average, because the paper does not check
+            it.  Majority votes and the protocol use only labels, and are unaffected.
     """
 
     faulty: tuple[int, ...]
@@ -63,7 +61,7 @@ class Attack:
     amplitude: float = 1.0
 
     deceives: ClassVar[bool] = False
-    """True if faulty nodes can send other outputs than those of their own networks."""
+    """True if faulty nodes can send outputs that differ from their networks' real ones."""
     depends_on_rewards: ClassVar[bool] = False
     """True if the outputs that faulty nodes send depend on the rewards of the nodes."""
 
@@ -91,7 +89,7 @@ NOBODY = Attack(())
 class RandomOutputs(Attack):
     """Attack in which faulty nodes send random outputs: a new one for each sample and receiver.
 
-    All vectors of probabilities are equally likely.
+    The outputs are drawn uniformly from the probability simplex.
     """
 
     deceives = True
@@ -138,8 +136,7 @@ class _VoteAwareAttack(Attack):
     def _honest_labels(self, view: AttackView) -> HonestLabels:
         """Find the two most frequent labels among the honest nodes.
 
-        If two labels are equally frequent, the label with the higher sum of probabilities comes
-        first.  If these sums are equal, too, the order is random.
+        Ties are broken by the sum of probabilities, and then at random.
         """
         honest, classes = self._honest(view), view.vectors.shape[1]
         votes = Counter(view.labels[node] for node in honest if view.labels[node] != ABSTAINS)
@@ -154,9 +151,9 @@ class _VoteAwareAttack(Attack):
         return HonestLabels(order[0], order[1], frozenset(votes), votes[order[0]])
 
     def _certain_of(self, view: AttackView, labels: Sequence[Label]) -> NDArray[np.float64]:
-        """Return outputs with which all faulty nodes claim to be certain of a label.
+        """Return one-hot outputs, scaled by the amplitude, for all faulty nodes.
 
-        ``labels`` has the label for each receiver.
+        ``labels`` contains the label for each receiver.
         """
         shown = np.zeros((len(self.faulty), *view.vectors.shape))
         shown[:, range(len(labels)), labels] = self.amplitude
@@ -172,18 +169,18 @@ class Colluding(_VoteAwareAttack):
 
 
 class Equivocating(_VoteAwareAttack):
-    """Attack in which faulty nodes tell different labels to different honest nodes, to divide them.
+    """Attack in which faulty nodes equivocate to split the honest nodes.
 
     If the honest nodes predict different labels, faulty nodes tell each honest node its own label.
     So the supporters of each label may count enough votes to decide it.
 
-    If all honest nodes predict the same label, faulty nodes tell this label to a random half of
-    them, and the second most likely label to the others.  So a proposal may get too few votes to be
-    accepted, and also too few votes to be rejected.
+    If all honest nodes predict the same label, faulty nodes confirm it to a random half of them,
+    and tell the other half the second most likely label.  So a proposal may get too few votes
+    either to be accepted or to be rejected.
     """
 
     def show(self, view: AttackView) -> NDArray[np.float64]:
-        """Return the outputs that faulty nodes send, which divide the honest nodes."""
+        """Return outputs that split the honest nodes."""
         honest = self._honest_labels(view)
         labels = [honest.most_frequent if label == ABSTAINS else label for label in view.labels]
         for node in self.faulty:
@@ -196,18 +193,18 @@ class Equivocating(_VoteAwareAttack):
 
 
 class Experts(_VoteAwareAttack):
-    """Attack in which faulty nodes earn rewards until these are enough to decide a wrong label.
+    """Attack in which faulty nodes build up rewards, and then use them to force a wrong label.
 
     If nodes reject every proposal for a sample, the nodes with the highest rewards decide its label
     later.  The paper calls them experts.  The attack has two phases:
 
-    1.  Faulty nodes tell everybody the most frequent label among the honest nodes.  Their proposals
-       are accepted, so their rewards grow.  An honest node whose proposal is rejected loses half of
-       its reward.
+    1.  Faulty nodes tell everybody the most frequent label among the honest nodes.  Their own
+        proposals are accepted, so their rewards grow.  An honest node whose proposal is rejected
+        loses half of its reward.
     2.  As soon as a faulty node has more than twice the reward of every honest node, the faulty
-       nodes wait for a sample for which no label has more than half of the votes.  For this sample
-       they reject all proposals, and claim a random label that no honest node predicts.  Their
-       rewards decide for this label, and phase 1 begins again.
+        nodes wait for a sample without an absolute majority.  There they reject all proposals, and
+        claim a random label that no honest node predicts.  Their rewards decide for this label, and
+        phase 1 begins again.
     """
 
     depends_on_rewards = True
@@ -234,7 +231,7 @@ ATTACKS: dict[str, type[Attack]] = {
     "equivocating": Equivocating,
     "experts": Experts,
 }
-"""Class of each attack, by its name on the command line."""
+"""Command-line name -> attack class."""
 
 RANDOM_ATTACKS = ("random", "equivocating")
 """Names of the attacks that ``poqi paper tables`` repeats with several seeds."""

@@ -1,8 +1,8 @@
-"""Count for how many samples of a test set PoQI and simpler rules get the right label.
+"""Measure the accuracy of PoQI and simpler rules; compute the weights of the weighted average.
 
-Accuracies are shares of all samples, from 0 to 1.  A sample that a node leaves undecided counts as
-wrong.  The other rules need no protocol: every node computes a label from the outputs that it has
-received.
+Accuracies are fractions of all samples, from 0 to 1.  A sample that a node leaves undecided counts
+as wrong.  The other rules need no protocol: every node computes a label from the outputs that it
+has received.  The weighted average weights each node by its own accuracy on the evaluated samples.
 """
 
 from collections import Counter
@@ -32,7 +32,7 @@ _Value = TypeVar("_Value")
 
 @dataclass(frozen=True)
 class DecidedBy:
-    """Number of samples that were decided in each of the ways in the paper.
+    """Number of samples decided by each of the paper's decision rules.
 
     Attributes:
         consensus: samples for which enough nodes accepted a proposal.
@@ -51,11 +51,7 @@ class DecidedBy:
 
 @dataclass(frozen=True)
 class Scores:
-    """One number for each rule that turns the outputs of all nodes into a label.
-
-    For example, the numbers can be the accuracies of the rules.  The last rule, ``poqi``, is the
-    protocol itself.
-    """
+    """One value, such as an accuracy, for each aggregation rule and for the protocol (``poqi``)."""
 
     weighted_average: float
     majority: float
@@ -69,13 +65,12 @@ class Scores:
 class Accuracy(Scores):
     """Accuracy of the protocol, and of other rules such as a majority vote.
 
-    An accuracy is the share of samples for which every honest node gets the true label.
+    An accuracy is the fraction of samples for which every honest node gets the true label.
 
     Attributes:
-        nodes: how often the network of each node is right.  The weighted average uses these numbers
-            as weights.
-        by_node: how often each honest node gets the true label with each rule; None for a faulty
-            node.
+        nodes: the accuracy of each node's own network.  These are also the weights of the weighted
+            average.
+        by_node: each honest node's accuracy under each rule; None for a faulty node.
     """
 
     nodes: tuple[float, ...]
@@ -84,13 +79,13 @@ class Accuracy(Scores):
 
 @dataclass(frozen=True)
 class Messages:
-    """Number of messages in a run.  A message to several nodes counts once for each of them.
+    """Message counts of a run.  A broadcast counts once per recipient.
 
     Attributes:
         total: the messages of all nodes.
         by_faulty_nodes: the messages of faulty nodes.
-        by_kind: the messages of all nodes, by the name of their class.
-        per_decision: the messages for each decided sample; None if no sample was decided.
+        by_kind: the messages of all nodes, by message class name.
+        per_decision: the mean number of messages per decided sample; None if no sample was decided.
     """
 
     total: int
@@ -107,34 +102,31 @@ class Evaluation:
         sources: the file of each node.
         left_out: the names of files in the same folder that are not used.
         labels: the file of the true labels; None if there are none.
-        columns: for each column of the files, by its name, what it was taken for, such as true
-            labels.
-        layouts: sentences that say where the files have models, samples and classes.
+        columns: column name -> its inferred role, such as true labels.
+        layouts: descriptions of the tables' layouts, such as ``a column for each class``.
         other_files: the names of files in the same folder that have no data, such as ``README.md``.
-        quorum: the number of equal votes that decide a label.
+        quorum: the number of matching votes needed to decide a label.
         accuracy: the accuracies.  Without true labels, the majority vote of all networks counts as
             true.
-        differing: the share of samples for which two honest nodes get different labels, for each
-            way to compute labels, such as a majority vote.
+        differing: for each rule, the fraction of samples for which two honest nodes get different
+            labels.
         histories_identical: True if all honest nodes decided the same labels in the same order.
         disagreements: the number of samples for which two honest nodes decided different labels.
         partly_decided: the number of samples that only some honest nodes decided.
-        decided_by: how many samples the nodes decided by consensus, and how many in other ways.  A
-            sample is undecided unless every honest node decided the same label.
-        decided_by_node: the same numbers for the decisions of each honest node alone; None for a
-            faulty node.
+        decided_by: the number of samples per decision rule, such as consensus.  A sample is
+            undecided unless every honest node decided the same label.
+        decided_by_node: the same counts for each honest node on its own; None for a faulty node.
         agreed: the label of each sample on which all honest nodes agree.
         signed: the label that each node has signed for each sample, or -1 if its outputs are all
             equal; int64, shape (nodes, samples).
-        interventions: the number of samples that the simulation ended, because a node would have
-            waited for ever.
+        interventions: the number of samples that the simulation gave up, because a node would have
+            waited forever.
         rewards: the rewards of all nodes at the end, as the first honest node counts them.
         rewards_identical: True if all honest nodes count the same rewards.
-        rewards_by_node: for each honest node the rewards of all nodes at the end, as this node
-            counts them; None for a faulty node.
-        protocol_seconds: the seconds that the protocol alone took.
-        seconds: the seconds that the whole evaluation took.
-        warnings: sentences about files that may have been read otherwise than the user meant.
+        rewards_by_node: each honest node's final count of all rewards; None for a faulty node.
+        protocol_seconds: the time spent in the protocol alone.
+        seconds: the time of the whole evaluation.
+        warnings: messages about files that may have been misread.
     """
 
     settings: Settings
@@ -185,6 +177,7 @@ def evaluate(
     vectors, samples, faulty = outputs.vectors, outputs.samples, settings.faulty_nodes
     true = majority_vote(vectors) if labels is None else labels.values
     answers = labels_or_abstentions(vectors)
+    # The number of correct answers of each node is its weight in the weighted average.
     right = (answers == true).sum(axis=1).astype(np.float64)
     simulation = simulation_of(vectors, settings)
     honest = [node for node in range(outputs.nodes) if node not in faulty]
@@ -267,7 +260,7 @@ def evaluate(
 def simulation_of(vectors: NDArray[np.float64], settings: Settings) -> Simulation:
     """Create the simulated nodes and their network, before the first sample.
 
-    ``vectors`` has the softmax outputs, shape (nodes, samples, classes).
+    ``vectors`` contains the softmax outputs, shape (nodes, samples, classes).
 
     Raises:
         SettingsError: a setting is not valid, such as a faulty node that does not exist.
@@ -283,12 +276,11 @@ def simulation_of(vectors: NDArray[np.float64], settings: Settings) -> Simulatio
 
 
 def _count_decisions(rules: Sequence[str | None]) -> DecidedBy:
-    """Count how many samples were decided by each rule of the paper.
+    """Count the samples that each of the paper's decision rules decided.
 
     Args:
-        rules: for each sample the value of a
-            :class:`~poqi_core.node.step_outputs.DecisionRule`.  All other texts and None count as
-            undecided.
+        rules: for each sample the value of a :class:`~poqi_core.node.step_outputs.DecisionRule`.
+            Other strings and None count as undecided.
     """
     count = Counter(rules)
     by_votes = DecisionRule.CONSENSUS, DecisionRule.EXPERTS, DecisionRule.MOST_HONEST

@@ -1,4 +1,4 @@
-"""Refuse wrong settings of an evaluation, such as only liars, and warn if too many nodes lie."""
+"""Validate evaluation settings: reject all-faulty runs, warn if too many nodes lie."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -17,12 +17,12 @@ class Settings:
 
     Attributes:
         faulty_nodes: the nodes that lie, in ascending order.
-        assumed_faults: the number of lying nodes for which the protocol is set up, f in the paper.
-            It defines how many votes decide.
+        assumed_faults: the number of liars that the protocol is configured to tolerate, f in the
+            paper.  It determines the quorum.
         readings: the answers to questions that the paper leaves open.
-        profile: the name of the set of answers that ``readings`` is based on, such as ``hardened``.
+        profile: the name of the profile that ``readings`` is based on, such as ``hardened``.
         network: a name in :data:`~poqi_runner.simulation.message_order.NETWORKS`.
-        amplitude: the sum of the numbers that a faulty node sends for a sample.
+        amplitude: the sum of each output vector that a faulty node sends.
         attack: a name in :data:`~poqi_runner.simulation.attacks.ATTACKS`; None if faulty nodes send
             the outputs of their own networks.
     """
@@ -42,7 +42,7 @@ def check_settings(settings: Settings, nodes: int) -> None:
 
     Raises:
         SettingsError: a faulty node does not exist, all nodes are faulty, the amplitude, the seed
-            or the attack is not valid, or the protocol does not work in the network.
+            or the attack is not valid, or the protocol does not support the chosen network.
     """
     faulty = settings.faulty_nodes
     for node in faulty:
@@ -69,7 +69,7 @@ def check_settings(settings: Settings, nodes: int) -> None:
 
 
 def warnings_about_faults(settings: Settings) -> Iterator[str]:
-    """Yield a warning if more nodes lie than the protocol is set up for."""
+    """Yield a warning if more nodes lie than the protocol is configured to tolerate."""
     if len(settings.faulty_nodes) > settings.assumed_faults:
         yield (
             f"{len(settings.faulty_nodes)} nodes lie, but the quorum tolerates only "

@@ -1,4 +1,4 @@
-"""The fields of the JSON report that ``poqi evaluate --json`` writes."""
+"""Fields of the JSON report of ``poqi evaluate --json``."""
 
 from dataclasses import asdict
 
@@ -9,7 +9,7 @@ from poqi_runner.simulation.evaluation import Evaluation
 
 
 def as_json(evaluation: Evaluation) -> dict[str, Json]:
-    """Convert an evaluation to a JSON object, without the labels of the samples."""
+    """Convert an evaluation to a JSON object, omitting the per-sample labels."""
     document: dict[str, Json] = asdict(evaluation)
     settings, labels = evaluation.settings, evaluation.labels
     del (

@@ -1,13 +1,13 @@
-"""Simulate the messages about a sample until the nodes have decided it, or are stuck.
+"""Simulate a sample's messages until it is decided, or give it up if nodes are stuck.
 
-1.  Each node gets the label that its own network gives to the sample, and messages are delivered
-   until none is left.
-2.  Then timers run out, and nodes answer with further messages, as long as a timer has an effect.
-   If nodes count rounds (reading ``agree_on=broadcast``), the messages of a round arrive in the
-   next one, and all nodes are told when a round ends.
-3.  If an honest node has still not decided, it would wait for ever.  So the simulation tells all
-   honest nodes to go on with the next sample (``NextSample``).  A node that has not decided records
-   the sample as undecided.
+1.  Each node receives its own network's prediction for the sample, and messages are delivered until
+    none is left.
+2.  Then timers expire, and nodes answer with further messages, until no timer has an effect.  If
+    nodes count rounds (reading ``agree_on=broadcast``), the messages of a round arrive in the next
+    one, and all nodes are told when a round ends.
+3.  If an honest node has still not decided, it would wait forever.  So the simulation moves all
+    honest nodes on to the next sample (``NextSample``).  A node that has not decided records the
+    sample as undecided.
 
 :mod:`poqi_runner.simulation.message_order` defines the order in which messages arrive.  If a sample
 begins like an earlier one, its result comes from a cache
@@ -53,11 +53,12 @@ class RenumberedStates(NamedTuple):
     subtracted_views: int
     """Amount by which the renumbering has lowered the view numbers in ``states``."""
     keeps_labels: bool
-    """True if labels must not be renumbered, because a node has stored a message with a label."""
+    """True if the current label numbering must be kept, because a node has stored a message with a
+    label."""
     order: tuple[RunningNode, ...]
     """All nodes, beginning with the node that proposes first."""
     key: StateKey
-    """Number of the sample, and the ``id`` of each node's state."""
+    """Cache key: the renumbered sample, followed by the ``id`` of each node's cached state."""
 
 
 class MessageExchange:
@@ -66,13 +67,13 @@ class MessageExchange:
     Attributes:
         config: the settings that all nodes share.
         honest: the honest nodes, with their decisions.
-        sent: the number of messages so far.
-        interventions: the samples that the simulation ended, because a node would have waited for
-            ever.
+        sent: the message counts so far.
+        interventions: the samples that the simulation gave up, because a node would have waited
+            forever.
     """
 
     def __init__(self, config: Config, faulty: Sequence[int], network: SendingOrder) -> None:
-        """Create nodes that wait for sample 0; no message may be in the ``network`` yet."""
+        """Create nodes that wait for sample 0; ``network`` must be empty."""
         self.config = config
         self._network = network
         self._numbers = Renumbering()
@@ -117,7 +118,7 @@ class MessageExchange:
         return self._numbers.view + view if is_common else None
 
     def evidence(self) -> Mapping[int, Label] | None:
-        """Return the label of each node in the evidence for the latest sample.
+        """Return node number -> label, from the evidence for the latest sample.
 
         Return None if an honest node has no evidence, or two honest nodes have different evidence.
         """
@@ -135,8 +136,8 @@ class MessageExchange:
     ) -> None:
         """Let the nodes exchange messages about a sample until they decide it or are stuck.
 
-        ``labels`` has the label that each node's own network gives.  For each faulty node,
-        ``claimed`` has the labels that it tells the others, one label for each receiver.
+        ``labels`` contains each node's own prediction.  ``claimed`` maps each faulty node to the
+        label that it tells each receiver.
         """
         for node in self._faulty:
             self._catch_up(node, sample - self._numbers.sample)
@@ -147,12 +148,12 @@ class MessageExchange:
             pass
 
     def _simulate_views(self, sample: int) -> bool:
-        """Let the nodes work on a sample until they finish it, or begin it again in the next view.
+        """Simulate a sample until the nodes finish it or restart it in the next view.
 
         If an earlier sample began in the same way, its result is taken from the cache.
 
         Returns:
-            True if the sample begins again in the next view.
+            True if the sample restarts in the next view.
         """
         if self._steps.is_full:
             self._clear_caches()
@@ -176,7 +177,7 @@ class MessageExchange:
         return result.begins_again
 
     def _clear_caches(self) -> None:
-        """Clear all caches.  Call this only while no message is on its way."""
+        """Clear all caches.  No message may be in flight."""
         self._steps.clear()
         self._sample_cache.clear()
         self._known_renumberings.clear()
@@ -184,7 +185,7 @@ class MessageExchange:
             node.cached = self._steps.state(node.cached.state)
 
     def _repeat(self, result: CachedSample) -> None:
-        """Let the nodes do the same as for an earlier sample, without simulating each message."""
+        """Replay the cached result of an earlier sample, without simulating each message."""
         self._numbers.end_of_sent_labels = result.end_of_sent_labels
         for nodes, change in result.changes:
             self._steps.apply_change(nodes, change)
@@ -193,9 +194,9 @@ class MessageExchange:
         self.sent.update(result.sent)
 
     def _simulate_messages(self, sample: int) -> CachedSample:
-        """Simulate a sample until neither a message nor a timer has an effect any more.
+        """Deliver messages and fire timers for a sample until nothing has an effect any more.
 
-        The simulation stops earlier if the sample begins again in the next view.
+        The simulation stops early if the sample restarts in the next view.
         """
         recorder = self._recorder = SampleRecorder()
         is_plain = all(map(self._is_waiting, self._all))
@@ -238,7 +239,7 @@ class MessageExchange:
         )
 
     def _renumber(self, sample: int) -> StateKey:
-        """Count samples, views and labels from 0 again, so that the caches find similar samples."""
+        """Renumber samples, views and labels from 0, so that similar samples hit the caches."""
         numbers = self._numbers
         asked = sample - numbers.sample, *[id(node.cached) for node in self._all]
         if asked not in self._known_renumberings:
@@ -254,7 +255,7 @@ class MessageExchange:
         return start.key
 
     def _renumbered_states(self, sample: int) -> RenumberedStates:
-        """Renumber samples and views in the states of all nodes, so that they begin at 0 again."""
+        """Compute all nodes' states with their sample and view numbers shifted down towards 0."""
         config, steps = self.config, self._steps
         states = [node.cached for node in self._all]
         view = max(_next_view(node.cached.state) for node in self.honest)
@@ -263,9 +264,9 @@ class MessageExchange:
         if not has_early:
             samples = sample - sample % config.nodes if config.has_ballots else sample
             views = max(node.cached.state.view for node in self.honest)
-            views -= views % config.nodes  # So the same nodes propose in the same order.
+            views -= views % config.nodes  # A multiple of N keeps the rotation of primaries.
             states = [steps.renumbered(cached, samples, views) for cached in states]
-        # Numbering the labels from the primary's on makes more steps equal.
+        # Numbering the labels from the primary onwards gives more cache hits.
         primary = config.primary(view)
         order = [node for nodes in self._nodes[primary:] + self._nodes[:primary] for node in nodes]
         key = sample - samples, *map(id, states)
@@ -304,10 +305,10 @@ class MessageExchange:
                 )
 
     def _undo_first_step(self, sample: int) -> bool:
-        """Undo the first step of the nodes in a new view, if they have done nothing else in it.
+        """Undo the nodes' first step in a new view, unless they did more; return True if undone.
 
-        Then ``sample`` begins again like a new sample, and its result can come from a cache.
-        Return whether the first step was undone.
+        After the undo, ``sample`` restarts like a new sample, so its result can come from the
+        cache.
         """
         view = self._all[0].cached.state.view
         if view < 0:  # Views are renumbered, and no sample begins in a negative one.
@@ -315,7 +316,7 @@ class MessageExchange:
         waiting = {node: self._steps.waiting_state(node.node, view, sample) for node in self._all}
         sent: SentCounts = Counter()
         ahead: list[InFlight] = []
-        for node in (*self._faulty, *self.honest):  # This is the order in which inputs are given.
+        for node in (*self._faulty, *self.honest):  # Same order as in _simulate_messages.
             begun = self._steps.cached_step(
                 waiting[node], self._steps.input(sample, node.label_index)
             )
@@ -340,11 +341,11 @@ class MessageExchange:
         )
 
     def _trigger(self, node: RunningNode, event: Event) -> bool:
-        """Let an event such as a timeout happen at a node; return whether it had an effect."""
+        """Apply an event such as a timeout to a node; return whether it had an effect."""
         return self._handle(node, self._steps.event(event))
 
     def _handle(self, node: RunningNode, event: Event) -> bool:
-        """Let a message arrive at a node, or a timer run out; return whether this had an effect.
+        """Apply an event to a node, and send its replies; return whether it had an effect.
 
         The event must come from :meth:`StepCache.event`.
         """
@@ -361,7 +362,7 @@ class MessageExchange:
         return True
 
     def _run_out_timers(self, sample: int) -> bool:
-        """Let the next timer run out at all nodes; return whether this had an effect.
+        """Fire the next timer at all nodes; return whether this had an effect.
 
         If nodes count rounds, the round ends instead.
         """
@@ -390,10 +391,9 @@ class MessageExchange:
 def _messages_of(
     node: RunningNode, taken: CachedStep
 ) -> Iterator[tuple[tuple[int, ...], str, Event]]:
-    """Yield the messages that a node really sends in a step: recipients, name and event.
+    """Yield ``(recipients, message class name, event)`` for each message that a step really sends.
 
-    A faulty node has a simulated copy for each receiver, and only this receiver gets the messages
-    of the copy.
+    A faulty node runs one copy per receiver, and each copy's messages reach only that receiver.
     """
     for recipients, kind, event in taken.sent:
         if node.receiver is None:
@@ -403,7 +403,7 @@ def _messages_of(
 
 
 def _is_undecided(state: NodeState, sample: int) -> bool:
-    """Return whether a node has neither decided ``sample`` nor gone on to a later one."""
+    """Return whether a node has neither decided ``sample`` nor moved on to a later one."""
     return state.sample <= sample and not state.decided
 
 

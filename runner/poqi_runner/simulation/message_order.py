@@ -1,4 +1,4 @@
-"""Networks for simulated nodes: messages arrive in the order of sending, or with random delays."""
+"""Simulated networks: delivery in sending order, or with random delays."""
 
 import random
 from collections import deque
@@ -8,7 +8,7 @@ from typing import TypeAlias
 from poqi_core.messages.events import Event
 
 InFlight: TypeAlias = tuple[int, Event]
-"""Message on its way: the number of the recipient, and the event that happens there on arrival."""
+"""Message in flight: ``(recipient, event that its arrival triggers)``."""
 
 
 class SendingOrder:
@@ -19,11 +19,11 @@ class SendingOrder:
     (section III).
 
     Attributes:
-        pending: the messages on their way, in the order of sending.
+        pending: the messages in flight, in the order of sending.
     """
 
     repeats = True
-    """True if the same messages always arrive in the same order, so that results can be cached."""
+    """True if the delivery order is deterministic, so that results can be cached."""
 
     def __init__(self, seed: int = 0) -> None:
         self.pending: deque[InFlight] = deque()
@@ -34,16 +34,16 @@ class SendingOrder:
             self.pending.append((recipient, event))
 
     def deliver(self) -> InFlight | None:
-        """Take the next message out of the network, and return it; None if there is none."""
+        """Remove and return the oldest message in flight, or None if there is none."""
         return self.pending.popleft() if self.pending else None
 
     def __len__(self) -> int:
-        """Return the number of messages on their way."""
+        """Return the number of messages in flight."""
         return len(self.pending)
 
 
 class RandomOrder(SendingOrder):
-    """Network with random delays: any message on its way can be the next to arrive.
+    """Network with random delays: any message in flight can be the next to arrive.
 
     A message can even overtake an earlier message of the same sender.
     """
@@ -55,7 +55,7 @@ class RandomOrder(SendingOrder):
         self._draw = random.Random(f"delivery {seed}").random
 
     def deliver(self) -> InFlight | None:
-        """Take a random message out of the network, and return it; None if there is none."""
+        """Remove and return a random message in flight, or None if there is none."""
         pending = self.pending
         if not pending:
             return None
@@ -69,4 +69,4 @@ class RandomOrder(SendingOrder):
 
 
 NETWORKS = {"rounds": SendingOrder, "asynchronous": RandomOrder}
-"""Class of each network, by its name on the command line."""
+"""Command-line name -> network class."""

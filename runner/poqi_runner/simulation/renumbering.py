@@ -1,7 +1,7 @@
-"""Count samples, views and labels from 0 again, so that a simulation can reuse earlier results.
+"""Renumber samples, views and labels from 0, so that simulations can reuse cached results.
 
-If everything else is equal, nodes do the same for sample 705 as for sample 5.  So both samples get
-the same number in the caches, which store what nodes do.
+All else being equal, nodes behave the same for sample 705 as for sample 5, so both get the same
+number in the caches.
 """
 
 from collections.abc import Iterable
@@ -15,16 +15,16 @@ ABOVE_ALL_LABELS = 1 << 20
 """Number that is higher than every index in :attr:`Renumbering.labels`."""
 
 
-# Nodes do the same after a renumbering, because the protocol compares labels only with labels, and
-# samples only with samples.  It uses views only to find out which node proposes.
+# Renumbering preserves behaviour, because the protocol compares labels only with labels, and
+# samples only with samples.  It uses views only to determine the primary.
 class Renumbering:
     """Mapping between real samples, views and labels and the small numbers that the caches use.
 
     Attributes:
-        sample: the sample that is called 0 in the caches.
-        view: the view that is called 0.  Node 0 proposes in this view.
-        labels: the labels that are called 0, 1 and so on.
-        end_of_sent_labels: the highest index in ``labels`` of a label that a node has sent, plus 1;
+        sample: the real sample that is numbered 0 in the caches.
+        view: the real view that is numbered 0.  Node 0 is its primary.
+        labels: the real labels that are numbered 0, 1 and so on.
+        end_of_sent_labels: one past the highest index in ``labels`` that any node has sent;
             :data:`ABOVE_ALL_LABELS` until this is known.
     """
 
@@ -39,7 +39,7 @@ class Renumbering:
         return label if label == ABSTAINS else self.labels.index(label)
 
     def label(self, index: int, own: Label) -> Label:
-        """Return the label that has a given index in the cached state of a node.
+        """Translate an index in a node's cached state back to the real label.
 
         Args:
             index: the index, as :meth:`index_in_state` returns it.
@@ -53,10 +53,9 @@ class Renumbering:
         return self.labels[index] if index < self.end_of_sent_labels else own
 
     def index_in_state(self, label: Label, own: Label, own_index: int) -> int:
-        """Return the index that replaces ``label`` in the cached state of a node.
+        """Translate a real label to its index in a node's cached state.
 
-        ``own`` is the label that the node's own network gives, and ``own_index`` the index that
-        replaces it.
+        ``own`` is the node's own prediction, and ``own_index`` the index of that prediction.
         """
         if label == own:
             return own_index
@@ -64,7 +63,7 @@ class Renumbering:
         return sent.index(label) if label in sent else ABOVE_ALL_LABELS + label
 
     def decided(self, decided: Iterable[Decided], own: Label) -> list[Decided]:
-        """Return decisions from a cache with their original samples, labels and views.
+        """Translate cached decisions back to real samples, labels and views.
 
         ``own`` is the label that the node's own network gives.
         """
@@ -75,8 +74,11 @@ class Renumbering:
 
 
 def end_of_labels(message: Message) -> int:
-    """Return the highest label number in a message, plus 1; 0 if the message has no label."""
+    """Return one past the highest label in a message, or 0 if it contains no label.
+
+    Messages of the repaired protocols always give :data:`ABOVE_ALL_LABELS`.
+    """
     if not isinstance(message, LABEL_MESSAGES):
-        return ABOVE_ALL_LABELS  # In the repaired protocols it can have the labels of all nodes.
+        return ABOVE_ALL_LABELS  # Repaired protocols can send the labels of all nodes at once.
     names = LABELS_IN[type(message)]
     return max((label_of(getattr(message, name)) + 1 for name in names), default=0)

@@ -1,4 +1,4 @@
-"""Let simulated nodes decide all samples of a data set, one after the other.
+"""Run the simulated nodes over all samples of a data set, in order.
 
 :mod:`poqi_runner.simulation.message_exchange` simulates a sample.  In the repaired protocols, a
 sample needs no simulation if a similar one was simulated before
@@ -44,10 +44,10 @@ class Simulation:
     ) -> None:
         """Create the nodes.
 
-        ``config.keep_early`` must be True, and the network must not have any message in it.
-        ``vectors`` has the softmax outputs, shape (nodes, samples, classes).
+        ``config.keep_early`` must be True, and ``network`` must be empty.  ``vectors`` contains the
+        softmax outputs, shape (nodes, samples, classes).
         """
-        # Nodes that do not know which sample is the last treat all alike, which the cache needs.
+        # Without a known last sample, nodes treat all samples alike, which the caches rely on.
         self.config = replace(config, samples=None)
         self._vectors = vectors
         self.predictions = votes_in_protocol(config, vectors)
@@ -56,12 +56,11 @@ class Simulation:
         self._exchange = MessageExchange(self.config, attack.faulty, network)
         self._similar_samples = SimilarSamples(self.config, attack.faulty, network)
         self._sent: SentCounts = Counter()
-        """Number of messages that the nodes would have sent for samples that needed no
-        simulation."""
+        """Counts of the messages that the nodes would have sent for the skipped samples."""
         self._first_skipped = 0
         """First sample for which the nodes' decisions and rewards are not computed yet."""
         self._can_skip = self._are_in_same_state()
-        """True if the next sample can have the result of an earlier one, without a simulation."""
+        """True if the next sample may reuse an earlier result instead of being simulated."""
 
     def run(
         self,
@@ -73,13 +72,11 @@ class Simulation:
         """Let the nodes decide all samples.
 
         Args:
-            watch: called for each group of finished samples.  Its arguments are a slice of sample
-                numbers, and the outputs that faulty nodes sent for these samples: shape (faulty
-                nodes, receivers, samples, classes).
+            watch: called for each chunk of finished samples, with their slice and the outputs that
+                faulty nodes sent for them: shape (faulty nodes, receivers, samples, classes).
             progress: called with the number of finished samples.
         """
-        # The garbage collector would look at all objects in the caches again and again, and take a
-        # quarter of the time.
+        # The garbage collector would rescan the caches repeatedly, taking a quarter of the time.
         collects = gc.isenabled()
         gc.disable()
         try:
@@ -156,10 +153,10 @@ class Simulation:
         return self._similar_samples.can_be_used and self._exchange.common_view() is not None
 
     def _are_all_known(self) -> bool:
-        """Return whether it is enough to simulate one sample for each leader.
+        """Return whether one simulated sample per leader stands for all samples.
 
-        In this case all samples with the same leader need the same messages, and the method also
-        counts the messages of all samples.  Call it only if no node lies.
+        If so, also add the message counts of all samples to ``_sent``.  Call this only if no node
+        lies.
         """
         nodes, samples = self.config.nodes, self.signed.shape[1]
         claimed = {node: [0] * nodes for node in self.attack.faulty}
@@ -173,10 +170,10 @@ class Simulation:
         return True
 
     def _is_known(self, sample: int, claimed: Mapping[int, Sequence[Label]]) -> bool:
-        """Return whether the result of a sample follows from the simulation of a similar sample.
+        """Return whether a sample can reuse the result of a similar sample.
 
-        In this case the method also counts the messages of the sample.  For each faulty node,
-        ``claimed`` has the labels that it tells the others, one label for each receiver.
+        If so, also record its message counts and the liars' signed labels.  ``claimed`` maps each
+        faulty node to the label that it tells each receiver.
         """
         known = self._similar_samples.result_for(sample, claimed) if self._can_skip else None
         if known is None:
@@ -187,9 +184,9 @@ class Simulation:
         return True
 
     def _compute_skipped(self, until: int) -> None:
-        """Compute the decisions and rewards for the samples before ``until`` that were skipped.
+        """Compute the decisions and rewards of the skipped samples before ``until``.
 
-        Skipped samples are those whose result was known without a simulation.
+        A sample is skipped if it reuses the result of a similar one instead of being simulated.
         """
         begin, self._first_skipped = self._first_skipped, until
         if begin == until:

@@ -1,4 +1,4 @@
-"""Whether honest nodes agree on a sample in a simulation, disagree, or leave it undecided."""
+"""Result of a simulation: whether honest nodes agree, disagree or leave a sample undecided."""
 
 from dataclasses import dataclass
 from fractions import Fraction
@@ -16,8 +16,8 @@ from poqi_core.node.step_outputs import Decided, DecisionRule
 class NodeRun:
     """Result of an honest node.
 
-    ``decided`` has its decisions in order.  ``rewards`` has the rewards of all nodes at the end, as
-    this node counts them.
+    ``decided`` contains its decisions in order.  ``rewards`` contains the rewards of all nodes at
+    the end, as this node counts them.
     """
 
     node: int
@@ -64,9 +64,8 @@ class AgreedLabels(NamedTuple):
         labels: the label that every honest node decided for each sample, or -1 if they did not all
             decide the same label; int64, shape (samples,).
         decided_by: how each sample was decided: ``consensus``, ``experts``, ``most honest``,
-            ``undecided``, or ``disagreement`` if two honest nodes decided different labels.  If the
-            nodes decided the same label in different ways, the way that comes last in this list
-            counts.
+            ``undecided``, or ``disagreement`` if two honest nodes decided different labels.  If
+            nodes reached the same label by different rules, the rule listed last counts.
     """
 
     labels: NDArray[np.int64]
@@ -79,10 +78,10 @@ class SimulatedRun:
 
     Attributes:
         honest: the results of the honest nodes, in ascending order of their numbers.
-        interventions: the samples that the simulation ended, because a node would have waited for
-            ever.
-        sent_by_kind: the number of messages by the name of their class.  A message to several nodes
-            counts once for each of them.
+        interventions: the samples that the simulation gave up, because a node would have waited
+            forever.
+        sent_by_kind: message class name -> number of messages.  A broadcast counts once per
+            recipient.
         sent_by_faulty: the number of messages that faulty nodes sent.
     """
 
@@ -94,7 +93,7 @@ class SimulatedRun:
     @property
     def has_one_history(self) -> bool:
         """True if all honest nodes decided the same labels in the same order."""
-        # Nodes with equal decisions share one tuple of them (_results), so the ids are enough.
+        # Nodes with equal decisions share one tuple (Simulation._results), so ids deduplicate them.
         different = {id(node.decided): node for node in self.honest}.values()
         return len(different) == 1 or len({node.history for node in different}) == 1
 

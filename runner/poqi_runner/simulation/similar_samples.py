@@ -1,7 +1,7 @@
-"""Simulate one sample for each pattern of lies, and reuse the result for similar samples.
+"""Simulate one sample per pattern of lies, and reuse its result if the protocol allows.
 
-A pattern of lies says which nodes hear the same label from a liar.  In some protocols, all nodes
-first agree on what each of them predicted, and then compute the label from these predictions.
+A pattern of lies says which nodes hear the same label from a liar.  In the repaired protocols, all
+nodes first agree on what each of them predicted, and then compute the label from these predictions.
 There, the number of messages depends on the pattern of lies, but not on the labels themselves.
 """
 
@@ -17,19 +17,19 @@ from poqi_runner.simulation.whole_sample_cache import SentCounts
 LiePattern: TypeAlias = tuple[tuple[int, ...], ...]
 """Pattern of lies: which nodes hear the same label from a liar.
 
-There is a tuple for each faulty node, with a number for each receiver: the first receiver that
-hears the same label.  For example, let node 3 be the only liar.  Then ((0, 0, 2, 0),) means that
-nodes 0 and 1 hear one label, and node 2 hears another.  The last number has no meaning here,
-because node 3 sends itself nothing.
+There is one tuple per faulty node.  Its entry for each receiver is the lowest-numbered receiver
+that hears the same label.  For example, if node 3 is the only liar, ((0, 0, 2, 0),) means that
+nodes 0 and 1 hear one label, and node 2 another.  The last entry is unused, because node 3 sends
+itself nothing.
 """
 
 
 class KnownResult(NamedTuple):
-    """What the nodes will do for a sample, known from a similar sample.
+    """Result of a sample, derived from the simulation of a similar sample.
 
     Attributes:
-        sent: the number of messages.
-        signed: for each faulty node, the label that all honest nodes take for its prediction.
+        sent: the message counts.
+        signed: faulty node -> the label that all honest nodes accept as its prediction.
     """
 
     sent: SentCounts
@@ -37,10 +37,10 @@ class KnownResult(NamedTuple):
 
 
 class SimilarSamples:
-    """Results of simulated samples, which also hold for all similar samples.
+    """Cache of simulation results by leader and pattern of lies.
 
-    The nodes that hear the same label from a liar form a group.  Two samples are similar if they
-    have the same leader, and the same groups for each liar.
+    Two samples are similar, and share an entry, if they have the same leader and the same
+    :data:`LiePattern`.
 
     Attributes:
         can_be_used: False if results cannot be reused with this protocol or this network, so that
@@ -48,12 +48,9 @@ class SimilarSamples:
     """
 
     def __init__(self, config: Config, faulty: Sequence[int], network: SendingOrder) -> None:
-        """Create the nodes for the simulations.
-
-        The network must not have any message in it.
-        """
+        """Create separate nodes for simulating the patterns; ``network`` must be empty."""
         self._config, self._faulty = config, faulty
-        # Nodes must agree on evidence, and messages must always arrive in the same order.
+        # Reuse requires a protocol that agrees on evidence, and a deterministic delivery order.
         self.can_be_used = config.uses_evidence and network.repeats
         self._exchange = MessageExchange(config, faulty, network)
         self._known: dict[tuple[int, LiePattern], tuple[SentCounts, Mapping[int, int]] | None] = {}
@@ -61,9 +58,8 @@ class SimilarSamples:
     def result_for(self, sample: int, claimed: Mapping[int, Sequence[Label]]) -> KnownResult | None:
         """Return what the nodes will do for ``sample``; None if this sample must be simulated.
 
-        Call this only if all honest nodes are in the same view, and count the same rewards.  For
-        each faulty node, ``claimed`` has the labels that it tells the others, one label for each
-        receiver.
+        Call this only if all honest nodes are in the same view, and count the same rewards.
+        ``claimed`` maps each faulty node to the label that it tells each receiver.
         """
         if not self.can_be_used:
             return None
@@ -81,10 +77,11 @@ class SimilarSamples:
         return KnownResult(sent, {node: labels[heard[node]] for node, labels in claimed.items()})
 
     def _effective_liars(self, sample: int) -> set[int]:
-        """Return the faulty nodes that can change the result by telling nodes different labels."""
+        """Return the faulty nodes whose equivocation can change the result."""
         if not self._config.has_ballots:
             return {*self._faulty}
-        # Of all other nodes, only the prediction that they send to the first honest leader counts.
+        # Only faulty leaders before the first honest one matter.  For any other node, only the
+        # prediction that it sends to that honest leader counts.
         lying: set[int] = set()
         while (leader := self._config.leader(sample, len(lying))) in self._faulty:
             lying.add(leader)
@@ -93,12 +90,11 @@ class SimilarSamples:
     def _simulate_pattern(
         self, leader: int, pattern: LiePattern
     ) -> tuple[SentCounts, Mapping[int, int]] | None:
-        """Simulate one sample with a certain pattern of lies.
+        """Simulate one sample with the given leader and pattern of lies.
 
         Returns:
-            The number of messages, and for each liar the number of a receiver.  All honest nodes
-            agree that the liar predicts the label that this receiver got.  None if the result
-            cannot be reused for similar samples.
+            ``(message counts, heard)``, or None if the result cannot be reused.  ``heard`` maps
+            each liar to the receiver whose version of its label ends up in the evidence.
         """
         exchange, nodes = self._exchange, self._config.nodes
         exchange.start_at(leader, 0, (Fraction(1),) * nodes)
@@ -120,7 +116,7 @@ class SimilarSamples:
 def _first_with_same_label(node: int, labels: Sequence[Label]) -> tuple[int, ...]:
     """Return the part of a :data:`LiePattern` for one faulty node.
 
-    ``labels`` has the label that ``node`` tells each receiver.
+    ``labels`` contains the label that ``node`` tells each receiver.
     """
     first: dict[Label, int] = {}
     return tuple(

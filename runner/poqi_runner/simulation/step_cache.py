@@ -1,13 +1,13 @@
-"""Remember what a node does after each message, and forget it all when the cache is full.
+"""Cache of node steps by state and event, cleared when it is full.
 
-A node in the same state does the same when the same message arrives.  But some parts of a state
-hardly ever repeat: rewards, proposed labels, and conflict samples (samples for which all proposals
-were rejected).  So the cache keeps states without these parts (:class:`CachedState`).  Each node
-stores these parts in an object of its own (:class:`UncachedState`).  For each step, the cache also
-knows how the step changes them (:class:`Change`).
+A node's step is determined by its state and the event.  But some parts of a state hardly ever
+repeat: rewards, proposed labels, and conflict samples (samples for which all proposals were
+rejected).  So the cache is keyed on states without these parts (:class:`CachedState`).  Each node
+keeps them separately (:class:`UncachedState`), and each cached step records how it changes them
+(:class:`Change`).
 
-Few steps depend on rewards or conflict samples.  The protocol's own code, :mod:`poqi_core`,
-computes such a step each time.
+The few steps that depend on rewards or conflict samples are recomputed by :mod:`poqi_core` each
+time.
 """
 
 from collections.abc import Sequence
@@ -28,20 +28,20 @@ MOST_STATES = 200_000
 
 
 class _PlaceholderReward(Fraction):
-    """Number in place of every reward in cached states, so that rewards make no difference."""
+    """Stand-in for every reward in cached states, so that rewards do not affect the cache key."""
 
     def __hash__(self) -> int:  # type: ignore[override]
-        return 0  # All placeholders are equal, and computing the hash of a Fraction takes long.
+        return 0  # All placeholders are equal, and hashing a Fraction is slow.
 
 
-# After a step, the difference from this number is what the step adds to a reward.
+# After a step, a reward minus this placeholder is the amount that the step added.
 _PLACEHOLDER = _PlaceholderReward(1 << 64)
 _HALVED = penalised(_PLACEHOLDER)
 
 
 Earned: TypeAlias = tuple[tuple[int, Fraction | None], ...]
-"""Changes of rewards.  Each pair has a node and the amount that is added to its reward, or None if
-the reward is halved."""
+"""Reward changes as ``(node, amount added)`` pairs; the amount None means that the reward is
+halved."""
 
 
 class UncachedState(NamedTuple):
@@ -52,42 +52,40 @@ class UncachedState(NamedTuple):
     conflicts: tuple[Conflict, ...] = ()
     """Samples for which all proposals were rejected, to be decided later."""
     heard: tuple[Label | None, ...] = ()
-    """Labels that were proposed for the current sample.  The entry of each node has the first label
-    that it proposed, or None if it has proposed none."""
+    """For each node, the first label that it proposed for the current sample, or None."""
     rejected: int = 0
     """Number of proposals for the current sample that were rejected so far."""
     settled: Evidence = ()
-    """Signed predictions on which the nodes agreed for the latest sample; empty if they agreed on
-    none.  Their labels are indices in :attr:`Renumbering.labels`."""
+    """Evidence agreed for the latest sample, or empty.  Its labels are indices in
+    :attr:`Renumbering.labels`."""
 
 
 class Change(NamedTuple):
-    """What a node decides in a step, and how the step changes its rewards and conflict samples.
+    """Decisions that a step makes, and the step's effect on rewards and conflict samples.
 
-    These parts of a node's state are not in the cache (:class:`UncachedState`).  So the cache
-    stores how they change.
+    Cached states omit these parts (:class:`UncachedState`), so a cached step stores the difference
+    instead.
     """
 
     decided: tuple[Decided, ...] = ()
     settled: Evidence = ()
-    """Signed predictions on which the nodes agree in this step; empty if there are none."""
+    """Evidence agreed in this step, or empty."""
     earned: Earned = ()
     begins_sample: bool = False
-    """True if a new sample begins, so that the node forgets the labels that were proposed for the
-    previous sample."""
+    """True if a new sample begins, which resets the proposed labels and the count of rejections."""
     heard: tuple[Label | None, ...] = ()
-    """Labels that are proposed in this step.  The entry of each proposing node has its label, and
-    all other entries are None.  Can be empty if nothing is proposed."""
+    """For each node, the label that it proposes in this step, or None.  May be empty if nothing is
+    proposed."""
     rejected: int = 0
     """Number of proposals that are rejected in this step."""
     conflict: Conflict | None = None
-    """Sample that becomes a conflict sample in this step, because all proposals for it are now
-    rejected; otherwise None.  The object has only the labels that were proposed in this step."""
+    """The new conflict sample if this step rejects a sample's last proposal; otherwise None.  Its
+    labels include only those proposed in this step."""
 
     def can_precede(self, following: "Change") -> bool:
         """Return whether this change and the following one can be merged into one change."""
-        # Rewards that follow a decision must not influence it.  A conflict sample needs the labels
-        # that were proposed before, so they must be applied first.
+        # A decision must not see rewards earned after it.  A conflict sample needs the earlier
+        # proposals to be applied first.
         return not (self.decided or self.conflict or following.conflict)
 
     def then(self, following: "Change") -> "Change":
@@ -125,26 +123,26 @@ class CachedState(NamedTuple):
 
     state: NodeState
     steps: "dict[int, CachedStep]"
-    """What the node does after each event.  The key is the ``id`` of the event.  The event must
-    come from :meth:`StepCache.event`, which returns the same object for equal events."""
+    """``id`` of an event -> the node's step on that event.  Events must be interned by
+    :meth:`StepCache.event`."""
     later_steps: "dict[tuple[int, int], CachedStep]"
-    """Steps whose result depends on how many proposals were rejected before.  The key has the
-    ``id`` of the event, and the number of these proposals."""
+    """``(id of an event, number of earlier rejections)`` -> step, for steps that depend on how many
+    proposals were already rejected."""
 
 
 SentMessage: TypeAlias = tuple[tuple[int, ...], str, Event]
-"""Sent message: its recipients, the name of its class, and the event in which it arrives."""
+"""Sent message: ``(recipients, message class name, event that its arrival triggers)``."""
 
 
 class CachedStep(NamedTuple):
-    """What a node does when an event happens, such as the arrival of a message."""
+    """Cached reaction of a node to an event, such as the arrival of a message."""
 
     after: CachedState | None
     """Cached state of the node after the step; None if the event has no effect."""
     sent: tuple[SentMessage, ...] = ()
     end_of_sent_labels: int = 0
-    """Highest index in :attr:`Renumbering.labels` of a label that the node sends, plus 1; 0 if it
-    sends none."""
+    """One past the highest index in :attr:`Renumbering.labels` that the node sends; 0 if it sends
+    no label."""
     change: Change = NO_CHANGE
     rejections: int = 0
     """Number of proposals that are rejected in this step.  If there are any, the step also depends
@@ -157,15 +155,14 @@ class CachedStep(NamedTuple):
 _WITHOUT_EFFECT = CachedStep(None)
 _WITHOUT_EFFECT_NOW = CachedStep(None, is_repeatable=False)
 _NOT_CACHEABLE = CachedStep(None)
-"""Value in place of a step that depends on rewards or conflict samples.  Such a step is computed
-each time."""
+"""Sentinel for a step that depends on rewards or conflict samples, and so is recomputed each
+time."""
 
 
 class RunningNode:
     """Simulated node.
 
-    A faulty node has such an object for each receiver, because it can tell each receiver something
-    else.
+    A faulty node is simulated by one such object per receiver, so that it can equivocate.
 
     Attributes:
         cached: the part of its state that is in the cache.
@@ -202,12 +199,12 @@ class RunningNode:
 
 
 class StepCache:
-    """Cache that knows what nodes do when an event happens, such as the arrival of a message."""
+    """Cache of node steps by state and event."""
 
     def __init__(self, config: Config, numbers: Renumbering) -> None:
         """Create an empty cache.
 
-        ``numbers`` says which samples, views and labels are called 0, 1 and so on in the cache.
+        ``numbers`` maps real samples, views and labels to the numbers used in the cache.
         """
         self._config = config
         self._numbers = numbers
@@ -220,21 +217,21 @@ class StepCache:
         self._latest: tuple[tuple[Fraction, ...], Earned, tuple[Fraction, ...]] = (), (), ()
 
     def event(self, event: Event) -> Event:
-        """Return one object for all equal events: the first of them.
+        """Intern an event: return one canonical object for all equal events.
 
-        So the ``id`` of the object is a fast key for the steps after this event.
+        Its ``id`` can then serve as a fast cache key.
         """
         return self._events.setdefault(event, event)
 
     def input(self, sample: int, label: Label) -> Event:
-        """Return the event in which a node's own network gives ``label`` to ``sample``."""
+        """Return the interned event in which a node's network gives ``label`` to ``sample``."""
         asked = sample, label
         if asked not in self._inputs:
             self._inputs[asked] = self.event(Sample(sample, label))
         return self._inputs[asked]
 
     def state(self, state: NodeState) -> CachedState:
-        """Return the cached form of ``state``; equal states always give the same object.
+        """Return the interned cache entry for ``state``; equal states give the same object.
 
         Rewards and other parts that hardly ever repeat are left out (:class:`UncachedState`).
         """
@@ -255,15 +252,12 @@ class StepCache:
         return self._waiting[asked]
 
     def renumbered(self, cached: CachedState, samples: int, views: int) -> CachedState:
-        """Return a cached state with lower numbers for its sample and its view.
-
-        ``samples`` and ``views`` are the numbers to subtract.
-        """
+        """Return ``cached`` with its sample lowered by ``samples`` and its view by ``views``."""
         asked = id(cached), samples, views
         if asked not in self._renumbered:
             state = cached.state
             anew = state._replace(view=state.view - views, sample=state.sample - samples)
-            # ``cached`` is kept, too, as Python could otherwise give its id to another object.
+            # Keep ``cached`` alive, or Python could reuse its id for another object.
             self._renumbered[asked] = cached, self.state(anew)
         return self._renumbered[asked][1]
 
@@ -273,9 +267,9 @@ class StepCache:
         return len(self._states) > MOST_STATES
 
     def clear(self) -> None:
-        """Clear the cache.  Call this only while no message is on its way."""
-        # Steps are found by the ``id`` of a message.  Python can give it to another object as soon
-        # as the cache does not keep the message any more.
+        """Clear the cache.  No message may be in flight."""
+        # Steps are keyed by the ``id`` of an event, which Python can reuse once the cache drops the
+        # event.
         self._states.clear()
         self._events.clear()
         self._inputs.clear()
@@ -283,7 +277,7 @@ class StepCache:
         self._renumbered.clear()
 
     def apply(self, node: RunningNode, event: Event) -> CachedStep:
-        """Let an event happen at ``node``, and return what the node does.
+        """Apply an event to ``node``, updating its state, and return the step.
 
         The event must come from :meth:`event`.
         """
@@ -302,9 +296,9 @@ class StepCache:
         return found
 
     def cached_step(self, cached: CachedState, event: Event) -> CachedStep:
-        """Return what a node in a cached state does when an event happens.
+        """Look up or compute the step from state ``cached`` on ``event``.
 
-        This leaves all nodes as they are.  The event must come from :meth:`event`.
+        No node is modified.  The event must come from :meth:`event`.
         """
         return cached.steps.get(id(event)) or self._compute(cached, event)
 
@@ -315,7 +309,7 @@ class StepCache:
         after, decided = self._with_change(before, change, own)
         for node in nodes:
             if node.uncached is not before and node.uncached != before:
-                # Most nodes are in the same situation.
+                # Recompute only here: most nodes share their uncached state.
                 before = node.uncached
                 after, decided = self._with_change(before, change, own)
             node.uncached = after
@@ -327,7 +321,7 @@ class StepCache:
         """Apply a change to the parts of a node's state that are not in the cache.
 
         Returns:
-            These parts after the change, and the decisions that follow.
+            ``(new uncached state, resulting decisions)``.
         """
         rewards, conflicts, heard, rejected, settled = uncached
         decided: Sequence[Decided] = ()
@@ -357,7 +351,7 @@ class StepCache:
         return tuple([None if index is None else label(index, own) for index in indices])
 
     def _add(self, before: tuple[Fraction, ...], earned: Earned) -> tuple[Fraction, ...]:
-        # Several nodes mostly make the same change one after another.
+        # Cache the last result, because consecutive nodes usually make the same change.
         if self._latest[:2] != (before, earned):
             rewards = list(before)
             for other, more in earned:
@@ -367,7 +361,7 @@ class StepCache:
         return self._latest[2]
 
     def _compute(self, cached: CachedState, event: Event, rejected: int = 0) -> CachedStep:
-        """Compute what a node does when an event happens, and keep the result in the cache.
+        """Compute the step from state ``cached`` on ``event``, and cache it.
 
         ``rejected`` is the number of proposals for the current sample that were rejected before.
         """
@@ -388,7 +382,7 @@ class StepCache:
         decided, settled = found.change.decided, found.change.settled
         if any(one.rule is not DecisionRule.CONSENSUS for one in decided):
             return _NOT_CACHEABLE
-        # A decision also decides conflicts by the rewards so far, so nothing may follow it.
+        # A decision also resolves conflicts by the current rewards, so it must end the step.
         if not self._config.uses_evidence and decided and (found.rejections or len(decided) > 1):
             return _NOT_CACHEABLE
         conflict = after.conflicts[0] if after.conflicts else None
@@ -412,9 +406,9 @@ class StepCache:
         return found
 
     def _apply_uncached(self, node: RunningNode, event: Event) -> CachedStep:
-        """Let the protocol's own code compute a step from the complete state of a node.
+        """Run :mod:`poqi_core` on a node's complete state, bypassing the cache.
 
-        This is for steps that depend on rewards or conflict samples.
+        Used for steps that depend on rewards or conflict samples.
         """
         numbers, uncached, own = self._numbers, node.uncached, node.label
 
@@ -453,7 +447,7 @@ class StepCache:
         return found
 
     def _step(self, after: NodeState, outputs: tuple[Output, ...]) -> CachedStep:
-        """Convert what the protocol's own code returns to a step for the cache."""
+        """Convert the result of :func:`poqi_core.step` to a :class:`CachedStep`."""
         sent: list[SentMessage] = []
         end_of_sent_labels = rejections = 0
         decided: tuple[Decided, ...] = ()

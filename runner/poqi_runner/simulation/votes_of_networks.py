@@ -1,4 +1,4 @@
-"""Choose the class for which a node votes, or none if its network gives all the same score."""
+"""A node's vote: the argmax class, or an abstention if all scores are equal."""
 
 import numpy as np
 from numpy.typing import NDArray
@@ -15,7 +15,7 @@ def argmax_labels(vectors: NDArray[np.float64]) -> NDArray[np.int64]:
 def labels_or_abstentions(vectors: NDArray[np.float64]) -> NDArray[np.int64]:
     """Return the class with the highest output, or -1 if all classes have the same output."""
     labels = argmax_labels(vectors)
-    # Most rows differ in these two classes already, which saves time.
+    # Fast path: only rows whose first and last class are equal need the full check.
     tied = vectors[..., 0] == vectors[..., -1]
     if tied.any() and vectors.shape[-1] > 1:
         tied[tied] = (vectors[tied] == vectors[tied][:, :1]).all(axis=1)

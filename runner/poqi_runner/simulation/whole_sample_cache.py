@@ -1,8 +1,8 @@
-"""Remember what all nodes did for a sample, and repeat it for a later sample that begins alike.
+"""Cache of whole samples: if a sample begins like an earlier one, replay what all nodes did.
 
 Two samples begin alike if the nodes are in the same states and send the same labels.  The cache
-stores everything that the nodes then do, until the sample ends or begins again in the next view.
-This works only in a network in which messages always arrive in the same order.
+stores everything that the nodes then do, until the sample ends or restarts in the next view.  It
+requires a deterministic delivery order.
 """
 
 from collections import Counter
@@ -19,30 +19,30 @@ from poqi_runner.simulation.step_cache import (
 )
 
 SentCounts: TypeAlias = Counter[tuple[str, bool]]
-"""Number of messages by the name of their class, and by whether a faulty node sent them.  A message
-to several nodes counts once for each of them."""
+"""``(message class name, sent by a faulty node)`` -> number of messages.  A broadcast counts once
+per recipient."""
 
 
 class ChangeOfNodes(NamedTuple):
-    """Nodes that change their rewards and decisions in the same way, and this change."""
+    """A change to rewards and decisions, and the nodes to which it applies."""
 
     nodes: tuple[RunningNode, ...]
     change: Change
 
 
 class CachedSample(NamedTuple):
-    """What the nodes did for a sample, until it ended or began again in the next view."""
+    """What the nodes did for a sample, until it ended or restarted in the next view."""
 
     changes: tuple[ChangeOfNodes, ...]
     after: tuple[CachedState, ...]
     """Cached state of each node after the sample."""
     sent: SentCounts
     end_of_sent_labels: int
-    """Highest index in :attr:`Renumbering.labels` of a label that a node sent, plus 1."""
+    """One past the highest index in :attr:`Renumbering.labels` that any node sent."""
     begins_again: bool
-    """True if the sample began again in the next view, because all nodes rejected the proposal."""
+    """True if the sample restarted in the next view, because all nodes rejected the proposal."""
     is_given_up: bool
-    """True if the simulation ended the sample, because a node would have waited for ever."""
+    """True if the simulation gave up the sample, because a node would have waited forever."""
 
 
 class SampleRecorder:
@@ -52,7 +52,7 @@ class SampleRecorder:
         changes: for each node, how its rewards and decisions changed, in order.
         is_repeatable: False if rewards or conflict samples have influenced what the nodes did.
         rejections: the number of nodes that have rejected the proposal in the current view.
-        begins_again: True if the sample begins again in the next view.
+        begins_again: True if the sample restarts in the next view.
     """
 
     def __init__(self) -> None:
@@ -63,7 +63,7 @@ class SampleRecorder:
         self.begins_again = False
 
     def record(self, node: RunningNode, taken: CachedStep) -> None:
-        """Record what ``node`` did when an event happened, such as the arrival of a message."""
+        """Record the step ``taken`` by ``node``."""
         self.is_repeatable &= taken.is_repeatable
         if taken.change is not NO_CHANGE:
             before = self.changes.get(node, ())
@@ -80,15 +80,15 @@ class SampleRecorder:
     def leave_view(self, *, begins_again: bool) -> None:
         """Record that all nodes have rejected the proposal, and so have left the view.
 
-        ``begins_again`` is True if the sample begins again in the next view.
+        ``begins_again`` is True if the sample restarts in the next view.
         """
         self.rejections, self.begins_again = 0, begins_again
         self._end_of_sent = self.end_of_sent_labels
 
     @property
     def end_of_sent_labels(self) -> int:
-        """Number of labels in :attr:`Renumbering.labels` up to the last one that a node sent."""
-        # If the sample begins again in the next view, its first messages there are sent again.
+        """One past the highest index in :attr:`Renumbering.labels` that any node has sent."""
+        # After a restart, the new view's first messages are sent again, so they do not count here.
         ahead = 0 if self.begins_again else self._end_ahead
         return max(self._end_of_sent, ahead)
 
@@ -104,21 +104,21 @@ that each node has already rejected."""
 class SampleCache:
     """Cache of what all nodes do for a sample.
 
-    A result is used again for a later sample if the nodes begin it in the same states and send the
-    same labels.
+    A result is reused for a later sample if the nodes begin it in the same states and send the same
+    labels.
     """
 
     def __init__(self) -> None:
         self._known: dict[tuple[SampleKey, int, tuple[int, ...]], CachedSample] = {}
         self._ends: list[int] = []
-        """Different values of :attr:`CachedSample.end_of_sent_labels` in the cache.  Each value is
-        an index in :attr:`Renumbering.labels`: nodes have sent only labels before this index.
-        :meth:`find` tries all values, because it cannot know yet which labels will be sent."""
+        """Distinct values of :attr:`CachedSample.end_of_sent_labels` in the cache.  :meth:`find`
+        tries each, because it cannot know in advance which labels will be sent."""
 
     def add(self, key: SampleKey, labels: Sequence[int], result: CachedSample) -> None:
         """Store what the nodes did for a sample.
 
-        ``labels`` has the label that each node predicts, as an index in :attr:`Renumbering.labels`.
+        ``labels`` contains the label that each node predicts, as an index in
+        :attr:`Renumbering.labels`.
         """
         if result.end_of_sent_labels not in self._ends:
             self._ends.append(result.end_of_sent_labels)
@@ -126,9 +126,10 @@ class SampleCache:
         self._known[key, result.end_of_sent_labels, sent] = result
 
     def find(self, key: SampleKey, labels: Sequence[int]) -> CachedSample | None:
-        """Return what the nodes did for an earlier sample that began in the same way.
+        """Return the cached result of an earlier sample that began in the same way, or None.
 
-        ``labels`` has the label that each node predicts, as an index in :attr:`Renumbering.labels`.
+        ``labels`` contains the label that each node predicts, as an index in
+        :attr:`Renumbering.labels`.
         """
         # Keys depend on which labels will be sent, which is not known yet.
         for end_of_sent_labels in self._ends:
@@ -151,14 +152,14 @@ def _without_unsent_labels(labels: Sequence[int], end_of_sent_labels: int) -> tu
 def merged_changes(
     changes: Mapping[RunningNode, tuple[Change, ...]], end_of_sent_labels: int
 ) -> Iterator[ChangeOfNodes]:
-    """Yield the changes of all nodes, and combine nodes that change in the same way.
+    """Yield the changes of all nodes, grouping nodes with identical changes.
 
-    A node stays alone if a change has a label that was never sent, because only this node knows the
-    label.
+    A node is not grouped if its changes contain a label that was never sent, because only that node
+    knows the label.
 
     Args:
         changes: for each node, its changes in order.
-        end_of_sent_labels: the index in :attr:`Renumbering.labels` at which the sent labels end.
+        end_of_sent_labels: one past the highest index in :attr:`Renumbering.labels` that was sent.
     """
     alike: dict[tuple[tuple[Change, ...], RunningNode | None], list[RunningNode]] = {}
     for node, made in changes.items():
