@@ -1,1 +1,1 @@
-"""Repeat the experiments of the paper: data sets, networks, training, results."""
+"""Reproduce the paper's experiments: data sets, networks, training, results."""

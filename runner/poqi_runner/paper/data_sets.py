@@ -1,4 +1,4 @@
-"""The data sets of the paper: size of pictures, number of classes, and where to download them.
+"""The paper's data sets: image size, number of classes, and download location.
 
 A data set is read from two files in a folder that the user names, such as ``svhn_train.npz`` and
 ``svhn_test.npz``.  Each file has the arrays ``images`` (samples, height, width[, channels]; uint8)
@@ -77,7 +77,7 @@ class Samples(NamedTuple):
     labels: NDArray[np.int64]
 
     def sha256(self) -> str:
-        """Compute a hash of the images and labels, the same for all file formats."""
+        """Compute a hash of the images and labels that is independent of the file format."""
         content = hashlib.sha256(np.ascontiguousarray(self.images).tobytes())
         content.update(self.labels.astype("<i8").tobytes())
         return content.hexdigest()
@@ -113,8 +113,8 @@ def load_samples(described: DataSet, split: str, folder: Path | None, cache: Pat
     and keeps it in ``cache``.
 
     Raises:
-        DataError: a file is missing or damaged, its images or labels are not like those of the data
-            set, or the download failed.
+        DataError: a file is missing or damaged, its images or labels do not match the data set, or
+            the download failed.
     """
     if folder is None:
         return _checked(described, *download(described, split, cache), cache)

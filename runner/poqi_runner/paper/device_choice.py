@@ -1,4 +1,4 @@
-"""Compute on the graphics card if there is one, unless the user names another device."""
+"""Choose the device: the GPU if available, unless the user names another."""
 
 import torch
 

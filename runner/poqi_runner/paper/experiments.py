@@ -1,10 +1,9 @@
-"""Repeat the experiments of the paper: which nodes lie, with which attacks, and how many seeds.
+"""The paper's experiments: which nodes lie, with which attacks, and how many seeds.
 
 Source: Papaioannou, Mygdalis, Pitas, "Proof of Quality Inference (PoQI)", section IV.
 
-Each result is saved in a file at once, so an interrupted command continues where it stopped.  The
-name of the file depends on the outputs and settings, but not on the code: remove the files after a
-change of the code.
+Each result is saved immediately, so an interrupted command resumes where it stopped.  The file name
+depends on the outputs and settings, but not on the code: remove the files after changing the code.
 """
 
 import json
@@ -29,16 +28,14 @@ from poqi_runner.simulation.evaluation import evaluate
 from poqi_runner.simulation.evaluation_settings import Settings
 
 SEEDS = 3
-"""Number of random seeds with which each experiment is repeated, unless the user chooses another
-number."""
+"""Default number of random seeds with which a randomized experiment is repeated."""
 
 VARIANTS = {
     "PoQI, paper": PAPER,
     "PoQI, paper, quorum=majority": with_changes(PAPER, {"quorum": "majority"}),
     "PoQI, hardened": HARDENED,
 }
-"""Variants of the protocol, by name.  A variant is a set of answers to the questions that the paper
-leaves open."""
+"""Name of a protocol variant -> its readings."""
 
 
 def add_variant(name: str, readings: Readings) -> None:
@@ -81,17 +78,17 @@ class Case(NamedTuple):
 class CaseResult:
     """Result of an experiment.
 
-    All numbers except the quorum are shares of the samples, from 0 to 1.
+    All numbers except the quorum are fractions of the samples, from 0 to 1.
 
     Attributes:
-        quorum: the number of equal votes that decide a label.
+        quorum: the number of matching votes needed to decide a label.
         own: the accuracy of each network alone.
-        accuracy: the accuracy of each honest node, for each rule that combines the outputs, such as
-            ``majority`` or ``poqi``.
-        differing: the share of samples for which two honest nodes have different labels, for each
-            rule.
-        decided_by: the shares of samples that were decided by ``consensus``, by ``experts`` and by
-            the ``most_honest`` node, and the share that stayed ``undecided``.
+        accuracy: the accuracy of each honest node, by aggregation rule such as ``majority`` or
+            ``poqi``.
+        differing: aggregation rule -> the fraction of samples for which two honest nodes have
+            different labels.
+        decided_by: the fraction of samples for each of ``consensus``, ``experts``, ``most_honest``
+            and ``undecided``.
     """
 
     quorum: int
@@ -102,13 +99,13 @@ class CaseResult:
 
 
 Results: TypeAlias = Mapping[Case, Sequence[CaseResult]]
-"""Results of each experiment: a list with one result for each seed."""
+"""Experiment -> its results, one per seed."""
 
 
 def source_of(path: Path, samples: int | None) -> EvaluatedFile:
-    """Read the names of the networks and the data set in a file with outputs.
+    """Read the network names and the data set from a file of outputs.
 
-    ``samples`` is the number of samples to use, from the first one on; None for all.
+    ``samples`` is the number of leading samples to use; None for all.
 
     Raises:
         DataError: ``poqi paper outputs`` did not write the file, or it has fewer samples.

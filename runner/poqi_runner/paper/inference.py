@@ -1,4 +1,4 @@
-"""Let trained networks answer for a test set, and limit how many pictures they get at a time."""
+"""Run trained networks on a test set, and set the inference batch size."""
 
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -20,7 +20,7 @@ from poqi_runner.table_layouts.probabilities_or_logits import softmax
 
 
 class Normaliser:
-    """Function that converts uint8 images to float images with mean 0 and standard deviation 1."""
+    """Callable that converts uint8 images to float images with mean 0 and standard deviation 1."""
 
     def __init__(self, normalisation: Normalisation, device: torch.device) -> None:
         self._mean = torch.tensor(normalisation.mean, device=device)
@@ -40,7 +40,7 @@ class Normaliser:
 
 
 BATCH = 250
-"""Number of images that a network gets at a time."""
+"""Batch size for inference, in images."""
 
 
 def infer(
@@ -52,14 +52,13 @@ def infer(
     """Compute the logits of a network; float32, shape (images, classes).
 
     Afterwards the network is in evaluation mode, and on ``device``.  ``images`` has the shape
-    (images, height, width, channels).  ``normalisation`` has the same values as in the training of
-    the network.
+    (images, height, width, channels).  ``normalisation`` must be the one used in training.
     """
     network.eval()
     network.to(device, memory_format=torch.channels_last)
     normalise = Normaliser(normalisation, device)
     batches = []
-    # By default a GPU rounds the factors of products to 19 bits (TF32).
+    # Disable TF32, with which a GPU would round the factors of products to 19 bits.
     with torch.inference_mode(), torch.backends.cudnn.flags(enabled=True, allow_tf32=False):
         for begin in range(0, len(images), BATCH):
             pixels = torch.from_numpy(images[begin : begin + BATCH]).to(device)
@@ -76,7 +75,7 @@ def run_networks(
 ) -> OutputsFile:
     """Compute the outputs of trained networks for the images of a test set.
 
-    ``weights`` has files that ``poqi paper train`` has written.  ``report`` is called with the
+    ``weights`` contains files that ``poqi paper train`` has written.  ``report`` is called with the
     number of networks that are done.
 
     Raises:

@@ -1,6 +1,6 @@
-"""The layers of the seven neural networks in the paper, adapted to small pictures.
+"""Architectures of the paper's seven neural networks, adapted to small images.
 
-The images have only 28 or 32 pixels, so the first layers do not halve their size.
+The images are only 28 or 32 pixels wide, so the first layers do not downsample.
 """
 
 from torch import Tensor, nn
@@ -16,8 +16,8 @@ _MOBILENET_ROWS = (
     (6, 160, 3, 2),
     (6, 320, 1, 1),
 )
-"""Table 2 of the publication of MobileNetV2: expansion, channels at full width, blocks and stride.
-Only the stride of the second row differs from the publication."""
+"""``(expansion, channels at full width, blocks, stride)`` for each row of table 2 in the
+MobileNetV2 paper.  Only the stride of the second row differs from that paper."""
 
 
 def build(name: str, channels: int, classes: int) -> nn.Module:
@@ -49,7 +49,7 @@ def build(name: str, channels: int, classes: int) -> nn.Module:
             raise ValueError(f"there is no network {name!r}")
     for module in network.modules():
         if hasattr(module, "reset_parameters"):
-            module.reset_parameters()  # torchvision has drawn other random weights than torch.
+            module.reset_parameters()  # Replace torchvision's initialisation by torch's default.
     return network
 
 
@@ -57,7 +57,7 @@ _RESNET_WIDTHS = (16, 32, 64)
 
 
 class _ResNetBlock(nn.Module):
-    """Block of two convolutions; the input is added to their result (the shortcut)."""
+    """Residual block: two convolutions plus a shortcut connection."""
 
     def __init__(self, inputs: int, outputs: int, stride: int) -> None:
         super().__init__()
@@ -81,9 +81,9 @@ class _ResNetBlock(nn.Module):
 class ResNet(nn.Module):
     """Residual network of ``depth`` layers: He, Zhang, Ren, Sun, Deep Residual Learning, 2015.
 
-    As in section 4.2 of the publication, the network has three stages with equally many blocks, and
-    16, 32 and 64 channels.  If a stage halves the image, the shortcut takes every second pixel, and
-    adds channels of zeros (option A in the publication).  So no shortcut has weights.
+    As in section 4.2 of that paper, the network has three equally deep stages with 16, 32 and 64
+    channels.  Where a stage downsamples, the shortcut takes every second pixel and zero-pads the
+    channels (option A), so no shortcut has weights.
     """
 
     def __init__(self, depth: int, channels: int, classes: int) -> None:
@@ -115,11 +115,11 @@ _VGG_STAGES = {
 
 
 class VGG(nn.Module):
-    """Network of 3x3 convolutions, one after the other.
+    """VGG network: a plain stack of 3x3 convolutions.
 
     Source: Simonyan, Zisserman, Very Deep Convolutional Networks, 2014, table 1, A and D.  Unlike
-    in the publication, each convolution has a batch normalisation, and a single linear layer
-    follows.
+    the original, each convolution is followed by batch normalisation, and the classifier is a
+    single linear layer.
     """
 
     def __init__(self, depth: int, channels: int, classes: int) -> None:
@@ -145,12 +145,11 @@ class VGG(nn.Module):
 
 _REPVGG_STEM = 64
 _REPVGG_STAGES = ((64, 2), (128, 4), (256, 14), (1280, 1))
-"""Channels and number of blocks of each stage of RepVGG, for the variant A1 in table 3 of its
-publication."""
+"""``(channels, blocks)`` of each RepVGG stage, for variant A1 in table 3 of the RepVGG paper."""
 
 
 class _RepVGGBlock(nn.Module):
-    """Sum of two convolutions and, if the shape stays the same, of the input itself."""
+    """Block that sums a 3x3 branch, a 1x1 branch and, if the shapes match, an identity branch."""
 
     def __init__(self, inputs: int, outputs: int, stride: int) -> None:
         super().__init__()
@@ -169,11 +168,11 @@ class _RepVGGBlock(nn.Module):
 
 
 class RepVGG(nn.Module):
-    """RepVGG-A1: Ding and others, Making VGG-style ConvNets Great Again, CVPR 2021.
+    """RepVGG-A1: Ding et al., Making VGG-style ConvNets Great Again, CVPR 2021.
 
-    A block adds up a 3x3 convolution, a 1x1 convolution and, if the shape stays the same, its own
-    input.  Each summand has its own batch normalisation.  After the training, the authors merge the
-    summands into a single convolution, to save time.  Here the summands stay separate.
+    A block sums a 3x3 convolution, a 1x1 convolution and, if the shapes match, its own input.  Each
+    branch has its own batch normalisation.  The authors fuse the branches into one convolution for
+    faster inference; here they stay separate.
     """
 
     def __init__(self, channels: int, classes: int) -> None:

@@ -1,11 +1,10 @@
-"""The accuracies that the authors have published in Tables I and II of the paper."""
+"""Accuracies published in Tables I and II of the paper."""
 
 AS_PUBLISHED = "PoQI, paper"
 """Title of the row for the protocol of the paper, in all tables of results."""
 
 DATA_SETS = {"fashion_mnist": "F-MNIST", "cifar10": "Cifar-10", "svhn": "SVHN"}
-"""The paper's name for each data set.  The keys are the names on the command line, in the order of
-Table I."""
+"""Command-line name of a data set -> its name in the paper, in the order of Table I."""
 
 NETWORKS = {
     "resnet20": "ResNet 20",
@@ -16,8 +15,7 @@ NETWORKS = {
     "shufflenetv2": "ShuffleNet v2",
     "repvgg_a1": "RepVGG",
 }
-"""The paper's name for each network.  The keys are the names on the command line, in the order of
-Table I."""
+"""Command-line name of a network -> its name in the paper, in the order of Table I."""
 
 TABLE_I: dict[str, tuple[float | None, float, float]] = {
     "ResNet 20": (90.63, 92.18, 90.90),
@@ -31,8 +29,8 @@ TABLE_I: dict[str, tuple[float | None, float, float]] = {
     "Majority Voting": (92.01, 95.05, 93.75),
     AS_PUBLISHED: (92.33, 95.27, 94.12),
 }
-"""Accuracy in per cent that Table I of the paper gives if all nodes are honest, for each row of the
-table.  A row has a number for each data set, in the order of :data:`DATA_SETS`."""
+"""Table I of the paper, with all nodes honest: row title -> accuracy in per cent for each data set,
+in the order of :data:`DATA_SETS`."""
 
 TABLE_II: dict[tuple[str, tuple[int, ...]], dict[str, tuple[float, ...]]] = {
     ("cifar10", ()): {
@@ -56,8 +54,7 @@ TABLE_II: dict[tuple[str, tuple[int, ...]], dict[str, tuple[float, ...]]] = {
         AS_PUBLISHED: (93.18,) * 4,
     },
 }
-"""Accuracy of each honest node in per cent that Table II of the paper gives.
+"""Table II of the paper: the accuracy of each honest node in per cent.
 
-The keys are a data set and the numbers of the faulty nodes.  Nodes are numbered from 0 here, and
-from 1 in the paper: node 0 is N1 in the paper.
+The keys are ``(data set, faulty nodes)``, and then the row title.  Node 0 here is N1 in the paper.
 """

@@ -1,4 +1,4 @@
-"""Write tables with the paper's numbers beside our results: their rows, titles and decimals."""
+"""Tables that compare our results with the paper's: rows, titles and decimal places."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import product
@@ -15,22 +15,22 @@ _COMBINING_RULES = {
     "Trimmed mean": "trimmed_mean",
     "Geometric median": "geometric_median",
 }
-"""Rules that are compared with PoQI, such as a majority vote, by their names in the paper."""
+"""Row title -> field of ``Scores``, for the aggregation rules that are compared with PoQI."""
 
 
 def rows_of_tables() -> dict[str, tuple[str, str]]:
-    """Return what the rows of a table show, by the titles of the rows.
+    """Return what each row of a result table shows.
 
     Returns:
-        For each row a variant of the protocol from :data:`VARIANTS`, and what is measured in its
-        runs: ``poqi`` for the protocol itself, or another rule such as ``majority``.
+        Row title -> ``(variant, rule)``.  ``variant`` is a name in :data:`VARIANTS`.  ``rule`` is
+        ``poqi`` for the protocol itself, or an aggregation rule such as ``majority``.
     """
     compared = {title: (AS_PUBLISHED, rule) for title, rule in _COMBINING_RULES.items()}
     return compared | {variant: (variant, "poqi") for variant in VARIANTS}
 
 
 def tables_page(results: Results) -> str:
-    """Write all tables as a page in Markdown."""
+    """Render all tables as a Markdown page."""
     sources = list(dict.fromkeys(case.source for case in results))
     blocks = {(case.source.data_set, case.faulty): case.source for case in results}
     return "\n\n".join(
@@ -91,10 +91,10 @@ def _table_i(results: Results, sources: Sequence[EvaluatedFile]) -> str:
 def _table_ii(
     results: Results, data_set: str, faulty: tuple[int, ...], source: EvaluatedFile | None
 ) -> str:
-    """Write the accuracy of each node if some nodes are faulty, as in Table II of the paper.
+    """Render the accuracy of each node with some nodes faulty, as in Table II of the paper.
 
-    The faulty nodes send random outputs.  The figures of the paper are in the rows above those
-    computed here.  If ``source`` is None, only the figures of the paper are shown.
+    The faulty nodes send random outputs.  Each row from the paper precedes the row computed here.
+    If ``source`` is None, only the figures of the paper are shown.
     """
     published = TABLE_II.get((data_set, faulty), {})
     names = () if source is None else source.names
@@ -122,8 +122,8 @@ def _table_ii(
 def _every_attack(results: Results, source: EvaluatedFile) -> Iterator[str]:
     """Yield three tables with a row for each attack and number of faulty nodes.
 
-    The first has the accuracy, the second has the share of samples for which honest nodes got
-    different labels, and the third says how the samples were decided.
+    They show the accuracy, the fraction of samples for which honest nodes got different labels, and
+    how the samples were decided.
     """
     placements = dict.fromkeys(case.faulty for case in results if case.source == source)
     accuracy, differing, decided_by = [], [], []
@@ -154,20 +154,20 @@ def _every_attack(results: Results, source: EvaluatedFile) -> Iterator[str]:
 def _accuracies(
     results: Results, source: EvaluatedFile, attack: str, faulty: tuple[int, ...]
 ) -> Iterator[str]:
-    """Yield the accuracy with PoQI, with a majority vote and so on, in per cent."""
+    """Yield the honest nodes' mean accuracy in per cent, for each of :func:`rows_of_tables`."""
     for variant, score in rows_of_tables().values():
         found = results[Case(source, variant, attack, faulty)]
         yield _percent([mean(result.accuracy[score]) for result in found])
 
 
 def _percent(shares: Sequence[float]) -> str:
-    """Write a mean in per cent, followed by the standard deviation if there are several shares."""
+    """Format the mean of ``shares`` in per cent, ± the standard deviation if there are several."""
     spread = f" ± {100 * stdev(shares):.2f}" if len(shares) > 1 else ""
     return f"{100 * mean(shares):.2f}{spread}"
 
 
 def _table(title: str, head: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    """Write a table in Markdown, with aligned columns."""
+    """Render a Markdown table with aligned columns."""
     widths = [max(3, *map(len, column)) for column in zip(head, *rows, strict=True)]
     lines = [
         f"| {' | '.join(map(str.ljust, cells, widths))} |"

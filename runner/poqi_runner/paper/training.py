@@ -1,8 +1,8 @@
-"""Train a network: the learning rate, random changes of the pictures, and how training continues.
+"""Train a network: learning rate schedule, data augmentation, resuming from a checkpoint.
 
-All random choices depend only on the seed and the epoch.  So the weights of the network, their
-momentum and the number of steps are enough to continue.  They are saved in ``FILE.partial``, beside
-the file for the final weights.
+All randomness depends only on the seed and the epoch, so the weights, the momentum and the step
+count suffice to resume.  This checkpoint is saved as ``FILE.partial``, beside the file for the
+final weights.
 """
 
 from collections.abc import Callable, Iterator
@@ -27,27 +27,26 @@ from poqi_runner.paper.weights_file import read_tensors, write_tensors
 # The help of ``poqi paper train`` repeats these two numbers, because importing this file takes
 # seconds.
 EPOCHS = 100
-"""Number of epochs of a training, unless the user chooses another number."""
+"""Default number of training epochs."""
 
 SAVE_EVERY = 60
-"""Seconds after which an unfinished training is saved again, unless the user chooses another
-number."""
+"""Default interval between training checkpoints, in seconds."""
 
 _WARMING = 0.2
-"""Share of the training in which the learning rate rises; later it falls."""
+"""Fraction of the training spent on learning rate warm-up."""
 
 
 @dataclass(frozen=True)
 class Recipe:
-    """Settings of a training: stochastic gradient descent with Nesterov momentum.
+    """Training hyperparameters for stochastic gradient descent with Nesterov momentum.
 
-    The learning rate rises and falls once (Smith, Topin, Super-Convergence, 2018).
+    The learning rate follows a one-cycle schedule (Smith, Topin, Super-Convergence, 2018).
 
     Attributes:
         shift: images are shifted at random by up to this many pixels in each direction.
-        mirror: True to mirror a random half of the images.
-        batch: the number of images in a step.
-        rate: the highest learning rate.
+        mirror: True to flip a random half of the images horizontally.
+        batch: the batch size.
+        rate: the peak learning rate.
         decay: the weight decay.
     """
 
@@ -59,10 +58,9 @@ class Recipe:
     decay: float = 5e-4
 
     def rate_at(self, done: float) -> float:
-        """Return the learning rate at a moment of the training.
+        """Return the learning rate after the fraction ``done`` of the training, from 0 to 1.
 
-        The rate rises linearly at first, and then falls to zero along a cosine curve.  ``done`` is
-        the share of the training that is done, from 0 to 1.
+        A linear warm-up is followed by cosine decay to zero.
         """
         if done < _WARMING:
             return self.rate * done / _WARMING
@@ -74,8 +72,7 @@ RECIPES = {
     "svhn": Recipe(shift=2, mirror=False),
     "fashion_mnist": Recipe(shift=2, mirror=True),
 }
-"""Training settings for each data set.  Images are mirrored at random to vary them, except for the
-digits in SVHN."""
+"""Data set name -> training hyperparameters.  SVHN is not mirrored, because it shows digits."""
 
 
 @dataclass(frozen=True)
@@ -105,7 +102,7 @@ class TrainingPlan:
 
 @dataclass(frozen=True)
 class TrainingProgress:
-    """Progress of a training.
+    """Progress of a training run.
 
     ``steps`` is the total number of steps.  Epochs are counted from 1.
     """
@@ -117,7 +114,7 @@ class TrainingProgress:
 
 
 def partial_path(output: Path) -> Path:
-    """Return the path at which an unfinished training is saved."""
+    """Return the path of the checkpoint that belongs to the weights file ``output``."""
     return output.with_name(output.name + ".partial")
 
 
@@ -130,7 +127,7 @@ def train(
     save_every: float,
     report: Callable[[TrainingProgress], None],
 ) -> Note:
-    """Train a network and write its weights; an interrupted training continues where it stopped.
+    """Train a network and write its weights, resuming from a checkpoint if there is one.
 
     On a CPU the same plan, data, versions and number of threads give the same file byte for byte,
     however often the training was interrupted.
@@ -141,17 +138,16 @@ def train(
         test: the images and labels on which the accuracy is measured at the end.
         output: the file for the weights.  If it exists, it must have been written with the same
             plan.
-        device: the device that computes.
-        save_every: the seconds after which the state of the training is saved again.
+        device: the device to train on.
+        save_every: the interval between checkpoints, in seconds.
         report: called after each step.
 
     Returns:
-        The note in the file: the plan, the accuracy, and the versions and machine behind the
-        weights.
+        The note stored in the file: the plan, the accuracy, the package versions and the machine.
 
     Raises:
-        DataError: ``output`` or its partial file is damaged or has another plan, a file cannot be
-            written, or the loss became infinite.
+        DataError: ``output`` or its checkpoint is damaged or belongs to another plan, a file cannot
+            be written, or the loss diverged.
     """
     identity: Note = {**plan.as_json(), "train_sha256": samples.sha256()}
     partial = partial_path(output)
@@ -178,13 +174,13 @@ def train(
 
 
 def _own_note(path: Path, identity: Note) -> Note:
-    """Read the note in a file with weights, which says how the network was trained.
+    """Read and validate the note in a finished weights file, which says how it was trained.
 
-    ``identity`` has the plan and the training data that the note must have.
+    ``identity`` contains the plan and the training data hash that the note must match.
 
     Raises:
-        DataError: the file has another plan or other training data, or its training is not
-            finished.
+        DataError: the file belongs to another plan or other training data, or its training is
+            unfinished.
     """
     note = read_tensors(path).note
     _check_same_training(identity, note, path)
@@ -203,7 +199,7 @@ def _check_same_training(identity: Note, found: Note, path: Path) -> None:
 
 
 class _State:
-    """Network and optimizer between two steps of a training."""
+    """Training state: the network, the optimizer and the step count."""
 
     def __init__(self, plan: TrainingPlan, device: torch.device) -> None:
         torch.manual_seed(plan.seed)
@@ -228,11 +224,10 @@ class _State:
         write_tensors(path, tensors, note)
 
     def restore(self, path: Path, identity: Note) -> None:
-        """Load the state of a training that :meth:`save` has written.
+        """Load a checkpoint that :meth:`save` has written.
 
         Raises:
-            DataError: the file is damaged, or has another plan or other training data than
-                ``identity``.
+            DataError: the file is damaged, or its plan or training data differ from ``identity``.
         """
         tensors, note = read_tensors(path)
         _check_same_training(identity, note, path)
@@ -251,7 +246,7 @@ class _State:
         save_every: float,
         report: Callable[[TrainingProgress], None],
     ) -> None:
-        """Do the remaining steps of the training, and save the state from time to time."""
+        """Run the remaining training steps, saving a checkpoint every ``save_every`` seconds."""
         plan, recipe = self.plan, self.plan.recipe
         normalise = Normaliser(plan.data_set.normalisation, self.device)
         an_epoch = len(samples.labels) // recipe.batch
@@ -277,7 +272,7 @@ class _State:
                     saved = monotonic()
 
     def _learn(self, images: Tensor, labels: Tensor) -> float:
-        """Do one step with a batch of images, and return the loss before the step."""
+        """Take one optimizer step on a batch, and return the loss before the step."""
         self.network.train()
         self.optimizer.zero_grad()
         with torch.autocast(self.device.type, dtype=torch.bfloat16):
@@ -297,7 +292,7 @@ def batches(
     ``begin`` is the number of the first batch to yield.
 
     Yields:
-        Images, each shifted and mirrored at random, and their indices in ``images``.
+        The images, each shifted and mirrored at random, and their indices in ``images``.
     """
     draw, count, shift = np.random.default_rng((seed, epoch)), len(images), recipe.shift
     order = draw.permutation(count)

@@ -1,4 +1,4 @@
-"""Save the weights of trained networks in the format safetensors, and read them."""
+"""Save and load trained network weights in safetensors format."""
 
 import json
 from collections.abc import Mapping
@@ -16,7 +16,7 @@ from poqi_runner.file_origin import FORMAT, Note, check_format
 
 
 class TensorFile(NamedTuple):
-    """Tensors in a file by their names, and the note about their origin."""
+    """Contents of a weights file: the tensors by name, and the note about their origin."""
 
     tensors: dict[str, Tensor]
     note: Note
