@@ -196,8 +196,8 @@ class Cluster:
         latest = max(clusters, key=len, default=())
         if any(one != latest[: len(one)] for one in clusters):
             raise ClusterError(
-                "nodes report different changes of members; somebody signs with keys of earlier "
-                "members"
+                "nodes report different changes of members; somebody is signing with the keys of "
+                "former members"
             )
         if latest:
             self.description = latest[-1]

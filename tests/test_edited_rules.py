@@ -71,7 +71,7 @@ def test_votes_that_expire_and_come_again(tmp_path: Path) -> None:
     wiped = "agreed=agrees)", "agreed=agrees, objectors=0)"
     copy_with(tmp_path, "protocols/published.py", ("def on_preprepare", *wiped))
     question = "-n 4 -f 1 --byzantine none --predictions AAAA --views 1 --engine reduced"
-    assert "to have no effect can have one" in answered(tmp_path, question)["notes"][0]
+    assert "ignore events that can have an effect later" in answered(tmp_path, question)["notes"][0]
 
 
 def test_a_proof_does_not_speak_for_other_rules(tmp_path: Path) -> None:

@@ -218,8 +218,8 @@ class System(ABC, Generic[State, Event, Message, Shown]):
         ``first`` and ``second`` are the different results of two calls with the same arguments.
         """
         return (
-            f"step({process}, {state!r}, {event!r}) is {first!r} the first time and {second!r} the "
-            "second; a step must depend on its arguments alone"
+            f"step({process}, {state!r}, {event!r}) is {first!r} the first time and {second!r} "
+            "the second; a step must depend only on its arguments"
         )
 
     def liars_in(self, event: Event) -> Iterable[str]:
@@ -452,7 +452,7 @@ def require_known(names: Collection[str], properties: Collection[str]) -> None:
     for name in names:
         if name not in properties:
             known = ", ".join(properties) or "none"
-            raise ModelError(f"there is no property {name!r}; it has {known}")
+            raise ModelError(f"there is no property {name!r}; the properties are: {known}")
 
 
 def truth_value(name: str, found: object) -> bool:
@@ -463,8 +463,8 @@ def truth_value(name: str, found: object) -> bool:
     """
     if isinstance(found, Iterator) or callable(found):
         raise ModelError(
-            f"the property {name!r} is neither true nor false but {found!r}; any(...) and all(...) "
-            "make an answer of a generator, and a function has to be called"
+            f"the property {name!r} must return True or False, not {found!r}; wrap a generator in "
+            "any(...) or all(...), and call a function instead of returning it"
         )
     return bool(found)
 

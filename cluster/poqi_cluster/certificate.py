@@ -147,9 +147,9 @@ def verify(
     except (ValidationError, ValueError) as error:
         raise CertificateError(f"it is not a certificate: {error}") from None
     if len(certificate.labels) != len(shown):
-        raise CertificateError("it is about another number of inputs")
+        raise CertificateError("it certifies a different number of inputs")
     if not any(certificate.is_about(request_of(one)[0]) for one in as_sent(shown)):
-        raise CertificateError("it is about other inputs, or other labels")
+        raise CertificateError("it certifies different inputs or labels")
     return certificate.with_ties(), signers(cluster, certificate)
 
 
@@ -188,8 +188,9 @@ def signers(cluster: ClusterDescription, certificate: Certificate) -> tuple[int,
     """
     if certificate.epoch != cluster.epoch:
         raise CertificateError(
-            f"it is of epoch {certificate.epoch}, but only the nodes of epoch {cluster.epoch} are "
-            "known here; copy cluster.toml and epochs.json from the folder of the cluster"
+            f"it belongs to epoch {certificate.epoch}, but only the nodes of epoch "
+            f"{cluster.epoch} are known here; copy cluster.toml and epochs.json from the folder "
+            "of the cluster"
         )
     try:
         results = [bytes.fromhex(result) for result in certificate.results]
@@ -205,7 +206,7 @@ def signers(cluster: ClusterDescription, certificate: Certificate) -> tuple[int,
             raise CertificateError(f"it names node {node}, which does not exist")
         if not has_signed(cluster.members[node].key, signed, signature):
             raise CertificateError(
-                f"node {node} has not signed it; it was changed, or is of another cluster"
+                f"node {node} has not signed it; it was changed, or belongs to another cluster"
             )
     if len(signatures) <= cluster.faults:
         raise CertificateError(
@@ -218,4 +219,4 @@ def _shown(inputs: object) -> Inputs:
     try:
         return inputs_of(inputs)
     except ValueError as error:
-        raise CertificateError(f"these are not inputs: {error}") from None
+        raise CertificateError(f"the inputs are not valid: {error}") from None

@@ -52,7 +52,7 @@ def _pixels(inputs: Inputs) -> NDArray[np.float64]:
         ValueError: the inputs are not images.
     """
     if not isinstance(inputs, np.ndarray):
-        raise ValueError("the models of digits accept only images")
+        raise ValueError("the example models accept only images")
     values = inputs.astype(np.float64)
     if inputs.dtype == np.uint16:
         values /= 257
@@ -61,7 +61,7 @@ def _pixels(inputs: Inputs) -> NDArray[np.float64]:
         values = values[..., :colours].mean(axis=-1)
     if values.ndim != 3 or min(values.shape[1:]) < _SIDE:
         raise ValueError(
-            f"the models of digits take images of at least 8 by 8 pixels, not {inputs.shape[1:]}"
+            f"the example models need images of at least 8 by 8 pixels, not {inputs.shape[1:]}"
         )
     for axis in (1, 2):
         if values.shape[axis] == _SIDE:

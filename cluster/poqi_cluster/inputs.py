@@ -160,14 +160,14 @@ def read_inputs(frame: InputsFrame) -> Inputs:
     if frame.kind == _JSON:
         inputs: Inputs = _array(frame.data.rstrip(b" ").split(b"\n"))
         if frame.shape[:1] != inputs.shape:
-            raise WireError("it has another number of inputs than its shape says")
+            raise WireError("its number of inputs does not match its shape")
     elif _NUMBERS.fullmatch(frame.kind) is None:
         raise WireError("its inputs are neither numbers nor JSON")
     else:
         try:
             array = np.frombuffer(frame.data, np.dtype(frame.kind)).reshape(frame.shape)
         except (TypeError, ValueError) as error:
-            raise WireError(f"it does not fit its shape: {error}") from None
+            raise WireError(f"its data does not match its shape: {error}") from None
         inputs = cast("Inputs", array)
     if not inputs.ndim or not 0 < len(inputs) <= MOST_INPUTS:
         raise WireError("it has no inputs")

@@ -81,7 +81,7 @@ class RequestPool:
         # A client's total may not exceed the free space, so it gets about half the limit at most.
         free = _MOST_BYTES - self._bytes[request.source]
         if self._bytes[request.client_id] + _size(request) > free:
-            raise BusyError("too many requests of this client wait already; try again later")
+            raise BusyError("this client has too many pending requests; try again later")
         self._count_bytes(request)
         if held:
             self._held[name] = request

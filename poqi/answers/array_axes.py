@@ -54,9 +54,9 @@ def check_number_of_nodes(nodes: Mapping[str, AnyArray]) -> None:
     shape = next(iter(nodes.values())).shape
     if len(nodes) > max(_MANY_NODES, *shape[:1]):
         raise ValueError(
-            "the first axis counts as the models, so these would be the answers of "
-            f"{len(nodes)} models to {shape[0] if shape else 1} samples; exchange the axes with "
-            "numpy.swapaxes(array, 0, 1), or give a list of all models if this is one"
+            f"the first axis must list the models, and this array would mean {len(nodes)} models "
+            f"and {shape[0] if shape else 1} samples; swap the axes with numpy.swapaxes(array, 0, "
+            "1), or, if the array is a single model, pass a list with an array for each model"
         )
 
 

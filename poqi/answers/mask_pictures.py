@@ -35,8 +35,9 @@ def masks_in_pictures(paths: Sequence[Path]) -> dict[str, AnyArray]:
     if len(paths) == 1 and paths[0].is_dir():
         if _pictures_of(paths[0]):
             raise DataError(
-                f"{paths[0]} has pictures, and it is unclear of which model each is; make a "
-                "folder for each model in it, or name one picture for each: --outputs a.png b.png"
+                f"{paths[0]} contains pictures, but it is unclear which model each belongs to; "
+                "make a folder for each model in it, or name one picture for each: --outputs "
+                "a.png b.png"
             )
         paths = sorted(paths[0].iterdir(), key=lambda path: in_natural_order(path.name))
     pictures = {path: held for path in paths if (held := _pictures_of(path))}
@@ -101,8 +102,8 @@ def _mask(path: Path) -> NDArray[np.int64]:
         with Image.open(path) as image:
             if image.mode not in _CLASS_MODES:
                 raise DataError(
-                    f"{path} has colours; save the number of the class of each pixel, as a grey "
-                    "picture or with a palette"
+                    f"{path} is a colour picture; save the class number of each pixel in a "
+                    "greyscale or palette picture"
                 )
             return np.asarray(image).astype(np.int64)
     except (UnidentifiedImageError, OSError, Image.DecompressionBombError) as error:

@@ -78,7 +78,7 @@ def _by_name(nodes: Mapping[str, AnyArray], named: Mapping[str, list[Hashable]])
             raise ValueError(f"{name} has several answers for one sample; leave all but one out")
         if first.isdisjoint(texts[name]):
             raise ValueError(
-                f"{name} answers other samples than {next(iter(texts))}, such as "
+                f"{name} and {next(iter(texts))} answer for different samples, such as "
                 f"{named[name][0]!r}; name the same samples in the same way"
             )
     pairs = zip(chain(*texts.values()), chain(*named.values()), strict=True)
@@ -118,4 +118,4 @@ def check_names(samples: Sequence[Hashable], number: int) -> None:
         ValueError: there are too many or too few names.
     """
     if samples and len(samples) != number:
-        raise ValueError(f"there are {number} samples, and {len(samples)} names for them")
+        raise ValueError(f"there are {number} samples, but {len(samples)} names for them")

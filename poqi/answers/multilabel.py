@@ -61,7 +61,7 @@ def read_label_sets(
     has_label[np.isnan(numbers)] = ABSTAINS
     names = names or tuple(labels)
     if names and len(names) != numbers.shape[-1]:
-        raise ValueError(f"there are {numbers.shape[-1]} labels, and {len(names)} names for them")
+        raise ValueError(f"there are {numbers.shape[-1]} labels, but {len(names)} names for them")
     check_names(matched.samples or samples, numbers.shape[1])
     return NodeAnswers(
         has_label.astype(np.int64),
@@ -141,8 +141,8 @@ def _from_tables(given: GivenAnswers) -> tuple[MatchedAnswers, tuple[Hashable, .
         for name in given.nodes:
             if name not in frames or {*frames[name].columns} != {*names}:
                 raise ValueError(
-                    f"{name} has other labels than {next(iter(frames))}; give each model a column "
-                    "for every label"
+                    f"{name} and {next(iter(frames))} have different labels; give each model a "
+                    "column for every label"
                 )
         held = matched_answers(
             GivenAnswers(

@@ -160,7 +160,7 @@ def choose_options(
     else:
         lists = [*options]
     if len(lists) != number:
-        raise ValueError(f"there are {number} questions, and options for {len(lists)}")
+        raise ValueError(f"there are {number} questions, but options for {len(lists)}")
     known: dict[tuple[str, tuple[str, ...]], str | None] = {}
 
     def chosen(answer: str, among: Sequence[str]) -> str | None:

@@ -89,7 +89,7 @@ def numbered_votes(nodes: Mapping[str, Answers], classes: Sequence[Hashable] = (
     )
     if len(given) == answered > len(nodes) > 1 and not classes:
         warnings += (
-            "no two models ever give the same answer; if they answer in free text, say "
+            "no two models ever give the same answer; if they answer in free text, use "
             "kind='texts', or list the possible answers with options=[...]",
         )
     if not warnings:
@@ -111,8 +111,8 @@ def _around_others(answers: Sequence[str]) -> tuple[str, ...]:
     for text in answers:
         if is_sentence(text) and {*re.findall(r"\w+", text)} & {*answers} - {text}:
             return (
-                f"{text[:60]!r} counts as an answer of its own; if another answer is meant, list "
-                "the possible answers with options=[...]",
+                f"{text[:60]!r} counts as an answer of its own; if it means one of the other "
+                "answers, list the possible answers with options=[...]",
             )
     return ()
 
@@ -133,8 +133,8 @@ def _distinct(name: str, answers: Answers) -> _Distinct:
         except TypeError:
             kind = next(type(cell).__name__ for cell in cells if not isinstance(cell, Hashable))
             raise ValueError(
-                f"{name} has answers of type {kind}; an answer is a text, a number, or None, and "
-                "kind='boxes' takes boxes around objects"
+                f"{name} has answers of type {kind}; an answer must be a string, a number or "
+                "None; for bounding boxes, use kind='boxes'"
             ) from None
         values, indexes = [*order], np.fromiter(map(order.__getitem__, cells), np.int64, len(cells))
     return _Distinct(values, indexes.reshape(-1), [*map(answer_text, values)])
@@ -174,7 +174,7 @@ def _spelled_alike(
     name, one, other = next(iter(apart.values()))
     warning = (
         f"{name} answers {one!r} and {other!r}, which count as different answers; to ignore the "
-        "spelling, say kind='texts'"
+        "spelling, use kind='texts'"
     )
     return keys, (warning,)
 
@@ -187,7 +187,7 @@ def _alike_as_texts(answers: Iterable[str]) -> tuple[str, ...]:
         if other.casefold() != answer.casefold():
             return (
                 f"{other!r} and {answer!r} count as different answers; if models answer in free "
-                "text, say kind='texts'",
+                "text, use kind='texts'",
             )
     return ()
 
@@ -211,7 +211,7 @@ def _numbered(
     if "-1" in given and all(text.removeprefix("-").isdigit() for text in given):
         names = sorted(map(int, given))
         raise ValueError(
-            "-1 can be a class or no answer: name the classes, such as "
+            "-1 can mean a class or a missing answer: name the classes, such as "
             f"classes={names if len(names) < 5 else [*names[:3], ...]}, or write None where there "
             "is no answer"
         )

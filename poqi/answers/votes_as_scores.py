@@ -65,7 +65,7 @@ def scores_of_votes(
         votes, classes = _indexes_in(kept, votes), kept.shape[1]
     if votes.size * classes > _MOST_SCORES:
         raise ValueError(
-            f"a score for each class would take {votes.size * classes * 8 / 1e9:,.0f} GB; take "
+            f"a score for each class would take {votes.size * classes * 8 / 1e9:,.0f} GB; pass "
             "fewer samples at a time"
         )
     vectors = np.equal(votes[..., np.newaxis], np.arange(classes)).astype(np.float64)

@@ -95,8 +95,9 @@ def _are_votes(nodes: Mapping[str, AnyArray]) -> bool:
     if any(array.ndim < 2 for array in arrays):
         if _are_counts(arrays):
             raise ValueError(
-                "the numbers of each sample add up to the same total, so they can count how often "
-                "each class was chosen; say kind='votes' if each column has the votes of a model"
+                "the numbers of each sample add up to the same total, so they may be counts of "
+                "how often each class was chosen; use kind='votes' if each column has the votes "
+                "of a model"
             )
         return not _are_of_one_network(arrays)
     are_floats = all(array.dtype.kind == "f" for array in arrays)
@@ -115,8 +116,8 @@ def _are_votes(nodes: Mapping[str, AnyArray]) -> bool:
     if are_floats:
         return False
     raise ValueError(
-        f"{next(iter(nodes))} has whole numbers of shape {arrays[0].shape}: a class in each place, "
-        "or a score for each class? Say kind='votes' or kind='logits'"
+        f"{next(iter(nodes))} has whole numbers of shape {arrays[0].shape}: are they class "
+        "numbers, or a score for each class? Use kind='votes' or kind='logits'"
     )
 
 
@@ -206,15 +207,15 @@ def _with_two_classes(nodes: Mapping[str, AnyArray], kind: str | None) -> dict[s
     if kind is None and _are_of_one_network([*nodes.values()]):
         raise ValueError(
             f"{next(iter(nodes))} has numbers that add up to 1, like the probabilities of a single "
-            "sample; give an array (samples, classes) for each model, or say kind='votes'"
+            "sample; give an array (samples, classes) for each model, or use kind='votes'"
         )
     numbers = np.stack([*nodes.values()]).astype(np.float64)
     least, greatest = np.nanmin(numbers), np.nanmax(numbers)
     are_probabilities = least >= 0 and greatest <= 1
     if kind is None and not are_probabilities:
         raise ValueError(
-            f"{next(iter(nodes))} has one number for each sample, and they go from {least:g} to "
-            f"{greatest:g}; say kind='numbers' to agree on their median, or kind='logits' if they "
+            f"{next(iter(nodes))} has one number for each sample, ranging from {least:g} to "
+            f"{greatest:g}; use kind='numbers' to agree on their median, or kind='logits' if they "
             "are scores of the second of two classes"
         )
     first = 1 - numbers if are_probabilities and kind != "logits" else 0 * numbers

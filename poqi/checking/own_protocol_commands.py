@@ -65,7 +65,7 @@ def refuse_others(
         CommandError: the user gave an option that is not in ``known``.
     """
     for option in other_options(arguments, configure, known):
-        raise CommandError(f"{option} is for PoQI's own protocol, not for that of {arguments.file}")
+        raise CommandError(f"{option} applies only to PoQI's own protocol, not to {arguments.file}")
 
 
 def other_options(
@@ -90,7 +90,9 @@ def check_protocol(arguments: argparse.Namespace) -> int:
         if arguments.save is None:
             return asked.check(engine, budget)
         if isinstance(asked, Model):
-            raise CommandError("--save is for protocols of Process classes, not for a System")
+            raise CommandError(
+                "--save applies only to protocols made of Process classes, not to a System"
+            )
         return asked.check(engine, budget, arguments.save)
 
     return print_findings(check, arguments.file, arguments)
@@ -110,7 +112,7 @@ def print_findings(
     check_writable(trace)
     began = time.monotonic()
     if arguments.engine not in ("auto", *ENGINES):
-        raise CommandError(f"the engine {arguments.engine} is for PoQI's own protocol")
+        raise CommandError(f"the engine {arguments.engine} can check only PoQI's own protocol")
     memory, workers = arguments.max_memory, arguments.workers
     with ctrl_c_ends_searches(), SearchProgress() as progress:
         early = EarlyViolations(name, trace, progress)

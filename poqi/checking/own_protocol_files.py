@@ -97,6 +97,6 @@ def protocol_of(name: str, trace: OwnTrace) -> Own:
         if file.suffix == ".py" and file.is_file() and b"poqi" in file.read_bytes():
             return load_protocol(protocol)
     raise CommandError(
-        f"{name} is a run of {trace.protocol}, and there is no such protocol here; go to the "
-        "folder in which it was recorded"
+        f"{name} is a run of {trace.protocol}, which cannot be found from here; go to the folder "
+        "in which it was recorded"
     )

@@ -56,7 +56,8 @@ class EarlyViolations:
             self._progress.clear()
             words = f"{name}: violated after {counted(len(run.steps), 'step')}\n{run}\n"
             goes_on = (
-                "the search goes on for other properties; Ctrl-C ends it, as --first would have"
+                "the search continues for the other properties; press Ctrl-C, or use --first, to "
+                "stop here"
             )
             print(fitted(f"{words}\n{goes_on}\n"), file=sys.stderr, flush=True)
 

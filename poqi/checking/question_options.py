@@ -86,10 +86,10 @@ def add_instance_options(parser: argparse.ArgumentParser, networks: Collection[s
     bounds = parser.add_argument_group("limits")
     for name, what in (
         ("samples", f"number of samples ({Question.samples})"),
-        ("views", "rounds of votes on a sample, or views (until nodes give up)"),
-        ("ballots", "the same with --profile hardened, or ballots (F+1)"),
+        ("views", "views (rounds of voting) per sample (until nodes give up)"),
+        ("ballots", "ballots per sample, with --profile hardened (F+1)"),
         ("adversary-labels", "number of labels that faulty nodes send"),
-        ("adversary-evidence", "number of sets of predictions that they propose (all)"),
+        ("adversary-evidence", "sets of predictions that faulty nodes propose (all)"),
     ):
         bounds.add_argument(f"--{name}", type=int, metavar="K", help=what)
 
@@ -104,11 +104,13 @@ def question_of(arguments: argparse.Namespace) -> Question:
     samples: int | None = arguments.samples
     readings = readings_of(arguments)
     if arguments.ballots is not None and readings.agree_on != "evidence":
-        raise CommandError("--ballots is for --profile hardened; this protocol has --views")
+        raise CommandError(
+            "--ballots applies only to --profile hardened; for this protocol, use --views"
+        )
     if arguments.views is not None and readings.agree_on != "label":
-        raise CommandError("--views is for the published protocol, which goes view by view")
+        raise CommandError("--views applies only to the published protocol; leave it out")
     if arguments.labels is not None and predictions is not None:
-        raise CommandError("--labels is for questions without --predictions, which names them")
+        raise CommandError("--predictions already fixes the labels; leave out --labels")
     if arguments.network == "lossy" and not arguments.losses and arguments.partition is None:
         raise CommandError("say how many messages --network lossy may lose: --losses 1")
     try:

@@ -15,12 +15,13 @@ def warnings_about(question: Question, *, named: bool) -> Iterator[str]:
     config, faulty = question.config, len(question.placements[0])
     if question.engine == "fast":
         yield (
-            "--engine fast takes longer than the default to find the same; it is for comparisons, "
-            "and for --ray"
+            "--engine fast gives the same verdicts as the default, but is slower; it is meant "
+            "for comparisons, and for --ray"
         )
     if config.quorum > question.nodes:
         yield (
-            f"a quorum is {config.quorum} nodes, but there are {question.nodes}: nobody can decide"
+            f"a quorum is {config.quorum} nodes, but there are only {question.nodes}: no node can "
+            "decide"
         )
     elif faulty > question.faults:
         yield (
@@ -30,7 +31,7 @@ def warnings_about(question: Question, *, named: bool) -> Iterator[str]:
     least = (3 if config.has_ballots else 2) * question.faults + 1
     if config.uses_evidence and question.nodes < least:
         yield (
-            f"it takes {least} nodes to tolerate {counted(question.faults, 'fault')}: the whole "
+            f"{least} nodes are needed to tolerate {counted(question.faults, 'fault')}: the whole "
             "search may take very long; to look for violations, limit it with --max-seconds"
         )
     if proof_covers(question) and not agreement_is_proved(question):

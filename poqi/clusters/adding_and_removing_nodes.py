@@ -147,7 +147,9 @@ def replace(folder: Path, name: str, host: str | None, model: str | None) -> Cha
         is_old = old.exists() and old not in operator.new_nodes()
         with lock_folder(old) if is_old else nullcontext():
             if number in operator.answering():
-                raise CommandError(f"node {number} runs at {before.http}: {_STOP_FIRST}")
+                raise CommandError(
+                    f"node {number} is still running at {before.http}: {_STOP_FIRST}"
+                )
             path, member = create_node(operator, number, host, model)
             todo = _exchange(operator, before, member)
         return _changed(operator, number, path if todo else operator.finish_joining(path), todo)

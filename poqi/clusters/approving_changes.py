@@ -56,7 +56,7 @@ class ProposedChange:
         except OSError as error:
             raise CommandError(f"cannot read {file}: {error.strerror}") from None
         self._client = Cluster(folder / CLUSTER_FILE, self._own.token, seconds=3.0)
-        with TaskProgress("asking the nodes who takes part"):
+        with TaskProgress("asking the nodes for the current members"):
             self._client.follow()
         self.before: ClusterDescription = self._client.description
         is_decided = wanted_cluster(self._change) == self.before

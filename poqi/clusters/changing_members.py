@@ -64,7 +64,7 @@ class Operator:
             self._client = Cluster(folder, seconds=3.0)
         except ClusterError as error:
             raise CommandError(str(error)) from None
-        with TaskProgress("asking the nodes who takes part"):
+        with TaskProgress("asking the nodes for the current members"):
             self._client.follow()
         paths = (file.parent for file in sorted(folder.glob(f"*/{NODE_FILE}")))
         self._running = {path for path in paths if is_running(path)}

@@ -174,7 +174,7 @@ class _Connection(HTTPSConnection):
             OSError: the node answers at none of its addresses.
         """
         addresses = getaddrinfo(self.host, self.port, type=SOCK_STREAM)
-        problem = OSError("the name has no address")
+        problem = OSError("the host name does not resolve to an address")
         for first in range(len(addresses)):
             in_order = addresses[first:] + addresses[:first]
             start = start_connection(in_order, happy_eyeballs_delay=NEXT_ADDRESS)
@@ -211,8 +211,8 @@ def _response(
     except ssl.SSLCertVerificationError:
         connection.close()
         return ClusterError(
-            f"{address} has other keys than cluster.toml lists; the node was replaced, or belongs "
-            "to another cluster"
+            f"the keys of {address} differ from those in cluster.toml; the node was replaced, or "
+            "belongs to another cluster"
         )
     except (OSError, HTTPException, DecodeError, RecursionError) as error:
         connection.close()

@@ -65,7 +65,7 @@ def _lines(path: Path) -> list[str]:
     try:
         text = data.decode(encoding)
     except UnicodeDecodeError:
-        raise ValueError("it is not a text in UTF-8; save it in this encoding") from None
+        raise ValueError("it is not UTF-8 text; save it as UTF-8") from None
     lines = text.replace("\r\n", "\n").replace("\r", "\n").rstrip().split("\n")
     if lines == [""]:
         raise ValueError("it is empty")

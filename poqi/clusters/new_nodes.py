@@ -59,7 +59,9 @@ def model_of(operator: Operator, number: int) -> str:
     if others and others <= {*example_models.NAMES}:
         used = [*new.values(), *(node.model for node in nodes.values())]
         return min(example_models.NAMES, key=used.count)  # Nodes with the same model fail together.
-    raise CommandError(f"nothing here says which model node {number} has; add --model MODEL")
+    raise CommandError(
+        f"the model of node {number} is not known on this machine; add --model MODEL"
+    )
 
 
 def create_node(operator: Operator, number: int, host: str, model: str) -> tuple[Path, Member]:

@@ -169,8 +169,8 @@ def _check_that_a_quorum_is_lost(operator: Operator, left: Collection[int]) -> N
         raise CommandError(f"{operator.folder} has no node with an undamaged journal")
     if len(left) >= needed:
         raise CommandError(
-            f"{len(left)} of {len(members)} nodes are left, and {needed} can decide: start them, "
-            "and give the others new keys with poqi cluster replace"
+            f"{len(left)} of {len(members)} nodes are left, and {needed} are enough to decide: "
+            "start them, and give the others new keys with poqi cluster replace"
         )
     if elsewhere := [number for number in operator.answering() if number not in left]:
         raise CommandError(

@@ -74,7 +74,7 @@ def start(folder: Path, options: StartOptions) -> Exit:
         raise CommandError("several nodes cannot listen at one port; name only a host")
     stopped = [node for node in nodes if not is_running(node)]
     if not stopped:
-        raise CommandError(f"all nodes of {folder} run already", Exit.FAILED)
+        raise CommandError(f"all nodes of {folder} are already running", Exit.FAILED)
     return _run_all(stopped, options)
 
 
@@ -125,7 +125,8 @@ def _run_node(folder: Path, options: StartOptions) -> Exit:
         before = outdated_release(own)
         if before is not None:
             LOG.warning(
-                "PoQI %s wrote this folder, and cannot run the node any more once this release has",
+                "this folder was written by PoQI %s, which can no longer run the node after this "
+                "start",
                 before,
             )
         cluster = own.cluster

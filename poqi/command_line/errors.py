@@ -152,19 +152,21 @@ def _failed(error: BaseException, arguments: Sequence[str]) -> str:
 
     if any(map(_lacks_memory, _chain(error))):
         return (
-            "there is not enough memory; ask for less at a time, or give fewer --workers where the "
-            "command has them"
+            "there is not enough memory; make the job smaller, or lower --workers if the command "
+            "has this option"
         )
     if isinstance(error, CapacityError):
         return str(error)
     # Avoid the import: if the module is not loaded, no worker process can have failed.
     futures = sys.modules.get("concurrent.futures")
     if futures is not None and isinstance(error, futures.BrokenExecutor):
-        return "a worker process was killed, perhaps for lack of memory; fewer --workers need less"
+        return (
+            "a worker process was killed, perhaps for lack of memory; lower --workers to use less"
+        )
     if isinstance(error, OSError) and error.errno in _SCARCE:
         return (
-            f"this shell allows too few {_SCARCE[error.errno]}; allow more, or give fewer "
-            "--workers where the command has them"
+            f"this shell allows too few {_SCARCE[error.errno]}; raise the limit, or lower "
+            "--workers if the command has this option"
         )
     if isinstance(error, FileNotFoundError) and error.filename is None:
         return "the current folder no longer exists; go to another one"
@@ -179,7 +181,7 @@ def _failed(error: BaseException, arguments: Sequence[str]) -> str:
     message = " ".join(str(error).split())
     return (
         f"internal error: {type(error).__name__}: {message} ({Path(frame.filename).name}, line "
-        f"{frame.lineno}); please report it with the command that repeats it: "
+        f"{frame.lineno}); please report it with the command that reproduces it: "
         f"{join(['poqi', *arguments])}"
     )
 

@@ -25,7 +25,7 @@ def add_reading_option(parser: argparse._ActionsContainer) -> None:
         action="append",
         default=[],
         metavar="NAME=VALUE",
-        help="change a rule of it; repeatable (poqi paper readings lists them)",
+        help="change a protocol rule; repeatable (see poqi paper readings)",
     )
 
 
@@ -63,8 +63,8 @@ def readings_for_classes(arguments: argparse.Namespace) -> Readings:
     readings = readings_of(arguments)
     if readings.outcome == "median":
         raise CommandError(
-            "--reading outcome=median is for numbers, but these answers are classes; poqi evaluate "
-            "--kind numbers takes the median"
+            "--reading outcome=median needs numbers, but these answers are classes; poqi "
+            "evaluate --kind numbers takes the median"
         )
     return readings
 

@@ -58,7 +58,7 @@ def check_writable(path: Path | None) -> None:
     if path.exists() and not path.is_file():
         return
     if not os.access(path.resolve().parent, os.W_OK):
-        raise CommandError(f"cannot write {path}: you may not write to its folder")
+        raise CommandError(f"cannot write {path}: you have no write permission for its folder")
     if not path.exists():
         return
     try:
@@ -70,8 +70,8 @@ def check_writable(path: Path | None) -> None:
         raise CommandError(f"cannot write {path}: {error.strerror}") from None
     if not any(mark in read for mark in _MARKS):
         raise CommandError(
-            f"{path} exists, and is not a trace or report of PoQI, which could be replaced; remove "
-            "it, or name another file"
+            f"{path} exists, and PoQI overwrites only its own traces and reports; remove it, or "
+            "name another file"
         )
 
 
@@ -84,7 +84,7 @@ def check_all_writable(paths: Sequence[Path], *, prints: bool) -> None:
         CommandError: two results go to the same file, or a file cannot be written.
     """
     if len({*paths}) < len(paths) or (prints and STANDARD_STREAM in paths):
-        raise CommandError("two outputs go to the same place; name another file")
+        raise CommandError("two outputs go to the same file; name another file")
     for path in paths:
         check_writable(path)
 

@@ -55,7 +55,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--json", action="store_true", help="print one JSON object")
     parser.add_argument(
-        "--members", metavar="NODES", help="nodes after a change that sample 0 decides: 0,1,2,new"
+        "--members", metavar="NODES", help="members after a change of members, such as 0,1,2,new"
     )
     parser.add_argument("--stolen", metavar="NODES", help=argparse.SUPPRESS)
     search = parser.add_argument_group("search")
@@ -64,13 +64,13 @@ def configure(parser: argparse.ArgumentParser) -> None:
     )
     search.add_argument("--max-seconds", type=seconds, metavar="S", help="stop after S seconds")
     search.add_argument(
-        "--max-states", type=whole_number_from(1), metavar="K", help="stop after K different states"
+        "--max-states", type=whole_number_from(1), metavar="K", help="stop after K distinct states"
     )
     search.add_argument(
         "--max-memory",
         type=whole_number_from(1),
         metavar="MIB",
-        help="stop when it uses so much memory (3/4 of what is free)",
+        help="memory limit of the search (3/4 of the free memory)",
     )
     search.add_argument(
         "--workers",
@@ -89,7 +89,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "--save",
         type=Path,
         metavar="FOLDER",
-        help="save a long search there, or continue it (only for FILE.py)",
+        help="save a long search here, or resume it (only for FILE.py)",
     )
     search.add_argument(
         "--ray",
@@ -110,20 +110,26 @@ def run(arguments: argparse.Namespace) -> int:
         return check_protocol(arguments)
     require_nodes(arguments, "check")
     if arguments.first:
-        raise CommandError("--first is for a protocol of your own: poqi check FILE.py --first")
+        raise CommandError(
+            "--first applies only to a protocol of your own: poqi check FILE.py --first"
+        )
     if arguments.save is not None:
-        raise CommandError("--save is for a protocol of your own: poqi check FILE.py --save FOLDER")
+        raise CommandError(
+            "--save applies only to a protocol of your own: poqi check FILE.py --save FOLDER"
+        )
     if arguments.members is not None:
         from poqi.checking.members_option import check_members
 
         return check_members(arguments, configure)
     if arguments.stolen is not None:
-        raise CommandError("--stolen is for a change of members; name the new ones with --members")
+        raise CommandError(
+            "--stolen applies only to a change of members; list the new members with --members"
+        )
     if arguments.ray is not None and arguments.engine == "auto":
         arguments.engine = "fast"
     question = question_of(arguments)
     if arguments.ray is not None and question.engine != "fast":
-        raise CommandError(f"--ray is for the engine fast, not {question.engine}")
+        raise CommandError(f"--ray needs the engine fast, not {question.engine}")
     limits = _limits(arguments)
     trace: Path | None = arguments.trace
     check_writable(trace)
@@ -275,5 +281,5 @@ def _line(answer: QuestionResult, result: PropertyResult, width: int, adjective:
     elif result.vacuous:
         line += " (vacuously: its premise never occurs)"
     elif result.beyond:
-        line += " (some runs go on after the last view or ballot that was searched)"
+        line += " (some runs continue past the last view or ballot that was searched)"
     return line

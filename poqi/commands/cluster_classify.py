@@ -106,8 +106,8 @@ def run(arguments: argparse.Namespace) -> int:
             if not _has_label(answer):
                 status = Exit.UNDETERMINED
                 print(
-                    f"poqi cluster classify: the nodes agree on no label for {what}; if their "
-                    "models cannot read it, the output of the nodes says why",
+                    f"poqi cluster classify: the nodes did not agree on a label for {what}; if "
+                    "their models cannot read it, the logs of the nodes say why",
                     file=sys.stderr,
                 )
             if save is not None:

@@ -121,10 +121,10 @@ def _decimals(arguments: argparse.Namespace) -> int | None:
     """
     if arguments.kind == "classes":
         if arguments.decimals is not None:
-            raise CommandError("--decimals is for --kind numbers")
+            raise CommandError("--decimals needs --kind numbers")
         return None
     if arguments.classes:
         raise CommandError("--kind numbers has no classes; leave --classes out")
     if not arguments.model:
-        raise CommandError("the models that come with PoQI answer in classes; name a --model")
+        raise CommandError("the example models return classes, not numbers; name a --model")
     return DECIMALS if arguments.decimals is None else int(arguments.decimals)

@@ -44,12 +44,13 @@ def run(arguments: argparse.Namespace) -> int:
     members = counted(len(made.cluster.members), "node")
     print(f"{folder} is a new cluster of {members}, of which {made.cluster.faults} may lie")
     for number, path in made.stay.items():
-        print(f"node {number} goes on: {path}")
+        print(f"node {number} is kept: {path}")
     for number, path in made.new.items():
         print(f"node {number} is new: {path}")
     print(
-        f"it goes on after sample {made.sample - 1}: what only the lost nodes knew is lost, so an "
-        "input that was answered last can get another label; earlier certificates stay valid"
+        f"it resumes after sample {made.sample - 1}: decisions that only the lost nodes knew are "
+        "gone, so the most recent inputs can get different labels; earlier certificates stay "
+        "valid"
     )
     print("give every client the new cluster.toml and epochs.json")
     print(f"start it: poqi cluster start {folder}")

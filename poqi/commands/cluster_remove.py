@@ -32,7 +32,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--yes",
         action="store_true",
-        help="remove the node with this number, although its folder has another one",
+        help="remove the node with this number even if its folder has a different number",
     )
 
 

@@ -92,7 +92,8 @@ def run(arguments: argparse.Namespace) -> int:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
         raise CommandError(
-            f"interrupted; {folder} keeps what is done, so the same command continues",
+            f"interrupted; finished runs are kept in {folder}, and the same command resumes from "
+            "there",
             Exit.INTERRUPTED,
         ) from None
     cases = dict.fromkeys(case for case, _ in all_runs)

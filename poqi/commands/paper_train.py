@@ -49,7 +49,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "--save-every",
         metavar="SECONDS",
         type=whole_number_from(0),
-        help="seconds between two savings of an unfinished training (60)",
+        help="seconds between checkpoints of the training (60)",
     )
     parser.add_argument(
         "--json", action="store_true", help="print the origin of the weights as JSON"
@@ -130,7 +130,7 @@ def run(arguments: argparse.Namespace) -> int:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
         raise CommandError(
-            "interrupted; the same command continues from what was saved last",
+            "interrupted; the same command resumes from the last checkpoint",
             Exit.INTERRUPTED,
         ) from None
     accuracy = note["test_accuracy"]

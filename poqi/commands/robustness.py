@@ -48,7 +48,7 @@ def run(arguments: argparse.Namespace) -> int:
         raise CommandError(str(error)) from None
     if outputs.nodes <= MOST_LIARS:
         raise CommandError(
-            f"robustness needs at least three models, and there are {outputs.nodes}; add the "
+            f"robustness needs at least three models, but there are only {outputs.nodes}; add the "
             "outputs of other models"
         )
     warnings = [*outputs.warnings, *warnings_about_true_labels(outputs, labels)]
@@ -60,7 +60,7 @@ def run(arguments: argparse.Namespace) -> int:
         warnings.append(
             f"{outputs.nodes} models tolerate {'one liar' if answer.faults else 'no liar'}; if "
             f"more lie than the quorum assumes (f = {answer.faults}), nothing is guaranteed; "
-            "one liar takes 4 models, and two take 7"
+            "tolerating one liar needs 4 models, and two liars 7"
         )
     print_warnings("robustness", warnings)
     if arguments.json:

@@ -56,7 +56,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "--all",
         action="store_true",
         dest="everything",
-        help="show also steps that do not matter for the violation",
+        help="also show steps that do not matter for the violation",
     )
 
 

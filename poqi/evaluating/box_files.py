@@ -69,9 +69,9 @@ def evaluate_boxes(arguments: argparse.Namespace) -> int:
     """
     path: Path | None = arguments.save_labels
     if arguments.json:
-        raise CommandError("--json is not for boxes; --save-labels writes them")
+        raise CommandError("--json is not supported for boxes; write them with --save-labels")
     if arguments.samples is not None:
-        raise CommandError("--samples is not for boxes; leave it out")
+        raise CommandError("--samples is not supported for boxes; leave it out")
     check_writable(path)
     plan = plan_of(arguments)
     try:
@@ -124,7 +124,9 @@ def _read(plan: OutputsPlan) -> _BoxFiles:
     names = [name for name in files.models if name not in agreed]
     chosen = choose_nodes(names, plan.wanted, plan.unwanted, plan.paths[0])
     if len(chosen) < 2:
-        raise DataError(f"{plan.paths[0]} has the boxes of one model; name a file for each model")
+        raise DataError(
+            f"{plan.paths[0]} contains the boxes of only one model; name a file for each model"
+        )
     boxes = {name: [read_boxes(one, form) for one in files.models[name]] for name in chosen}
     parts = [part for own in boxes.values() for part in own]
     if len({part.scores is None for part in parts}) > 1:
@@ -147,7 +149,7 @@ def _read(plan: OutputsPlan) -> _BoxFiles:
         None if files.truth is None else files.truth.path,
         (
             *files.warnings,
-            *(f"{name} is left out: it has boxes that models agreed on" for name in agreed),
+            *(f"{name} is left out: it contains boxes written by --save-labels" for name in agreed),
         ),
     )
 

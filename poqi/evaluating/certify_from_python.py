@@ -108,7 +108,9 @@ def robustness(
     """
     outputs, labels = _outputs_of(answers, truth, kind, classes)
     if outputs.nodes < 3:
-        raise ValueError(f"robustness needs at least three models, and there are {outputs.nodes}")
+        raise ValueError(
+            f"robustness needs at least three models, but there are only {outputs.nodes}"
+        )
     return robustness_of(outputs, labels)
 
 
@@ -124,7 +126,7 @@ def _outputs_of(
     read = read_answers(given, kind, classes, with_vectors=True)
     samples = read.labels.shape[1]
     if len(truth) != samples:
-        raise ValueError(f"there are {samples} samples, and {len(truth)} labels")
+        raise ValueError(f"there are {samples} samples, but {len(truth)} labels")
     outputs, labels = as_outputs(read, [*given.nodes], truth)
     assert labels is not None
     if labels.values.min() < 0:

@@ -38,7 +38,9 @@ def evaluate_masks_or_numbers(arguments: argparse.Namespace) -> int:
     """
     kind, path = arguments.kind, arguments.save_labels
     if arguments.json:
-        raise CommandError(f"--json is not for --kind {kind}; --save-labels writes the answers")
+        raise CommandError(
+            f"--json is not supported with --kind {kind}; write the answers with --save-labels"
+        )
     if path is not None:
         check_ending(path, kind)
     check_writable(path)
@@ -91,7 +93,7 @@ def rules_of(arguments: argparse.Namespace, nodes: Sequence[str]) -> Rules:
             twice.
     """
     if arguments.reading:
-        raise CommandError("--reading is for scores and votes; choose a --profile here")
+        raise CommandError("--reading applies only to scores and votes; use --profile instead")
     if arguments.attack is not None and not arguments.faulty_nodes:
         raise CommandError("--attack says how faulty nodes lie; name them with --faulty-nodes")
     return Rules(

@@ -94,7 +94,7 @@ def add_outputs_options(parser: argparse.ArgumentParser, *, samples: int | None 
         (
             "--models-in",
             "WHERE",
-            "where models are: files, columns, rows, a column, folder (one)",
+            "models are in: files, columns, rows, the named column, or folder",
         ),
         ("--sep", "MARK", "character between two cells"),
         ("--decimal", "MARK", "character before decimals"),

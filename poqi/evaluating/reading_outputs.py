@@ -53,7 +53,7 @@ def outputs_and_any_labels(arguments: argparse.Namespace) -> tuple[Outputs, True
     """
     plan = plan_of(arguments)
     if plan.kind in ONLY_FOR_EVALUATE:
-        raise CommandError(f"--kind {plan.kind} is for poqi evaluate")
+        raise CommandError(f"--kind {plan.kind} is supported only by poqi evaluate")
     try:
         return _read(arguments, plan)
     except (AmbiguousFileError, BoxesError):
@@ -62,7 +62,7 @@ def outputs_and_any_labels(arguments: argparse.Namespace) -> tuple[Outputs, True
         kind = _fitting_kind(plan, error) if plan.kind is None else None
         if kind is None:
             raise
-        raise DataError(f"{error}; if these are {kind}, say --kind {kind}") from None
+        raise DataError(f"{error}; if these are {kind}, use --kind {kind}") from None
 
 
 def _read(arguments: argparse.Namespace, plan: OutputsPlan) -> tuple[Outputs, TrueLabels | None]:

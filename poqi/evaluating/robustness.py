@@ -93,10 +93,10 @@ class Robustness:
         harm = "a majority vote" if self.rows[-1].guaranteed is None else "the guarantee"
         changed = ", ".join(changes_of(self.readings, HARDENED))
         return (
-            f"Scope: the first {self.samples:,} samples, profile hardened with f = {self.faults}"
-            f"{changed and f' and {changed}'}; random lies: one run each; guaranteed: against "
-            "every lie and every order of messages; one machine: guaranteed by a majority vote "
-            f"there; pair: the one that harms {harm} most."
+            f"Scope: the first {self.samples:,} samples, profile hardened with f = "
+            f"{self.faults}{changed and f' and {changed}'}; random lies: one run each; "
+            "guaranteed: against every lie and every order of messages; one machine: guaranteed "
+            f"by a majority vote on one trusted machine; pair: the one that harms {harm} most."
         )
 
 

@@ -185,7 +185,7 @@ class OwnPages:
                 return []
             beginning = choices.pop(0)
             if not 0 <= beginning < len(self._initial_states):
-                raise ValueError(f"there is no beginning {beginning}")
+                raise ValueError(f"there is no initial state {beginning}")
         return [
             self._at(beginning, taken, tuple(choices[:length]))
             for length in range(len(choices) + 1)
@@ -236,7 +236,7 @@ class OwnPages:
         drawn = own_diagram(OwnTrace(position.run, None, self._file, ""), address_of_step)
         body = [
             "<header><h1>Explore a run</h1>",
-            "<p>Choose what happens next, and see what comes of it. To go back, click an earlier "
+            "<p>Choose what happens next, and see what it changes. To go back, click an earlier "
             "step, or use your browser's button.</p></header><main><div>",
             *(diagram(drawn) if steps else ()),
             "<section><h2>What can happen next</h2>",

@@ -100,7 +100,7 @@ class PoqiPages:
         drawn = Drawing(trace, explored.executed_steps, address=address_of_step)
         body = [
             "<header><h1>Explore a run</h1>",
-            "<p>Choose what happens next, and see what comes of it. To go back, click an earlier "
+            "<p>Choose what happens next, and see what it changes. To go back, click an earlier "
             "step, or use your browser's button.</p>",
             *settings(trace),
             "</header><main><div>",

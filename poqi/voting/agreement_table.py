@@ -115,7 +115,8 @@ def columns_of_table(agreement: "Agreement") -> dict[str, Sequence[object]]:
         return found
     if agreement.labels.ndim > 1:
         raise ValueError(
-            f"answers of shape {agreement.labels.shape} do not fit a table; take the array answers"
+            f"answers of shape {agreement.labels.shape} do not fit a table; use the attribute "
+            "answers instead"
         )
     columns: dict[str, Sequence[object]] = {
         "agreed_label": _named(agreement, agreement.labels),
@@ -145,7 +146,7 @@ def make_frame(
 
         return polars.DataFrame({"sample": [*samples], **columns}, strict=False)
     if package != "pandas":
-        raise ValueError(f"there is no table of {package!r}; take 'pandas' or 'polars'")
+        raise ValueError(f"the package {package!r} is not supported; use 'pandas' or 'polars'")
     from pandas import DataFrame, Index, Series
 
     index = Index(samples)

@@ -211,7 +211,7 @@ def _boxes_in(names: Sequence[str], picture: Sequence[object]) -> Boxes:
         own = as_cells(answer["boxes"]).astype(np.float64).reshape(-1, 4)
         classes = as_cells(answer["labels"]).tolist()
         if len(own) != len(classes):
-            raise ValueError(f"{name} has {len(own)} boxes in a picture, and {len(classes)} labels")
+            raise ValueError(f"{name} has {len(own)} boxes in a picture, but {len(classes)} labels")
         if (own[:, 2:] < own[:, :2]).any():
             raise ValueError(
                 f"{name} has a box whose right or bottom edge comes before the left or top one; "

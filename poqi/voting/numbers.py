@@ -114,7 +114,8 @@ class AgreedNumbers:
     def _columns(self) -> dict[str, list[float]]:
         if self.answers.ndim > 1:
             raise ValueError(
-                f"answers of shape {self.answers.shape} do not fit a table; take the array answers"
+                f"answers of shape {self.answers.shape} do not fit a table; use the attribute "
+                "answers instead"
             )
         columns = {"agreed_number": self.answers, "lowest": self.lowest, "highest": self.highest}
         columns |= dict(zip(self._node_names, self.predictions, strict=True))
@@ -163,7 +164,7 @@ def agree_on_numbers(
     check_shapes(matched.nodes)
     if rules.exchanges_messages:
         raise ValueError(
-            "kind='numbers' does not go together with attack=, or with profile='paper' or 'literal'"
+            "kind='numbers' cannot be combined with attack=, or with profile='paper' or 'literal'"
         )
     numbers = np.stack([_numbers(name, node) for name, node in matched.nodes.items()])
     check_names(matched.samples or samples, numbers.shape[1])

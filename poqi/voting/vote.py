@@ -60,8 +60,8 @@ class Rules(NamedTuple):
         for_each = _NODES_FOR_EACH_FAULT.get(self.profile, 0)
         if nodes <= for_each * self.faults:
             raise ValueError(
-                f"the profile {self.profile} needs {for_each * self.faults + 1} models to tolerate "
-                f"faults={self.faults}, and there are {nodes}; take "
+                f"the profile {self.profile} needs {for_each * self.faults + 1} models to "
+                f"tolerate faults={self.faults}, but there are only {nodes}; use "
                 f"faults={(nodes - 1) // for_each}, or add models"
             )
         return self.faults
@@ -120,7 +120,7 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
     if rules.exchanges_messages:
         if rules.independent:
             raise ValueError(
-                "independent=True is for the profiles hardened and synchronous, without an attack"
+                "independent=True needs the profile hardened or synchronous, and no attack"
             )
         return _simulated(settings, answers)
     config = Config(nodes, faults, readings)
@@ -155,8 +155,8 @@ def _simulated(settings: Settings, answers: NodeAnswers) -> Agreement:
     is_vote = answers.vectors is None
     if settings.readings.agree_on == "label" and is_vote and (answers.labels < 0).any():
         raise ValueError(
-            f"the profile {settings.profile} needs an answer of every model, and some are missing; "
-            "take profile='hardened', or leave these samples out"
+            f"the profile {settings.profile} needs an answer from every model, but some are "
+            "missing; use profile='hardened', or leave these samples out"
         )
     shape = answers.labels.shape
     if answers.vectors is None:
@@ -200,7 +200,7 @@ def _check_support(rules: Rules, nodes: int, readings: Readings) -> None:
     if not 1 <= rules.min_support <= nodes:
         raise ValueError(f"min_support must be from 1 to {nodes}, the number of models")
     if rules.min_support > 1 and readings.agree_on == "label":
-        raise ValueError("min_support is for the profiles hardened and synchronous")
+        raise ValueError("min_support needs the profile hardened or synchronous")
 
 
 def _warn_about_faults(faulty: int, faults: int, nodes: int) -> None:

@@ -35,8 +35,8 @@ def next_epoch(
     known = all(0 <= member < len(state.rewards) for member in old)
     if len(stays) != config.nodes or len(set(old)) < len(old) or not known:
         raise ValueError(
-            f"stays must have the old number, below {len(state.rewards)}, or None for each of "
-            f"{config.nodes} members; it is {stays}"
+            f"stays must give each of the {config.nodes} members its old number (below "
+            f"{len(state.rewards)}) or None, but it is {stays}"
         )
     rewards = tuple(
         Fraction(EARNED) if member is None else state.rewards[member] for member in stays

@@ -40,7 +40,7 @@ FAULTS = {fault.name: fault for fault in (NONE, SILENCE, CRASH, BYZANTINE)}
 NETWORKS = {
     "asynchronous": "messages arrive at any later time or never, in any order, any number of times",
     "rounds": "lock-step rounds: messages of honest nodes arrive in the next round, in any order",
-    "lossy": "lock-step rounds in which a few messages are lost, timers run out early, or a "
+    "lossy": "lock-step rounds in which a few messages are lost, timers expire early, or a "
     "partition separates nodes",
 }
 """Network name -> its explanation for users."""
@@ -83,8 +83,8 @@ def parse_partition(text: str) -> Partition:
     found = _PARTITION.fullmatch(text)
     if found is None:
         raise ValueError(
-            f"{text[:60]!r} is not a partition; write its groups as in 0,1/2,3, and add its rounds "
-            "as in 0,1/2,3@rounds=2-4 if it does not last"
+            f"{text[:60]!r} is not a partition; write its groups as in 0,1/2,3, and for a "
+            "temporary partition add its rounds, as in 0,1/2,3@rounds=2-4"
         )
     groups = tuple(
         tuple(sorted(int(node) for node in group.split(",")))

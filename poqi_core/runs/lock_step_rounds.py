@@ -400,8 +400,8 @@ class Rounds:
         early = isinstance(event, TIME_OUTS) and self.losses > 0 and changes
         if isinstance(event, (*COLLECTIONS, *TIME_OUTS)) and not early:
             return (
-                "a timer runs out once, in a round in which nothing else happens and no shorter "
-                "timer runs"
+                "a timer expires only once, and only in a round without other events or a "
+                "shorter timer"
             )
         return None
 

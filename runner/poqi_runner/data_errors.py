@@ -57,7 +57,8 @@ def naming_errors(path: Path, format_name: str, remedy: str = "write it again") 
         raise DataError(f"there is no file {path}") from None
     except ForeignObjectError as error:
         raise DataError(
-            f"{path} has a Python object, {error}, and loading one can run a program; {remedy}"
+            f"{path} contains a Python object, {error}, and loading it could run arbitrary code; "
+            f"{remedy}"
         ) from None
     except Exception as error:  # Each library raises its own exceptions for damaged files.
         # EINVAL means damage: a corrupt .npz file can cause a seek to a negative position.

@@ -239,7 +239,7 @@ def _changed(node: int, row: int, value: float) -> NDArray[np.float64]:
         (
             lambda: poqi.agree(FOUR_NODES[0]),
             "node 0 has numbers that add up to 1, like the probabilities of a single sample; give "
-            "an array (samples, classes) for each model, or say kind='votes'",
+            "an array (samples, classes) for each model, or use kind='votes'",
         ),
         (
             lambda: poqi.agree([*FOUR_NODES, FOUR_NODES[0, :2]]),
@@ -264,13 +264,13 @@ def _changed(node: int, row: int, value: float) -> NDArray[np.float64]:
         ),
         (
             lambda: poqi.agree(np.zeros((300, 5, 10))),
-            "the first axis counts as the models, so these would be the answers of 300 models to 5 "
-            "samples; exchange the axes with numpy.swapaxes(array, 0, 1), or give a list of all "
-            "models if this is one",
+            "the first axis must list the models, and this array would mean 300 models and 5 "
+            "samples; swap the axes with numpy.swapaxes(array, 0, 1), or, if the array is a "
+            "single model, pass a list with an array for each model",
         ),
         (
             lambda: poqi.agree(FOUR_NODES, faults=2),
-            "the profile hardened needs 7 models to tolerate faults=2, and there are 4; take "
+            "the profile hardened needs 7 models to tolerate faults=2, but there are only 4; use "
             "faults=1, or add models",
         ),
         (

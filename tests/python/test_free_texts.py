@@ -69,7 +69,7 @@ def test_a_table_can_have_the_same_question_twice() -> None:
     table = pd.DataFrame({"question": ["2 + 2?"] * 2 + ["2 + 3?"], "gpt": ["4", "It is 4.", "5"]})
     table = table.assign(claude=["4.", "4", "five"], llama=["4", "5", "5"])
     assert poqi.agree(table, kind="texts").answers.tolist() == ["4", "4", "5"]
-    with pytest.raises(ValueError, match="'choices' seems to have the possible answers"):
+    with pytest.raises(ValueError, match="'choices' seems to contain the possible answers"):
         poqi.agree(table.assign(choices="4; 5"), kind="texts")
 
 

@@ -46,9 +46,9 @@ def test_a_result_becomes_a_table_of_pandas_or_polars() -> None:
     assert polars["agreed_label"].to_list() == ["cat", "dog", "fox", None]
     assert polars["sample"].to_list() == pandas.index.tolist() == ["q1", "q2", "q3", "q4"]
     assert pandas.support.tolist() == polars["support"].to_list() == [4, 3, 3, 0]
-    with pytest.raises(ValueError, match="there is no table of 'arrow'"):
+    with pytest.raises(ValueError, match="the package 'arrow' is not supported"):
         result.to_frame("arrow")
-    with pytest.raises(ValueError, match="do not fit a table; take the array answers"):
+    with pytest.raises(ValueError, match="do not fit a table; use the attribute answers"):
         poqi.agree([np.zeros((2, 2), dtype=int)] * 3, kind="votes").to_frame()
 
 
@@ -61,7 +61,7 @@ def test_a_program_asks_what_liars_can_do() -> None:
     assert repr(certified).startswith("If any 1 of 4 models lies, 50.0% of 4 samples get")
     robust = poqi.robustness(VOTES, TRUTH)
     assert robust.sentence in repr(robust).replace("\n", " ")
-    with pytest.raises(ValueError, match="there are 4 samples, and 3 labels"):
+    with pytest.raises(ValueError, match="there are 4 samples, but 3 labels"):
         poqi.certify(VOTES, TRUTH[:3])
     for missing in (None, "", float("nan")):
         with pytest.raises(ValueError, match="the true label of sample 3 is missing"):

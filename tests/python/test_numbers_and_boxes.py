@@ -109,7 +109,7 @@ def test_what_is_no_box_is_refused() -> None:
     wide = {"boxes": [[50, 50, 10, 10]], "labels": ["car"]}
     with pytest.raises(ValueError, match="give left, top, right and bottom edge, not width"):
         poqi.agree([[wide]], kind="boxes")
-    with pytest.raises(ValueError, match="kind='boxes' takes boxes"):
+    with pytest.raises(ValueError, match="for bounding boxes, use kind='boxes'"):
         poqi.agree([[boxes(("car", 0))]] * 3)
 
 

@@ -60,7 +60,7 @@ def test_options_can_differ_by_question() -> None:
         result = poqi.agree(TABLE, options=options)
         assert result.answers.tolist() == ["Paris", "4"]
         assert result.predictions[:, 1].tolist().count(-1) == 1, "'four' is none of them"
-    with pytest.raises(ValueError, match="there are 2 questions, and options for 3"):
+    with pytest.raises(ValueError, match="there are 2 questions, but options for 3"):
         poqi.agree(TABLE, options=[CAPITALS] * 3)
 
 
@@ -72,7 +72,7 @@ def test_another_function_can_match() -> None:
 def test_a_column_of_texts_can_be_questions_or_answers() -> None:
     unknown = pd.concat([TABLE] * 2, ignore_index=True).rename(columns={"question": "frage"})
     unknown["frage"] = ["a?", "b?", "c?", "d?"]
-    with pytest.raises(ValueError, match="say samples='frage' if so"):
+    with pytest.raises(ValueError, match="use samples='frage' if so"):
         poqi.agree(unknown)
     with pytest.warns(UserWarning, match="frage names none of the options"):
         poqi.agree(unknown, options=["4"])

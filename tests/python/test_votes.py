@@ -103,7 +103,7 @@ def test_models_that_name_their_samples_need_not_answer_all_in_one_order() -> No
         agreed = poqi.agree(given).to_frame().agreed_label
         assert agreed.to_dict() == {"a.png": "dog", "b.png": "cat"}
     elsewhere = votes | {"joe": pd.Series({"c.png": "dog"})}
-    with pytest.raises(ValueError, match="joe answers other samples than ann, such as 'c"):
+    with pytest.raises(ValueError, match="joe and ann answer for different samples, such as 'c"):
         poqi.agree(elsewhere)
 
 
@@ -122,7 +122,9 @@ def test_a_mask_is_voted_on_pixel_by_pixel() -> None:
 
 def test_columns_that_describe_the_samples_have_no_vote() -> None:
     described = TABLE.assign(age=[61, 47, 61], sex=["F", "M", "F"])
-    with pytest.warns(UserWarning, match="no vote for age, sex: the other columns never have"):
+    with pytest.warns(
+        UserWarning, match="no vote for age, sex: none of these values occurs in the other"
+    ):
         result = poqi.agree(described)
     assert result.answers.tolist() == poqi.agree(TABLE).answers.tolist()
     assert result.nodes == poqi.agree(TABLE).nodes
@@ -133,14 +135,14 @@ def test_columns_that_describe_the_samples_have_no_vote() -> None:
     [
         (
             lambda: poqi.agree([[-1, 0, 1], [1, 0, 1], [1, 0, 1]]),
-            "-1 can be a class or no answer: name the classes, such as classes=[-1, 0, 1], or "
-            "write None where there is no answer",
+            "-1 can mean a class or a missing answer: name the classes, such as classes=[-1, 0, "
+            "1], or write None where there is no answer",
         ),
         (
             lambda: poqi.agree([[3.2, 5.1], [3.1, 5.0], [9.5, 2.0]]),
-            "node 0 has one number for each sample, and they go from 2 to 9.5; say "
-            "kind='numbers' to agree on their median, or kind='logits' if they are scores of the "
-            "second of two classes",
+            "node 0 has one number for each sample, ranging from 2 to 9.5; use kind='numbers' to "
+            "agree on their median, or kind='logits' if they are scores of the second of two "
+            "classes",
         ),
         (
             lambda: poqi.agree([np.arange(60.0).reshape(3, 4, 5) - 9] * 4),
@@ -149,13 +151,13 @@ def test_columns_that_describe_the_samples_have_no_vote() -> None:
         ),
         (
             lambda: poqi.agree([np.array([[0, 1, 2], [3, 1, 0]])] * 3),
-            "node 0 has whole numbers of shape (2, 3): a class in each place, or a score for each "
-            "class? Say kind='votes' or kind='logits'",
+            "node 0 has whole numbers of shape (2, 3): are they class numbers, or a score for "
+            "each class? Use kind='votes' or kind='logits'",
         ),
         (
             lambda: poqi.agree(TABLE.assign(truth="?")),
-            "the column 'truth' seems to have the true labels, not the answers of a model; leave "
-            "it out, or rename it if it is a model",
+            "the column 'truth' seems to contain the true labels, not the answers of a model; "
+            "leave it out, or rename it if it is a model",
         ),
         (
             lambda: poqi.agree(LONG.assign(label="?")),
@@ -175,17 +177,17 @@ def test_columns_that_describe_the_samples_have_no_vote() -> None:
         ),
         (
             lambda: poqi.agree("votes.csv"),
-            "'votes.csv' is a text; to use a file of that name, read it first, such as with "
+            "'votes.csv' is a string; to use a file of that name, read it first, such as with "
             "pandas.read_csv, or use poqi evaluate",
         ),
         (
             lambda: poqi.agree(pd.DataFrame([[0.2, 0.7, 0.1], [0.5, 0.3, 0.2], [0.9, 0.1, 0]])),
             "0 has numbers that add up to 1, like the probabilities of a single sample; give an "
-            "array (samples, classes) for each model, or say kind='votes'",
+            "array (samples, classes) for each model, or use kind='votes'",
         ),
         (
             lambda: poqi.agree([["a", None], ["a", "b"], ["a", "b"]], profile="paper"),
-            "the profile paper needs an answer of every model, and some are missing; take "
+            "the profile paper needs an answer from every model, but some are missing; use "
             "profile='hardened', or leave these samples out",
         ),
     ],
@@ -248,14 +250,14 @@ def test_votes_whose_scores_would_not_fit_into_memory_are_refused_at_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(votes_as_scores, "_MOST_SCORES", 999)
-    with pytest.raises(ValueError, match="take fewer samples at a time"):
+    with pytest.raises(ValueError, match="pass fewer samples at a time"):
         poqi.agree(np.ones((5, 100), dtype=int), faulty=[0], attack="random")
 
 
 def test_texts_beside_numbers_are_asked_about_in_the_shortest_tables() -> None:
     table = pd.DataFrame({"q": ["1+1?", "2+2?"], "gpt": [2, 4], "claude": [2, 4], "llama": [3, 4]})
     for as_saved in table, table.astype(str):  # Files can have numbers as text.
-        with pytest.raises(ValueError, match="say samples='q'"):
+        with pytest.raises(ValueError, match="use samples='q'"):
             poqi.agree(as_saved)
     assert poqi.agree(table, samples="q").answers.tolist() == [2, 4]
 
@@ -264,7 +266,7 @@ def test_counts_of_votes_are_not_taken_for_votes() -> None:
     """Ten people have labelled each sample, and each column says how many of them chose a class."""
     cats = np.random.default_rng(0).integers(4, 8, 20)
     counts = pd.DataFrame({"cat": cats, "dog": 9 - cats, "bird": np.ones(20, int)})
-    with pytest.raises(ValueError, match="how often each class was chosen; say kind='votes'"):
+    with pytest.raises(ValueError, match="how often each class was chosen; use kind='votes'"):
         poqi.agree(counts)
     assert poqi.agree(counts, kind="votes").nodes == ("cat", "dog", "bird")
     rotated = [np.arange(20) % 3, np.arange(1, 21) % 3, np.arange(2, 22) % 3]

@@ -167,7 +167,7 @@ LOCK = PreparedCertificate(0, evidence("A-BB"), 0b1011)
 @pytest.mark.parametrize(
     ("event", "words"),
     [
-        (TimeOut(3), "node 1: its timer for view 3 runs out"),
+        (TimeOut(3), "node 1: its timer for view 3 expires"),
         (CollectionClosed(0), "node 1: the round for predictions of view 0 is over"),
         (RoundEnded(0, 2), "node 1: round 2 of sample 0 is over"),
         (NextSample(1, 4), "node 1 is told to continue with sample 1 in view 4"),

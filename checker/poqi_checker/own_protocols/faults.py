@@ -26,9 +26,12 @@ def check_faults(processes: int, crashes: int, liars: int, *, restarts: bool) ->
         ModelError: a number is out of range, or ``restarts`` is False without any crashes.
     """
     if not restarts and not crashes:
-        raise ModelError("restarts=False is for processes that crash; crashes=1 lets one crash")
+        raise ModelError("restarts=False has no effect without crashes; add crashes=1")
     if not 0 <= crashes + liars <= processes or min(crashes, liars) < 0:
-        raise ModelError(f"{crashes} crashes and {liars} liars among {processes}")
+        raise ModelError(
+            f"crashes={crashes} and liars={liars} are not possible with {processes} processes; "
+            f"each must be at least 0, and their sum at most {processes}"
+        )
 
 
 def every_choice(processes: int, crashes: int, liars: int) -> Iterator[Faults]:

@@ -150,7 +150,8 @@ def timer(method: Method | None = None, **times: object) -> Method:
         return cast("Method", timer)  # The user wrote @timer() in place of @timer.
     if not callable(method):
         raise ModelError(
-            "a timer can run out at any moment, so it takes no time; write @timer alone"
+            "@timer takes no duration, as a timer can expire at any moment; write it without "
+            "arguments"
         )
     method.__dict__["is_timer"] = True
     return method

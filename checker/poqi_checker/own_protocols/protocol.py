@@ -317,7 +317,7 @@ class Protocol(Generic[Kind]):
         """
         trace = own_from_text(Path(path).read_text("utf-8"))
         if trace is None or trace.violated is None:
-            raise ValueError(f"{path} is not a violation of a user's own protocol")
+            raise ValueError(f"{path} is not a counterexample for a protocol of your own")
         run, name = trace.run, trace.violated
         asked, found = self.only([name]), list[bool]()
         departures = list[DepartureError]()

@@ -91,8 +91,8 @@ class SearchFolder:
             self.about = self.read(lambda: json.loads((path / _ABOUT).read_text("utf-8")))
             if (self.about["protocol"], self.about["poqi"]) != (protocol, __version__):
                 raise ModelError(
-                    f"{path} has the search of another protocol, or of another version of this one "
-                    "or of PoQI; name another folder"
+                    f"{path} contains a search that was saved for another protocol, another "
+                    "version of this protocol, or another version of PoQI; name another folder"
                 )
             self.generation = cast("int", self.about["generation"])
 
@@ -106,7 +106,7 @@ class SearchFolder:
             return work()
         except (OSError, ValueError, LookupError, AttributeError, ImportError, EOFError) as error:
             raise ModelError(
-                f"the search in {self._path} cannot go on ({error}); name another folder"
+                f"the search in {self._path} cannot be resumed ({error}); name another folder"
             ) from None
         except pickle.PickleError as error:
             raise ModelError(f"the search in {self._path} is damaged: {error}") from None

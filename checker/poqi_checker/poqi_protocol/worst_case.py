@@ -225,8 +225,8 @@ class RepairedProtocol:
             )
         if not (keeps_to_proof(self._config) and compares_labels(self._config)):
             raise QuestionError(
-                "the running core does not follow the rules for which agreement on evidence is "
-                "proved, so samples cannot be certified; use poqi check instead"
+                "the proof of agreement on evidence does not cover the edited rules, so samples "
+                "cannot be certified; use poqi check instead"
             )
         self._outcomes = lru_cache(maxsize=None)(partial(possible_outcomes, self._config))
 

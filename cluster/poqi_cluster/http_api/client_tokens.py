@@ -56,7 +56,9 @@ class _Entry(Struct, frozen=True):
         if not self.token:
             raise ValueError("its token is empty")
         if not self.inputs_per_second > 0:
-            raise ValueError("inputs_per_second must be more than 0; leave the client out instead")
+            raise ValueError(
+                "inputs_per_second must be more than 0; to block a client, remove its entry"
+            )
 
 
 class Client:
@@ -109,7 +111,9 @@ class Clients:
         if len({client.token for client in known.values()}) < len(known):
             raise ClusterError(f"{file} cannot be used: two clients have the same token")
         if any(len(name) > LONGEST_NAME for name in known):
-            raise ClusterError(f"{file} cannot be used: a name has over {LONGEST_NAME} letters")
+            raise ClusterError(
+                f"{file} cannot be used: a name is longer than {LONGEST_NAME} characters"
+            )
         for name, client in known.items():
             client.inputs = before.known[name].inputs if before and name in before.known else 0
         self.known: Mapping[str, Client] = known

@@ -65,12 +65,12 @@ def _unpack(body: bytes) -> bytes:
             try:
                 data += unpacker.decompress(left, LARGEST_BODY + 1 - len(data))
             except zlib.error as error:
-                raise ValueError(f"the body is not compressed as it says: {error}") from None
+                raise ValueError(f"the body does not match its Content-Encoding: {error}") from None
             if len(data) > LARGEST_BODY or members > _MOST_MEMBERS:
                 raise ValueError("the body is too large once it is decompressed")
             left = unpacker.unused_data
     if not unpacker.eof:
-        raise ValueError("the body is cut off")
+        raise ValueError("the body is truncated")
     return bytes(data)
 
 

@@ -114,13 +114,16 @@ class HttpApi:
             return _refusal(503, str(error))
         asks = self._client_of(request)
         if asks is None:
-            return _refusal(401, "the client has just been taken out of clients.toml")
+            return _refusal(401, "the client has just been removed from clients.toml")
         client = asks.name or request.remote or ""
         if self._node.folder.cluster.epoch and can_be_old(request.headers, request.content_type):
             if self._node.old_clients.has_just_asked_elsewhere(client, request_of(inputs)[0]):
                 return _refusal(410, ADVICE)
         if pause := asks.seconds_to_wait(len(inputs)):
-            reason = f"{client} may ask about {asks.rate:g} inputs a second; wait"
+            reason = (
+                f"{client} has exceeded its rate limit of {asks.rate:g} inputs per second; try "
+                "again later"
+            )
             return _refusal(429, reason, {"Retry-After": str(math.ceil(pause))})
         try:
             asked = self._node.classify(inputs, client)
@@ -133,9 +136,7 @@ class HttpApi:
                     self._node.config.nodes_needed,
                 )
                 if connected < needed:
-                    reason = (
-                        f"too few nodes are connected: {connected} of the {needed} that it takes"
-                    )
+                    reason = f"too few nodes are connected: {connected} of the {needed} needed"
                     return _refusal(503, reason)
         finally:
             self._node.give_up(asked)

@@ -34,7 +34,7 @@ def check_faults(nodes: int, faults: int) -> None:
         ClusterError: there are too few nodes.
     """
     if faults > most_faults(nodes):
-        raise ClusterError(f"{most_faults(nodes)} of {nodes} nodes may lie, not {faults}")
+        raise ClusterError(f"at most {most_faults(nodes)} of {nodes} nodes may lie, not {faults}")
 
 
 class Member(Struct, frozen=True):

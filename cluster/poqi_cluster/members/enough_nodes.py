@@ -38,9 +38,9 @@ def too_few_to_decide(running: Collection[int], cluster: ClusterDescription) -> 
     if len(running) >= needed:
         return None
     return TooFewError(
-        f"{len(running)} of {len(cluster.members)} nodes run and can decide a change of members, "
-        f"and it takes {needed}: start the others, or if they are lost for good, see poqi cluster "
-        "recover --help"
+        f"only {len(running)} of {len(cluster.members)} nodes are running and ready, but a change "
+        f"of members needs {needed}: start the others, or if they are lost for good, see poqi "
+        "cluster recover --help"
     )
 
 
@@ -71,9 +71,9 @@ def too_few_afterwards(
     if left >= needed:
         return None
     return TooFewAfterwardsError(
-        f"nothing was changed: afterwards it would take {needed} of {len(after.members)} nodes to "
-        f"decide anything, and {left} would run; {' or '.join(_what_to_do(absent, new))}, and then "
-        "run the command again"
+        f"nothing was changed: afterwards, {needed} of {len(after.members)} nodes would be needed "
+        f"to decide anything, but only {left} would be running; "
+        f"{' or '.join(_what_to_do(absent, new))}, and then run the command again"
     )
 
 
@@ -81,7 +81,7 @@ def _what_to_do(absent: Sequence[str], new: Sequence[str]) -> Iterator[str]:
     if new:
         yield f"start {' and '.join(new)} first"
     if absent:
-        yield f"start {' and '.join(absent)} again (or remove what is lost for good)"
+        yield f"start {' and '.join(absent)} again (or remove the nodes that are lost for good)"
 
 
 async def check_enough(

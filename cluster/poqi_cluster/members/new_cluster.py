@@ -69,12 +69,16 @@ def create(
     """
     last = port + 2 * max(map(hosts.count, hosts)) - 1
     if last > _LAST_PORT:
-        raise ClusterError(f"the nodes need the ports up to {last}; the last one is {_LAST_PORT}")
+        raise ClusterError(
+            f"the nodes need ports up to {last}, but the highest port is {_LAST_PORT}; choose a "
+            "lower --port"
+        )
     faults = most_faults(len(hosts)) if faults is None else faults
     check_faults(len(hosts), faults)
     if len(models) not in (0, 1, len(hosts)):
         raise ClusterError(
-            f"there are {len(models)} models for {counted(len(hosts), 'node')}; name one or all"
+            f"there are {len(models)} models for {counted(len(hosts), 'node')}; name one model "
+            "for all nodes, or one for each"
         )
     own_models = islice(cycle(models or example_models.NAMES), len(hosts))
     name, token = folder.resolve().name, secrets.token_urlsafe(24)

@@ -112,7 +112,7 @@ def read_node(folder: Path) -> NodeFolder:
         raise LeftError(f"node {node.number} of {folder} is no longer a member of the cluster")
     if number is None or (number != node.number and not cluster.epoch):
         raise ClusterError(
-            f"{folder / NODE_FILE} has another key than {CLUSTER_FILE} has for node "
+            f"the key in {folder / NODE_FILE} differs from the key in {CLUSTER_FILE} for node "
             f"{node.number}; one of the files is damaged, or belongs to another cluster"
         )
     node = structs.replace(node, number=number)  # Numbers change when members leave.

@@ -44,7 +44,10 @@ class EpochLink(Struct, frozen=True):
             result_hash(*state_to_sign(self.state)).hex(),
         )
         if not is_about_it or not is_about_state or certificate.labels != (ACCEPTED,):
-            raise ClusterError("the change of members is not proved: it is about something else")
+            raise ClusterError(
+                "the change of members is not proved: the certificate is for a different change "
+                "or state"
+            )
         return approved_cluster(before, self.change)
 
 

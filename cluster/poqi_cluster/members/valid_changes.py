@@ -113,7 +113,7 @@ def wanted_cluster(change: MemberChange) -> ClusterDescription:
     try:
         return json.decode(change.cluster, type=ClusterDescription)
     except ValueError as error:
-        raise ClusterError(f"the change has no valid cluster: {error}") from None
+        raise ClusterError(f"the change describes an invalid cluster: {error}") from None
 
 
 def next_cluster(before: ClusterDescription, change: MemberChange) -> ClusterDescription:
@@ -130,10 +130,10 @@ def next_cluster(before: ClusterDescription, change: MemberChange) -> ClusterDes
         )
     if (cluster.classes, cluster.decimals) != (before.classes, before.decimals):
         raise ClusterError(
-            "the change has other classes or decimals than the cluster.toml of the nodes"
+            "the classes or decimals in the change differ from those in the nodes' cluster.toml"
         )
     if cluster.identity != _identity(before, cluster):
-        raise ClusterError("the change does not follow from this cluster")
+        raise ClusterError("the change was not made for this cluster")
     return cluster
 
 
@@ -153,7 +153,7 @@ def approved_cluster(before: ClusterDescription, data: bytes) -> ClusterDescript
     ]
     if len(approving) < before.config.quorum:
         raise ClusterError(
-            f"{len(approving)} of {len(members)} nodes have approved the change; it takes "
+            f"{len(approving)} of {len(members)} nodes have approved the change; it needs "
             f"{before.config.quorum}"
         )
     return cluster

@@ -79,17 +79,17 @@ def _label_of(said: object, classes: Sequence[str]) -> int:
         said = int(said)
     if isinstance(said, float):
         raise ValueError(
-            "the model gave one number for each input, but it is unclear of which class a single "
-            "column of scores is; let it give a column for each class, such as "
-            "numpy.column_stack([1 - p, p]), or whole numbers as labels; if the numbers are the "
-            "answers, create the cluster with --kind numbers"
+            "the model gave one number for each input, and it is unclear which class this score "
+            "belongs to; return a column for each class, such as numpy.column_stack([1 - p, p]), "
+            "or whole numbers as labels; if the numbers are the answers, create the cluster with "
+            "--kind numbers"
         )
     if isinstance(said, int):
         name = str(int(said))
         if name in classes and classes.index(name) != said:
             raise ValueError(
-                f"the model answers {name}, which is the name of a class and the number of "
-                "another; let it return names as texts, or scores"
+                f"the model answers {name}, which is both the name of one class and the number of "
+                "another; return names as strings, or scores"
             )
         if 0 <= said < (len(classes) or LARGEST_LABEL):
             return int(said)

@@ -189,7 +189,7 @@ class ServedModel:
                 for tensor in names_and_types
             ]
         except KeyError as error:
-            raise ValueError(f"the model takes a field {error}, which a record lacks") from None
+            raise ValueError(f"a record lacks the field {error}, which the model needs") from None
 
     def _hint(self, fields: Sequence[str]) -> str:
         return (
@@ -327,12 +327,15 @@ def _tensor(
     """
     kind = wanted.datatype or _type_name(column)
     if (kind == _TEXTS) != (column.dtype.kind == "U"):
-        raise ValueError(f"the model takes {kind} as {wanted.name}, not {_type_name(column)}")
+        raise ValueError(
+            f"the model needs the type {kind} for its input {wanted.name}, not {_type_name(column)}"
+        )
     data = column
     if kind != _TEXTS:
         if kind not in _NUMPY_TYPES:
             raise ValueError(
-                f"the model takes {kind} as {wanted.name}, which PoQI does not support"
+                f"the model needs the type {kind} for its input {wanted.name}, but PoQI does not "
+                "support this type"
             )
         with np.errstate(over="ignore"):
             data = column.astype(_NUMPY_TYPES[kind])
@@ -341,7 +344,8 @@ def _tensor(
         )
         if not is_same.all():
             raise ValueError(
-                f"the model takes {kind} as {wanted.name}, which cannot hold the inputs"
+                f"the model needs the type {kind} for its input {wanted.name}, but the values do "
+                "not fit this type"
             )
     described: dict[str, object] = {
         "name": wanted.name,
@@ -378,5 +382,7 @@ def _type_name(column: TensorValues) -> str:
         return _TEXTS
     names = [name for name, kind in _NUMPY_TYPES.items() if column.dtype == kind]
     if not names:
-        raise ValueError("a server takes numbers, texts, or records of them")
+        raise ValueError(
+            "a model server accepts only numbers, texts, or records of numbers and texts"
+        )
     return names[0]

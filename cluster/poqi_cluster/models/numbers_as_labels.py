@@ -54,7 +54,7 @@ def labels_from_numbers(answer: object, inputs: int, decimals: int) -> tuple[Lab
     if given.shape not in ((inputs,), (inputs, 1)):
         raise ValueError(
             f"the model gave an array of shape {given.shape} for {inputs} inputs; this cluster "
-            "takes one number for each input"
+            "needs one number for each input"
         )
     said = given.ravel().tolist()
     for one in said:
@@ -86,6 +86,6 @@ def _reason_without_label(without: Sequence[float], decimals: int) -> str:
     if too_large is None:
         return f"it gave NaN or infinity for {len(without)} input{'s' * (len(without) > 1)}"
     return (
-        f"it gave {too_large:g}, and with {decimals} decimals numbers go up to "
+        f"it gave {too_large:g}, but with {decimals} decimals the largest possible number is "
         f"{number_of(LARGEST_NUMBER, decimals):g}; create the cluster with fewer --decimals"
     )

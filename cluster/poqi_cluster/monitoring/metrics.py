@@ -95,7 +95,7 @@ class Latency:
 
 _GAUGES = {
     "sample": "Number of the next input to decide; inputs are numbered from 0.",
-    "ballot": "Failed attempts to decide that input, as leaders did not answer.",
+    "ballot": "Failed attempts to decide the next input, as leaders did not answer.",
     "waiting": "Requests that the nodes have not decided yet.",
     "epoch": "Number of changes of members so far.",
     "connected": "Other nodes to which the node is connected.",
@@ -107,9 +107,9 @@ _GAUGES = {
 _COUNTERS = {
     "decisions": "Decisions, each of which can be about several requests.",
     "labels": "Inputs that got a label.",
-    "outvoted": "Inputs that got another label than the node's own model gives.",
+    "outvoted": "Inputs whose agreed label differs from that of the node's own model.",
     "undecided": "Inputs that got no label.",
-    "refused": "Messages that no honest node sends.",
+    "refused": "Messages that were refused because no honest node would send them.",
     "ballots": "Attempts to decide that failed, as their leader did not answer in time.",
     "failures": "Calls of the node's own model in which it failed for some or all inputs.",
     "abstained": "Inputs that got a label although the node's own model had none.",
@@ -145,7 +145,12 @@ def metrics(
         f"poqi_client_inputs{{client={json.dumps(name, ensure_ascii=False)}}} {count}"
         for name, count in asked.items()
     ]
-    add("client_inputs", "counter", "Inputs that a client has asked about, by its name.", clients)
+    add(
+        "client_inputs",
+        "counter",
+        "Inputs that each client has sent, by the name of the client.",
+        clients,
+    )
     if latency is not None:
         waited = latency.lines("poqi_latency_seconds")
         add("latency_seconds", "histogram", "How long clients waited for their answers.", waited)

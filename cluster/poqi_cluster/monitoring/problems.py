@@ -24,16 +24,16 @@ PROBLEMS = {
     PEERS: "It cannot reach some other nodes.",
     ADDRESS: "Other nodes cannot reach it.",
     CERTIFICATE: "Its tls.pem is not the certificate that cluster.toml names.",
-    MODEL: "Its model has no label where the others have one.",
+    MODEL: "Its model gives no label for inputs that other models label.",
     _OUTVOTED: "The others outvote its model most of the time.",
-    _STUCK: "Somebody waits for an answer, and nothing is decided.",
+    _STUCK: "Requests are waiting, but nothing is being decided.",
     DISK: "Its disk is nearly full.",
 }
 """Problem name, as in ``/metrics`` -> sentence that ``/health`` shows."""
 
 _OVER = {
-    ADDRESS: "the other nodes reach this one again",
-    MODEL: "the model has labels again",
+    ADDRESS: "the other nodes can reach this node again",
+    MODEL: "the model gives labels again",
     _STUCK: "the nodes decide again",
     DISK: "there is room on the disk again",
 }
@@ -68,7 +68,9 @@ def problems_of(node: ClusterNode) -> dict[str, str]:
             "the node again, or give it new keys: poqi cluster replace"
         )
     if node.model_problem is not None:
-        found[MODEL] = f"its model has no label where the others have one: {node.model_problem}"
+        found[MODEL] = (
+            f"its model gives no label for inputs that other models label: {node.model_problem}"
+        )
     free = shutil.disk_usage(node.folder.path).free
     if free < _LEAST_ROOM:
         found[DISK] = f"only {free / 1e6:.0f} MB are free on the disk of {node.folder.path}"
@@ -160,8 +162,8 @@ class ProblemDetector:
     def _connected_in_words(self) -> str:
         """Describe how many nodes are connected, and whether they are too few to decide."""
         there = len(self._connected) + 1
-        few = "" if there >= self._needed else f", too few to decide: it takes {self._needed}"
-        return (f"{there} nodes are there" if there > 1 else "only this node is there") + few
+        few = "" if there >= self._needed else f", too few to decide: {self._needed} are needed"
+        return (f"{there} nodes are connected" if there > 1 else "no other node is connected") + few
 
     def _unreached_because(self, unreached: Mapping[int, str], peers: Iterable[int]) -> str:
         """Explain why ``peers`` are unreachable, adding a warning if too few are connected."""
@@ -187,7 +189,7 @@ class ProblemDetector:
             return {}
         seconds = (self._in_a_row[_STUCK] + 1) * CHECK_EVERY
         return {
-            _STUCK: f"no decision for {seconds:.0f} s, and somebody waits; it is at ballot "
+            _STUCK: f"no decision for {seconds:.0f} s although requests are waiting; now at ballot "
             f"{status.ballot} of sample {status.sample}"
         }
 
@@ -197,15 +199,14 @@ class ProblemDetector:
             return
         outvoted = status.counts.outvoted - self._outvoted
         self._labels, self._outvoted = status.counts.labels, status.counts.outvoted
-        told = f"the others have outvoted it on {outvoted} of the last {labels} labels"
+        told = f"the other nodes have outvoted its model on {outvoted} of the last {labels} labels"
         if 2 * outvoted <= labels:
             if self.problems.pop(_OUTVOTED, None):
                 yield told
         else:
             is_new = _OUTVOTED not in self.problems
             self.problems[_OUTVOTED] = (
-                f"{told}; look at the model, and at the order of its classes or the unit of its "
-                "numbers"
+                f"{told}; check the model, and the order of its classes or the unit of its numbers"
             )
             if is_new:
                 yield self.problems[_OUTVOTED]

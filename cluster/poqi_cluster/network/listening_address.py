@@ -145,10 +145,9 @@ def _open(host: str, port: int) -> list[socket.socket]:
 
 def _cannot_listen(host: str, port: int, error: OSError) -> ClusterError:
     what_to_do = {
-        errno.EADDRINUSE: "another program listens there; end it, or name another port with "
-        "--listen HOST:PORT",
+        errno.EADDRINUSE: "the port is in use; free it, or name another with --listen HOST:PORT",
         errno.EADDRNOTAVAIL: "this machine does not have that address; name one that it has",
-        errno.EACCES: "only root may use that port; name one from 1024 on with --listen HOST:PORT",
+        errno.EACCES: "ports below 1024 need root; name a higher one with --listen HOST:PORT",
     }
     said = what_to_do.get(error.errno or 0, f"{error.strerror}; name an address with --listen")
     return ClusterError(f"cannot listen at {host or '*'}:{port}: {said}")

@@ -124,7 +124,9 @@ class WireFormat:
             ):
                 self._verify(sender, statement, signature)
         except ValueError:
-            raise WireError("it has more or fewer signatures than statements") from None
+            raise WireError(
+                "its number of signatures differs from its number of statements"
+            ) from None
         return message
 
     def _begin_batch(self, sample: int) -> None:
@@ -177,5 +179,7 @@ class WireFormat:
             raise WireError(f"it has an invalid signature of node {node}") from None
         self._received[sender] += 1
         if self._received[sender] > _MOST_SIGNATURES:
-            raise WireError("its sender has signed more about one sample than any honest node")
+            raise WireError(
+                "its sender has signed more statements about one sample than an honest node would"
+            )
         self._signatures[signed] = signature

@@ -225,7 +225,7 @@ class CoreAndJournal:
         except WireError as error:
             raise ClusterError(
                 f"PoQI {__version__} cannot read the latest signatures of the node ({error}); "
-                "start it with the release that it had"
+                "start it with the release that it ran before"
             ) from None
         # The node does not remember what it signed about this input in earlier ballots.
         self._remembers_from = self.state.sample + 1

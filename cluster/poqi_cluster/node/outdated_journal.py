@@ -74,6 +74,6 @@ class JournalCheck:
         if self._is_outdated:
             raise ClusterError(
                 "other nodes have messages that this node signed but that its journal lacks: the "
-                "journal is an old copy, or has lost its end; leave the node stopped, and give it "
+                "journal is an old copy, or is truncated; leave the node stopped, and give it "
                 "new keys: poqi cluster replace"
             )

@@ -31,7 +31,7 @@ def lock_folder(folder: Path) -> TextIO:
             while not _locks(file):
                 if monotonic() > ends:
                     process = (folder / LOCK).read_text("utf-8")
-                    raise RunsError(f"a node runs in {folder} already, process {process}")
+                    raise RunsError(f"a node is already running in {folder}, as process {process}")
                 sleep(_MOMENT / 20)
             file.truncate(0)
             file.write(str(os.getpid()))

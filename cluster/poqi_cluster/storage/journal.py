@@ -109,8 +109,9 @@ class Journal:
         epoch = _epoch_of(self.path)
         if epoch > self._writer.epoch:
             raise ClusterError(
-                f"{self.path} is of epoch {epoch} of the cluster, but {CLUSTER_FILE} is of epoch "
-                f"{self._writer.epoch}; copy {CLUSTER_FILE} and epochs.json from another node"
+                f"{self.path} belongs to epoch {epoch} of the cluster, but {CLUSTER_FILE} "
+                f"describes epoch {self._writer.epoch}; copy {CLUSTER_FILE} and epochs.json from "
+                "another node"
             )
         return epoch < self._writer.epoch
 

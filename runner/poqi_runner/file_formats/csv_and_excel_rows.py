@@ -183,8 +183,8 @@ class TableBody:
         except ValueError:
             raise DataError(
                 f"{self._path} has {cell!r} in row {index} of the column "
-                f"{self._column_names[column]!r}, where outputs must be numbers; correct it, "
-                "or remove the column if it has others"
+                f"{self._column_names[column]!r}, where outputs must be numbers; correct it, or "
+                "remove the column if it does not contain outputs"
             ) from None
 
     def add_lines(self, lines: Iterator[str], mark: str) -> None:

@@ -43,8 +43,8 @@ def are_names(
     parts = [cell for cell in parts if not has_no_number(cell)]
     if words and parts:
         raise DataError(
-            f"{path} has {words[0]!r} beside {parts[0]} in its first row; correct the number, or "
-            "add --header 0 if these are names"
+            f"{path} has both text ({words[0]!r}) and numbers ({parts[0]}) in its first row; "
+            "correct the cell, or add --header 0 if the row is a header"
         )
     if words or parts:
         return not parts, True

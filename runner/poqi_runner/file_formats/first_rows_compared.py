@@ -64,8 +64,8 @@ def settle_first_rows(
                 table.doubtful and not table.has_names and _first_row(table) == _names_from_0(table)
             ):
                 warnings.append(
-                    f"{table.path}: its first row, {','.join(_first_row(table))}, counts as a "
-                    "sample; if it has the names of the classes, add --header 0"
+                    f"{table.path}: its first row, {','.join(_first_row(table))}, is read as a "
+                    "sample; if it contains the class names, add --header 0"
                 )
     return {table.rows for own_tables in models.values() for table in own_tables}
 

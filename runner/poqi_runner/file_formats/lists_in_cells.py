@@ -33,8 +33,8 @@ def column_with_lists(path: Path, name: str, cells: AnyArray) -> Column:
     if all(re.fullmatch(r"\[.+\]", cell, re.S) for cell in head):
         if any("..." in text for text in texts):
             raise DataError(
-                f"{path} has only the first and last numbers of each array in the column {name}; "
-                "save a column for each class, such as DataFrame(p).to_csv"
+                f"{path} has abbreviated arrays, with only their first and last numbers, in the "
+                f"column {name}; save a column for each class, such as DataFrame(p).to_csv"
             )
         if all(_NUMBERS.fullmatch(_without_types(cell)) for cell in head):
             return Column(name, _numbers_in(path, texts))
@@ -71,7 +71,7 @@ def _numbers_in(path: Path, texts: Sequence[str]) -> AnyArray:
 
     The dtype is integer unless a text contains a decimal point, an exponent, infinity or NaN.
     """
-    with naming_errors(path, "table with lists of one length"):
+    with naming_errors(path, "table with lists of equal length"):
         width = len(_numbers_of(texts[0]))
         kind = float if any(re.search(r"[.ni]|\de", text, re.I) for text in texts) else int
         found = zeros((len(texts), width), kind)
@@ -182,7 +182,7 @@ def _of_text(name: str, objects: Sequence[object]) -> Column:
 
 def _rectangular(path: Path, rows: Sequence[Sequence[object]]) -> AnyArray:
     """Convert lists of the same length to an array with a row for each list."""
-    with naming_errors(path, "table with lists of one length"):
+    with naming_errors(path, "table with lists of equal length"):
         found = np.array([list(row) for row in rows])
         return cast("AnyArray", found if found.dtype.kind in "biufU" else found.astype(np.str_))
 

@@ -173,6 +173,6 @@ def _check_thousands(rows: Sequence[Sequence[str]], mark: str, path: Path) -> No
         if great and below:
             other, whole = "," if mark == "." else ".", great.replace(mark, "")
             raise AmbiguousFileError(
-                f"{path} has the numbers {great} and {below} in a column; say --decimal {other} if "
+                f"{path} has the numbers {great} and {below} in a column; use --decimal {other} if "
                 f"{great} means {whole}, or --decimal {mark} if it has three decimals"
             )

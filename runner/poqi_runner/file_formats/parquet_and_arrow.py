@@ -96,7 +96,7 @@ def read_columns(
     """
     with needs("pyarrow", path, "'poqi[tables]'"):
         import pyarrow  # noqa: F401
-    with naming_errors(path, f"{path.suffix[1:].capitalize()} file with lists of one length"):
+    with naming_errors(path, f"{path.suffix[1:].capitalize()} file with lists of equal length"):
         source = SOURCES[path.suffix.lower()](path)
         if not source.rows:
             raise DataError(f"{path} has no rows; save a table with a row for each sample")

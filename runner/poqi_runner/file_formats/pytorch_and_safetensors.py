@@ -217,8 +217,8 @@ def read_torch(path: Path) -> dict[str, AnyArray]:
                 # Only the lengths differ, so the list holds batches and not networks.
                 return {path.stem: array_of(content)}
             raise DataError(
-                f"{path} has a list; save torch.cat(list) if it has batches, or a dict if it has "
-                "networks"
+                f"{path} contains a list; save torch.cat(list) if its items are batches, or a "
+                "dict if they are models"
             )
         found = content if isinstance(content, Mapping) else {path.stem: content}
         return {

@@ -100,7 +100,7 @@ def _decompressed(file: io.BufferedReader, path: Path) -> IO[bytes]:
     names = [name for name in archive.namelist() if not name.startswith("__MACOSX/")]
     if len(names) > 1:
         raise DataError(
-            f"{path} has the files {', '.join(names[:5])}; unpack it, and name a folder"
+            f"{path} contains the files {', '.join(names[:5])}; unpack it, and name a folder"
         )
     return archive.open(names[0])
 

@@ -37,7 +37,9 @@ def check_for_totals(rows: NDArray[np.float64], path: Path) -> None:
         if np.allclose(rows[-1], total):
             possible = np.log(1 + np.ptp(above, axis=0) * 10.0 ** decimals(above)).sum()
             if name == "sums" or possible > np.log(_FEW_POSSIBLE_ROWS):
-                raise DataError(f"{path} has the {name} of its columns in the last row; remove it")
+                raise DataError(
+                    f"{path} has the {name} of its columns in the last row; remove this row"
+                )
 
 
 def check_for_accuracy(cells: AnyArray, path: Path) -> None:

@@ -59,7 +59,9 @@ def sheets_in(path: Path) -> Iterator[Sheet]:
         try:
             book = CalamineWorkbook.from_path(path)
         except PasswordError:
-            raise DataError(f"{path} has a password; save the workbook without one") from None
+            raise DataError(
+                f"{path} is protected by a password; save the workbook without one"
+            ) from None
         for about in book.sheets_metadata:
             if about.visible is not SheetVisibleEnum.Visible:
                 continue

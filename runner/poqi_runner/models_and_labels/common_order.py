@@ -223,8 +223,8 @@ def _check_unnamed(
     """
     if file.size != size:
         raise DataError(
-            f"{file.title} has no {what} names, and has {file.size} where the other files have "
-            f"{size}, such as {names[0]}; name them in all files"
+            f"{file.title} has no {what} names, and its count ({file.size}) differs from that of "
+            f"the other files ({size}, such as {names[0]}); name them in all files"
         )
     if not ordered:
         raise DataError(
@@ -267,6 +267,6 @@ def _check_lacking(
         raise DataError(
             f"{file.title} has {len(file.names)} columns called 0, 1 and so on, but another file "
             f"has {len(others)}, so it is unclear which class is missing; call them by their "
-            "classes, such as DataFrame(p, columns=model.classes_), or say --classes "
+            "classes, such as DataFrame(p, columns=model.classes_), or use --classes "
             f"{','.join(sorted(others, key=lambda name: (len(name), name)))} if the names are right"
         )

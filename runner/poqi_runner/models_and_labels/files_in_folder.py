@@ -167,7 +167,7 @@ def _sorted_by_purpose(folder: Path, found: GivenFiles) -> tuple[list[Path], lis
         if path in readable:
             found.leave_out(path, f"{chosen[stem_of(path)].name} has the same name")
         elif path in folders:
-            found.leave_out(path, "it is a folder; name it with --outputs if its tables count")
+            found.leave_out(path, "it is a folder; to read its tables, name it with --outputs")
         elif is_unreadable(path):
             unread.append(path.name)
         else:
@@ -178,7 +178,7 @@ def _sorted_by_purpose(folder: Path, found: GivenFiles) -> tuple[list[Path], lis
     if not models:
         raise NoFilesError(
             f"{folder} has no outputs"
-            + (f" that can be read, but {', '.join(unread)}" if unread else "")
+            + (f" in a supported format, only {', '.join(unread)}" if unread else "")
             + "; it should have a file for each node, such as a.npy"
         )
     return models, labels
@@ -222,7 +222,7 @@ def _take_labels(
     elif found.truth is None:
         found.truth = table
     else:
-        found.leave_out(path, f"{found.truth.path.name} has the true labels")
+        found.leave_out(path, f"{found.truth.path.name} contains the true labels")
 
 
 def _names_of_classes(table: Table, sample_counts: set[int]) -> tuple[str, ...]:

@@ -44,7 +44,9 @@ def explain_files_with_only_labels(
             files.leave_out(table.path, "it has only labels")
         else:
             files.truth = table
-            files.warnings.append(f"{table.path.name} has only labels; they count as true")
+            files.warnings.append(
+                f"{table.path.name} has only labels, which are used as the true labels"
+            )
 
 
 def _series(path: Path) -> str | None:

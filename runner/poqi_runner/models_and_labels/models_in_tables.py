@@ -70,7 +70,7 @@ def read_models(
     _check_one_place(inner_names, files.paths[0])
     if not models:
         raise DataError(
-            f"{files.paths[0]} has one number for all classes; save the outputs of a model"
+            f"{files.paths[0]} gives every class the same score; save the outputs of a model"
         )
     if files.in_folder:
         others = unlike_the_others(models)

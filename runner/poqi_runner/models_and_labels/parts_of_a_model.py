@@ -41,8 +41,8 @@ def check_parts(folder: Path, files: Sequence[Path]) -> None:
     """
     if len({re.sub("[0-9]+", "0", one.name) for one in files}) > 1 and len(files) < _MANY_FILES:
         raise DataError(
-            f"{folder} has {' and '.join(one.name for one in files)}; name the files that count, "
-            f"such as --outputs {folder.parent}/*/{max(files, key=_size).name}"
+            f"{folder} contains {' and '.join(one.name for one in files)}; name the files to "
+            f"read, such as --outputs {folder.parent}/*/{max(files, key=_size).name}"
         )
 
 
@@ -124,8 +124,9 @@ def join_files(models: list[ModelOutputs], models_in: str | None) -> list[ModelO
     if all(one.one_sample for one in models):
         if models_in is None and len(models) < 10:
             raise DataError(
-                f"{models[0].path} and the other files have a row for each class and no sample: a "
-                "file for each model (--models-in files), or for each sample (--models-in folder)?"
+                f"{models[0].path} and the other files have a row for each class, but no sample "
+                "column: is each file one model (--models-in files), or one sample (--models-in "
+                "folder)?"
             )
         return [replace(join_parts(models, names), name=folder)]
     if models_in == "folder":

@@ -113,7 +113,10 @@ def load_labels(path: Path, outputs: StoredOutputs | None = None) -> TrueLabels:
         )
     with suppress(ValueError):
         return TrueLabels(path, np.array([*map(int, as_text(wanted[0].cells))]), wanted[0].name)
-    raise DataError(f"{path} has labels that are not whole numbers; give the outputs as well")
+    raise DataError(
+        f"{path} has labels that are not whole numbers; give the outputs as well, so that class "
+        "names can be matched"
+    )
 
 
 def labels_in_outputs(outputs: StoredOutputs) -> TrueLabels | None:
@@ -233,8 +236,8 @@ def _labels_in(table: Table, outputs: StoredOutputs, column: str | None) -> True
     if not candidates:
         shown = [f"{one.name} {one.cells.dtype} {one.cells.shape}" for one in table.columns[:5]]
         raise DataError(
-            f"{table.path} has {', '.join(shown).strip()}; labels are whole numbers or names, "
-            "one for each sample, or one-hot vectors"
+            f"{table.path} has no column of labels, only {', '.join(shown).strip()}; labels must "
+            "be whole numbers or names, one for each sample, or one-hot vectors"
         )
     orders = dict(_orders(table, outputs))
     if not orders:
@@ -314,8 +317,8 @@ def _orders(table: Table, outputs: StoredOutputs) -> Iterator[tuple[str, LabelNu
     if (table.rows == outputs.total and unnamed) or (counted and table.rows >= outputs.total):
         if not outputs.sample_axis.ordered:
             raise DataError(
-                f"{table.path} does not say which sample is which, but the files of the outputs "
-                "have them in different orders; add a column with their names"
+                f"{table.path} does not say which sample is which, but the output files have them "
+                "in different orders; add a column with their names"
             )
         yield "", np.arange(outputs.samples)
     elif table.rows == outputs.total and are_consecutive(ours):
@@ -424,7 +427,7 @@ def _unknown_label_error(path: Path, cells: AnyArray, outputs: StoredOutputs) ->
     if all(re.fullmatch(r"-?\d+", text) for text in texts) and not any(map(str.isdigit, names)):
         if not outputs.class_axis.ordered:
             return DataError(
-                f"{path} has numbers for labels, but the files of the outputs have the classes in "
+                f"{path} has numbers for labels, but the output files have the classes in "
                 "different orders; give their order with --classes"
             )
         values = [*map(int, texts)]
@@ -477,4 +480,4 @@ def _best(
     if len(sure) == 1 or right[sure[0]] - right[sure[1]] > 2 * clear:
         return sure[0]
     shown = " or ".join("".join(one) for one in sure[:3])
-    raise DataError(f"{table.path} can have the true labels in {shown}; choose with --label-col")
+    raise DataError(f"the true labels in {table.path} could be in {shown}; choose with --label-col")

@@ -100,7 +100,7 @@ def run_networks(
             built.load_state_dict(file.tensors)
         except RuntimeError as error:
             reason = " ".join(str(error).split())[:200]
-            raise DataError(f"{path} is of another network: {reason}") from None
+            raise DataError(f"{path} contains the weights of another network: {reason}") from None
         logits = infer(built.to(device), test.images, described.normalisation, device)
         if not np.isfinite(logits).all():
             raise DataError(f"with the weights in {path} the network answers NaN or infinity")

@@ -193,7 +193,7 @@ def _check_same_training(identity: Note, found: Note, path: Path) -> None:
     for key, value in identity.items():
         if found.get(key) != value:
             raise DataError(
-                f"{path} is of another training (its {key.replace('_', ' ')} differs); name "
+                f"{path} belongs to another training (its {key.replace('_', ' ')} differs); name "
                 "another file, or remove this one"
             )
 

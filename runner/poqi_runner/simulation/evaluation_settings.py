@@ -64,7 +64,7 @@ def check_settings(settings: Settings, nodes: int) -> None:
     if settings.readings.agree_on == "broadcast" and settings.network != "rounds":
         raise SettingsError(
             "agree_on=broadcast counts the rounds in which messages arrive, but the network "
-            f"{settings.network} has none; take the network rounds"
+            f"{settings.network} has none; use the network rounds"
         )
 
 

@@ -38,7 +38,8 @@ def check_own_answers(
         if other.mean() > 0.005:
             row = int(other.argmax())
             raise AmbiguousFileError(
-                f"{name} has {labels[row]} where {names[rows[row].argmax()]} has the greatest "
-                f"number, in {other.mean():.0%} of the rows; say which counts: "
-                f"{as_option('--usecols', name)} or {as_option('--usecols', *names)}"
+                f"the column {name} contradicts the scores in {other.mean():.0%} of the rows, for "
+                f"example with {labels[row]} where {names[rows[row].argmax()]} has the highest "
+                f"score; choose which to use: {as_option('--usecols', name)} or "
+                f"{as_option('--usecols', *names)}"
             )

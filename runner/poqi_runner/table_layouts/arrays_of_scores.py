@@ -181,8 +181,9 @@ def _models_in_array(
     for axis in (0, 1):
         if constant_sum(_rows_along(cells, axis)) == 1 and constant_sum(_rows_along(cells, 2)) != 1:
             raise DataError(
-                f"{table.path} has shape {cells.shape}, and numbers sum up to 1 along axis {axis}, "
-                "which has the classes; save it as (nodes, samples, classes), with numpy.transpose"
+                f"{table.path} has shape {cells.shape}, and its numbers sum to 1 along axis "
+                f"{axis}, so this axis holds the classes; save it as (nodes, samples, classes), "
+                "with numpy.transpose"
             )
     turned = [cells[:, index] for index in range(min(samples, 20))]
     if agreement_of_models([*cells[:20]]) < SIGNIFICANT < agreement_of_models(turned):

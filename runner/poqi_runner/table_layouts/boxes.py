@@ -109,7 +109,9 @@ def check_for_boxes(tables: Iterable[Table]) -> None:
         columns = box_columns(table)
         # A class can be called left or x, but not bbox, xmin or x1.
         if columns is not None and re.search("box|min|1", columns.edges[0], re.I):
-            raise BoxesError(f"{table.path} has boxes around objects; they are for poqi evaluate")
+            raise BoxesError(
+                f"{table.path} contains bounding boxes, which only poqi evaluate supports"
+            )
 
 
 def read_boxes(table: Table, form: str | None) -> DetectorBoxes:
@@ -143,7 +145,7 @@ def read_boxes(table: Table, form: str | None) -> DetectorBoxes:
             f"{table.path}: box {wrong[0] + 1}, {edges[wrong[0]].tolist()}, "
             + (
                 "has its right or bottom edge before the left or top one; if the last two numbers "
-                "are width and height, say --kind xywh; all files need the same form"
+                "are width and height, use --kind xywh; all files need the same form"
                 if form == "xyxy"
                 else "has a negative width or height"
             )
@@ -165,13 +167,13 @@ def _form_of(table: Table, columns: BoxColumns, edges: NDArray[np.float64]) -> s
     """
     if len(columns.edges) > 1:
         raise DataError(
-            f"{table.path}: the columns x and y can be the left and top edge, or the centre; say "
+            f"{table.path}: the columns x and y can be the left and top edge, or the centre; use "
             "--kind xywh if they are the edges, and otherwise save xmin, ymin, xmax and ymax"
         )
     if (edges[:, 2:] < edges[:, :2]).any():
         return "xywh"
     raise DataError(
-        f"{table.path}: {columns.edges[0]} can have the left, top, right and bottom edge, or the "
-        "left and top edge with width and height, as in files of COCO; say --kind xyxy or --kind "
+        f"{table.path}: {columns.edges[0]} could be the left, top, right and bottom edge, or the "
+        "left and top edge with width and height, as in files of COCO; use --kind xyxy or --kind "
         "xywh"
     )

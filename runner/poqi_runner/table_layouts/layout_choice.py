@@ -80,7 +80,9 @@ def chosen_layouts(tables: Sequence[Table], shared: SharedColumns) -> list[Table
             f"{one.description} ({one.option})" if one.option else one.description
             for one in outcomes.values()
         ]
-        question = f"{tables[0].path} can have {' or '.join(shown[:3])}; choose one by its option"
+        question = (
+            f"{tables[0].path} could have {' or '.join(shown[:3])}; add the option that applies"
+        )
         if all(one.description == ONLY_LABELS and not one.models_in for one in outcomes.values()):
             # The caller then tries to read all of these columns as votes.
             raise DataError(question)
@@ -245,20 +247,20 @@ def _no_layout_error(table: Table) -> DataError:
             and is_descending(some_rows(one.cells))
         ):
             return DataError(
-                f"{table.path} has the best class of each row first in "
-                f"{one.name or 'its rows'}, but does not say which it is; save the names of the "
-                "best classes as well"
+                f"{table.path} has scores sorted from best to worst in {one.name or 'its rows'}, "
+                "but does not say which class each belongs to; save the names of the best "
+                "classes as well"
             )
     if ranks := _columns_of_ranks(table):
         return DataError(
-            f"{table.path} has the rank of each class in {ranks[0]} and others; save its score "
-            "instead"
+            f"{table.path} has the rank of each class in {ranks[0]} and others; save scores "
+            "instead of ranks"
         )
     columns = [one for one in table.columns if one.cells.ndim == 1]
     if labels := next((one for one in columns if role_by_name(one.name) in ALL_LABELS), None):
         shown = f"{labels.name}, such as {as_text(labels.cells[:1])[0]!r}"
         return NoOutputsError(
-            f"{table.path} has no outputs, but labels in {shown}; save a number for each class"
+            f"{table.path} has no scores, only labels in {shown}; save a number for each class"
         )
     shown_columns = [
         f"{one.name} {one.cells.dtype} {one.cells.shape}".strip() for one in table.columns[:5]
@@ -266,6 +268,6 @@ def _no_layout_error(table: Table) -> DataError:
     if table.path.suffix not in (".npy", ".npz"):
         shown_columns = [one.name or "labels" for one in table.columns[:10]]
     return NoOutputsError(
-        f"{table.path} has no outputs, but {', '.join(shown_columns)}; save numbers of shape "
+        f"{table.path} has no outputs, only {', '.join(shown_columns)}; save numbers of shape "
         "(samples, classes) for each node, or of shape (nodes, samples, classes)"
     )

@@ -62,7 +62,7 @@ def kinds_of(
         elif outputs[name].shape[1] == 1 and len(outputs[name]) < _FEW and "logits" in sure:
             kind = "logits"  # By chance, a few logits can all be between 0 and 1.
         if doubt:
-            doubts.setdefault(f"{doubt}; they are taken for {kind}", []).append(name)
+            doubts.setdefault(f"{doubt}; they are read as {kind}", []).append(name)
         kinds[name] = kind
     return kinds, tuple(
         DoubtfulKind(f"{', '.join(names)}: {doubt}") for doubt, names in doubts.items()
@@ -94,7 +94,7 @@ def _kind(rows: NDArray[np.float64], name: str, given_kind: str | None) -> tuple
         if least > -0.5 and greatest > 1 and given_kind != "logits":
             raise DataError(
                 f"{name} has one column of numbers from {least:g} to {greatest:g}: per cent, or "
-                "logits? Divide them by 100, or say --kind logits, or --kind numbers if measured"
+                "logits? Divide them by 100, or use --kind logits, or --kind numbers if measured"
             )
         return ("probabilities" if least >= 0 and greatest <= 1 else "logits"), ""
     tied = (rows == rows.max(axis=1, keepdims=True)).sum(axis=1) > 1
@@ -113,8 +113,8 @@ def _kind(rows: NDArray[np.float64], name: str, given_kind: str | None) -> tuple
         return "probabilities", ""
     if sum_to(1, np.exp(-rows)):
         raise DataError(
-            f"{name} has negative log-probabilities, of which the least is the best; save them "
-            "with the opposite sign"
+            f"{name} has negative log-probabilities, where lower is better; save them with the "
+            "opposite sign"
         )
     doubt = "no number is negative, and rows do not sum up to 1"
     return ("probabilities" if greatest <= 1 else "logits"), doubt

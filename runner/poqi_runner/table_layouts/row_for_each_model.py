@@ -68,7 +68,7 @@ def split_by_model(
         f"{table.path} has several rows for one sample, one for each {best}: if these are models, "
         f"add --models-in {best}; "
         + ("if each row is a sample, --models-in files; " * (not have_names))
-        + "otherwise keep the rows that count"
+        + "otherwise keep only the rows that you need"
     )
 
 
@@ -88,10 +88,10 @@ def _check_row_numbers(outputs: ModelOutputs, keys: Mapping[str, AnyArray], tabl
             if np.array_equal(cells, np.tile(cells[:rows], parts)):
                 if agreement_of_models([*outputs.scores.reshape(parts, rows, -1)]) > SIGNIFICANT:
                     raise DataError(
-                        f"{table.path} counts its rows {parts} times from {cells[0]}, and these "
-                        "parts agree as models do; name the model of each row, such as "
-                        "pandas.concat(tables, keys=names), or say --models-in files if each row "
-                        "is a sample"
+                        f"{table.path} seems to stack the tables of {parts} models: its row index "
+                        f"restarts at {cells[0]}, and the parts mostly agree; name the model of "
+                        "each row, such as with pandas.concat(tables, keys=names), or use "
+                        "--models-in files if each row is a sample"
                     )
 
 

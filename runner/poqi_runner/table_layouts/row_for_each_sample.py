@@ -49,8 +49,8 @@ def layouts_with_row_for_each_sample(
     called = set.intersection(*(set(words_of(name).split()) for name in grouping.groups[0]))
     if worse := called & LEAST_IS_BEST:
         raise DataError(
-            f"{grouping.groups[0][0]} and others are called {min(worse)}, whose least value is the "
-            "best; save them with the opposite sign, or rename them"
+            f"{grouping.groups[0][0]} and others are called {min(worse)}, where lower is better; "
+            "save them with the opposite sign, or rename them"
         )
     used = {name for group in grouping.groups for name in group}
     left = {name: columns[name] for name in shared.fractional if name not in used}

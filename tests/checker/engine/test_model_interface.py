@@ -214,20 +214,20 @@ class Impure:
 VOTE = ("vote", 1)
 
 MISTAKES = {
-    "sends without a comma": (Told(sends(Prepare(1))), "is the message Prepare.node=1. itself"),
-    "a text without a comma": (Told(sends("vote")), "is the message 'vote' itself"),
-    "an object without a comma": (Told(sends(Boxed(1))), "must be a tuple of messages and is Box"),
+    "sends without a comma": (Told(sends(Prepare(1))), "not the bare message Prepare.node=1."),
+    "a text without a comma": (Told(sends("vote")), "not the bare message 'vote'"),
+    "an object without a comma": (Told(sends(Boxed(1))), "must be a tuple of messages, not Box"),
     "a plain tuple without a comma": (
         Told(sends(VOTE), events=lambda sent: ("go", VOTE)),
-        "is the message ..vote., 1. itself",
+        "not the bare message ..vote., 1.",
     ),
     "needs without a comma": (
         Told(sends((Prepare(1),)), needs=lambda event: () if event == "go" else event),
-        "needs.* is the message Prepare",
+        "needs.* not the bare message Prepare",
     ),
     "needs a plain tuple without a comma": (
         Told(sends((VOTE,)), needs=lambda event: () if event == "go" else event),
-        "needs.* is the message",
+        "needs.* not the bare message",
     ),
     "needs another kind than was sent": (
         Told(
@@ -235,23 +235,23 @@ MISTAKES = {
             events=lambda sent: ("go", Commit(1)),
             needs=lambda event: () if event == "go" else (event,),
         ),
-        "needs Commit.node=1., and Prepare.node=1. was sent",
+        "needs Commit.node=1., but Prepare.node=1. was sent",
     ),
     "needs nothing": (Told(sends((Prepare(1),)), needs=lambda event: ()), "must name that message"),
-    "an initial state without a comma": (Told(shows, initial="new"), "is the state 'new' itself"),
-    "no initial state": (Told(shows, initial=()), "process 0 has no state to begin in"),
+    "an initial state without a comma": (Told(shows, initial="new"), "not the bare state 'new'"),
+    "no initial state": (Told(shows, initial=()), "process 0 has no initial state"),
     "no processes": (Told(shows, processes=()), "no processes"),
     "a process twice": (Told(shows, processes=(0, 0)), "twice"),
     "a list in a state": (
         Told(lambda state, event: Outcome(["new"], (), None)),
         "the state .* cannot be hashed",
     ),
-    "equal shown values": (Told(shows), "Prepare.node=1. and Commit.node=1., which are equal"),
+    "equal shown values": (Told(shows), "Prepare.node=1. and Commit.node=1., which compare equal"),
     "a list in an event": (
         Told(shows, events=lambda sent: (["go"],)),
         "the event .* cannot be hashed",
     ),
-    "an impure step": (Told(Impure()), "must depend on its arguments alone"),
+    "an impure step": (Told(Impure()), "must depend only on its arguments"),
     "no outcome": (Told(lambda state, event: ("done", (), None)), "must be an Outcome or None"),
 }
 
@@ -266,7 +266,7 @@ def test_a_mistake_is_refused_by_name(name: str) -> None:
 
 def test_a_property_that_answers_neither_yes_nor_no_is_refused() -> None:
     for answer in (lambda seen: (one for one in seen), lambda seen: seen[0].union):
-        with pytest.raises(ModelError, match="neither true nor false"):
+        with pytest.raises(ModelError, match="must return True or False"):
             Model(Told(shows_of_commit), EverShown({"never": answer})).check()
 
 

@@ -251,7 +251,7 @@ def test_a_protocol_whose_properties_never_apply_gets_a_note() -> None:
         leads_to={"a leader works": (lambda all: all[0].leads, lambda all: False)},
     )
     found = idle.check()
-    assert found.results[1].reason == "what it begins with never occurs"
+    assert found.results[1].reason == "its first condition is never true"
     sleeps, *notes = found.notes
     assert re.fullmatch(r"the timer Idle.sleeps \(.*, line \d+\) never has an effect", sleeps)
     assert notes == [
@@ -302,7 +302,7 @@ MOODS = count(1)
         (Strange, "make object a dataclass or a NamedTuple"),
         (Lost, "'hello' is sent to 7, but no process has that number"),
         (Misled, r"'hello' is sent to a class; write self.every\(Lost\)"),
-        (Moody, "moody 0 wakes, and that does not always do the same: first mood = 1"),
+        (Moody, "moody 0 wakes, and this step is not deterministic: first mood = 1"),
     ],
 )
 def test_a_mistake_is_named(kind: type[Process], message: str) -> None:
@@ -372,9 +372,9 @@ def test_a_method_may_rely_on_what_its_protocol_makes_sure() -> None:
 def test_arguments_that_make_no_protocol_are_refused_with_the_reason() -> None:
     with pytest.raises(ModelError, match="processes must be a list"):
         Protocol(Idle)
-    with pytest.raises(ModelError, match="never has the form"):
+    with pytest.raises(ModelError, match="never must have the form"):
         Protocol([Idle], never=lambda all: False)
-    with pytest.raises(ModelError, match="leads_to has the form"):
+    with pytest.raises(ModelError, match="leads_to must have the form"):
         Protocol([Idle], leads_to={"leads": lambda all: all[0].leads})
     with pytest.raises(ModelError, match="within is called for every process, and for idle 0"):
         Protocol([Idle], within=lambda one: one.term < 3).check()

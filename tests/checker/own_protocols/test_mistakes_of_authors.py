@@ -324,8 +324,8 @@ NUMBERS = itertools.count()
 @pytest.mark.parametrize(
     ("kind", "message"),
     [
-        (Starting, "starts, and that does not always do the same: first timeout = 0, then timeout"),
-        (Picking, "picks, and that does not always do the same: .*the order of a set"),
+        (Starting, "starts, and this step is not deterministic: first timeout = 0, then timeout"),
+        (Picking, "picks, and this step is not deterministic: .*the order of a set"),
         (Holding, r"make Thing a dataclass or a NamedTuple.* \(self.thing\)"),
     ],
 )
@@ -422,7 +422,7 @@ def test_a_process_can_iterate_over_its_set() -> None:
 
 
 def test_a_timer_with_a_duration_is_refused() -> None:
-    with pytest.raises(ModelError, match="write @timer alone"):
+    with pytest.raises(ModelError, match="write it without arguments"):
         timer(5)
 
 
@@ -500,7 +500,11 @@ def forgets_to_return(all):
         ([Lazy], {}, r"Lazy.receive \(.*, line \d+\) would do nothing"),
         ([Curt], {}, r"Curt.receive .* must have the form def receive\(self, sender, message\)"),
         ([Confused], {}, "Confused.receive .* must not be a timer"),
-        ([Early], {}, r"knows nobody in __init__; write start\(self\)"),
+        (
+            [Early],
+            {},
+            r"cannot use the other processes in __init__; move this code to start\(self\)",
+        ),
         ([Thing], {}, r"Thing is not a Process; write class Thing\(Process\)"),
         ([Counter], {"never": {"two": forgets_to_return}}, "'two' returns nothing .* return miss"),
         ([Counter], {"within": forgets_to_return}, "within returns nothing"),
@@ -559,8 +563,8 @@ class Listening(Base):
                 "Derived.speaks replaces the timer Base.speaks but is not a timer; it needs @timer",
                 'Derived has no receive(self, sender, message), but gets "token ..."; is recieve',
                 '"nobody" is only ever sent to nobody',
-                "Derived.keeps is for restarts, and there are none without crashes=1",
-                "Derived.chooses has (1, 2) as its only choice; self.choose(*several)",
+                "Derived.keeps only matters for restarts, and no process restarts; add crashes=1",
+                "Derived.chooses has (1, 2) as its only choice; to choose from a list, unpack it",
                 "a property reads Derived.seen, which is always False",
             ],
         ),
@@ -627,14 +631,14 @@ class Meeting(Process):
 def test_processes_that_share_a_variable_get_a_note() -> None:
     """The checker notices that the values of global variables and class attributes have changed."""
     notes = Protocol([Meeting] * 2, never={"late": lambda all: False}).check().notes
-    assert [note.split(" has changed")[0] for note in notes[:2]] == ["Meeting.met", "ARRIVED"]
+    assert [note.split(" changed")[0] for note in notes[:2]] == ["Meeting.met", "ARRIVED"]
 
 
 def test_a_property_that_is_true_at_once_is_noted() -> None:
     few = {"few": lambda all: all[0].count < 3}
-    assert "'few' is true in the beginning" in Protocol([Counter], never=few).check().notes[0]
+    assert "'few' is true in the initial state" in Protocol([Counter], never=few).check().notes[0]
     (result,) = Protocol([Counter], in_the_end=few).check().results
-    assert (result.verdict.value, result.reason) == ("holds", "it is true in the beginning")
+    assert (result.verdict.value, result.reason) == ("holds", "it is true in the initial state")
     assert "no properties to check" in Protocol([Counter]).check().notes[0]
 
 
@@ -654,10 +658,10 @@ def test_a_method_that_never_returns_is_ended_and_reported(monkeypatch: pytest.M
     (result, _) = Protocol([Endless], never={"anything": lambda all: False}).check().results
     assert result.run is not None
     assert "TimeoutError" in result.run.steps[0].changes[0]
-    with pytest.raises(ModelError, match=r"the property 'waits' ends in TimeoutError: .*, line"):
+    with pytest.raises(ModelError, match=r"the property 'waits' raises TimeoutError: .*, line"):
         Protocol([Counter], never={"waits": waits_for_ever}).check()
     found = Protocol([Endless]).check(budget=Budget(seconds=0.01))
-    assert "it is not known whether a run gets that far" in found.notes[-1]
+    assert "it is not known whether any run reaches this call" in found.notes[-1]
 
 
 class LateEndless(Process):

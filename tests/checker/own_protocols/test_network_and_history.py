@@ -99,7 +99,7 @@ def test_more_messages_than_there_is_room_for_are_beyond_the_bounds() -> None:
         [Counter, Chatterbox], in_the_end={"hello": lambda all: all[0].heard}, network="fifo"
     ).check()
     assert [result.verdict for result in found.results] == [Verdict.UNDETERMINED]
-    assert any("no room for 5 messages" in note for note in found.notes)
+    assert any("5 messages are in transit" in note for note in found.notes)
 
 
 def test_a_message_to_several_or_sent_twice_can_arrive_in_one_way() -> None:
@@ -148,7 +148,7 @@ def test_a_rule_about_the_history_sees_the_events_of_all_in_order(rule: object) 
 def test_what_makes_no_protocol_is_refused() -> None:
     with pytest.raises(ModelError, match="choose repeats or once or fifo"):
         Protocol([Clock], network="tcp")
-    with pytest.raises(ModelError, match="crashes=1 lets one crash"):
+    with pytest.raises(ModelError, match="add crashes=1"):
         Protocol([Clock], restarts=False)
     with pytest.raises(ModelError, match="a class with a method record"):
         Protocol([Clock], history={"time rises": Clock})

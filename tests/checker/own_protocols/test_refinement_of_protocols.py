@@ -74,7 +74,7 @@ def test_each_step_is_one_of_the_abstract_process_or_none(network: str, steps: i
 def test_a_mapping_that_does_not_fit_is_named() -> None:
     with pytest.raises(ModelError, match="has the attributes chosen"):
         Protocol([Acceptor], refines=(Agreement, lambda all: {"choice": None})).check()
-    with pytest.raises(ModelError, match="refines has the form"):
+    with pytest.raises(ModelError, match="refines must have the form"):
         Protocol([Acceptor], refines=Agreement)
     started = lambda all: {"chosen": "a"}  # noqa: E731
     (result,) = Protocol([Acceptor], refines=(Agreement, started)).check().results

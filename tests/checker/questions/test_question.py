@@ -183,14 +183,16 @@ def test_nodes_and_faults_must_make_a_configuration(nodes: int, faults: int) -> 
 
 def test_a_question_that_spans_too_many_views_is_refused_before_it_fills_the_memory() -> None:
     many = with_changes(PAPER, {"conflict_after": "1000000"})
-    with pytest.raises(QuestionError, match="spans 1000000 views, more than 1000; ask for fewer"):
+    with pytest.raises(
+        QuestionError, match="spans 1000000 views, more than 1000; lower --views or --samples"
+    ):
         Question(4, 1, readings=many)
     assert Question(4, 1, readings=many, views=3).views_a_sample == 3
 
 
 def test_faults_that_do_not_fit_the_network_or_each_other_are_refused() -> None:
     with pytest.raises(
-        QuestionError, match="--fault crash violates nothing that --fault none does not"
+        QuestionError, match="--fault crash finds the same violations as --fault none"
     ):
         Question(4, 1, fault=CRASH)
     with pytest.raises(QuestionError, match="no node is faulty"):

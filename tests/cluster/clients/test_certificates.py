@@ -60,8 +60,8 @@ def with_one_signer_twice(certificate: Certificate) -> Certificate:
 @pytest.mark.parametrize(
     ("change", "reason"),
     [
-        (lambda whole: replace(whole, labels=(3, 4)), "other inputs, or other labels"),
-        (lambda whole: replace(whole, labels=(3,)), "another number of inputs"),
+        (lambda whole: replace(whole, labels=(3, 4)), "different inputs or labels"),
+        (lambda whole: replace(whole, labels=(3,)), "a different number of inputs"),
         (lambda whole: replace(whole, sample=9), "node 1 has not signed it"),
         (lambda whole: replace(whole, signatures={}), "0 of the 2 signatures"),
         (with_another_signer, "node 0 has not signed it"),
@@ -78,10 +78,10 @@ def test_a_certificate_that_was_changed_is_refused_with_the_reason(
 def test_it_says_nothing_about_other_inputs_or_in_another_cluster(
     folder: Path, tmp_path: Path
 ) -> None:
-    with pytest.raises(CertificateError, match="other inputs"):
+    with pytest.raises(CertificateError, match="different inputs"):
         verify(read_cluster(folder), vars(signed(folder, 1, 3)), inputs(3, 6))
     other = create(tmp_path / "lab", ["127.0.0.1"] * 4, [""] * 4, 1, (), free_port(8))
-    with pytest.raises(CertificateError, match="of another cluster"):
+    with pytest.raises(CertificateError, match="belongs to another cluster"):
         verify(other, vars(signed(folder, 1, 3)), INPUTS)
 
 

@@ -36,10 +36,10 @@ def test_every_kind_of_compressed_body_is_unpacked(body: bytes) -> None:
 @pytest.mark.parametrize(
     ("body", "reason"),
     [
-        (gzip.compress(DATA)[:-9], "cut off"),
-        (gzip.compress(DATA) + gzip.compress(DATA)[:99], "cut off"),
-        (gzip.compress(DATA) + b"more", "not compressed as it says"),
-        (b"", "cut off"),
+        (gzip.compress(DATA)[:-9], "truncated"),
+        (gzip.compress(DATA) + gzip.compress(DATA)[:99], "truncated"),
+        (gzip.compress(DATA) + b"more", "does not match its Content-Encoding"),
+        (b"", "truncated"),
         (gzip.compress(bytes(LARGEST_BODY + 1)), "too large once it is decompressed"),
         (2 * gzip.compress(bytes(LARGEST_BODY // 2 + 1)), "too large once it is decompressed"),
         (gzip.compress(b"") * 20_000, "too large once it is decompressed"),

@@ -55,7 +55,7 @@ def pool():
 
 def test_a_flood_leaves_room_for_others(pool):
     _, ask = pool
-    with pytest.raises(BusyError, match="of this client"):
+    with pytest.raises(BusyError, match="this client has too many"):
         list(map(partial(ask, "many"), range(20_000)))
     for number in range(20_000, 21_000):
         ask("few", number)

@@ -193,7 +193,7 @@ def test_of_two_changes_at_once_the_first_counts(tmp_path):
 def test_a_change_that_too_few_have_approved_is_refused(tmp_path):
     async def scenario(lab):
         new = NewMember(lab, 2, (0, 1))
-        with pytest.raises(ClusterError, match="2 of 4 nodes have approved the change; it takes 3"):
+        with pytest.raises(ClusterError, match="2 of 4 nodes have approved the change; it needs 3"):
             lab.nodes[0].change(new.change)
 
     run_lab(tmp_path, scenario)
@@ -269,7 +269,10 @@ def test_a_node_refuses_a_change_after_which_too_few_would_run(tmp_path):
     async def scenario(lab):
         await lab.kill(3)
         new = NewMember(lab, 4, (0, 1, 2))
-        with pytest.raises(TooFewAfterwardsError, match="4 of 5 nodes to decide anything, and 3"):
+        with pytest.raises(
+            TooFewAfterwardsError,
+            match="4 of 5 nodes would be needed to decide anything, but only 3",
+        ):
             await lab.nodes[0].propose(new.change)
         assert not lab.nodes[1]._core.changes
         with socket.create_server(host_and_port(new.node.member.address)):
@@ -279,7 +282,7 @@ def test_a_node_refuses_a_change_after_which_too_few_would_run(tmp_path):
         await lab.connected()
         await lab.ask(1, at=4)
         await lab.kill(1, 2)
-        with pytest.raises(TooFewError, match="2 of 5 nodes run and can decide"):
+        with pytest.raises(TooFewError, match="2 of 5 nodes are running and ready"):
             await lab.nodes[0].propose(NewMember(lab, 3, (0, 1, 2, 4)).change)
 
     run_lab(tmp_path, scenario)

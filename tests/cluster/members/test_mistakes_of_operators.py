@@ -38,7 +38,7 @@ def test_a_new_node_must_run_before_the_others_need_it_to_decide(tmp_path, capsy
         lab, folder = operators.lab, operators.lab.folder
         await operators.delete_node(3)
         said = await operators.run("add", folder, "--host", "127.0.0.9", status=Exit.FAILED)
-        assert "afterwards it would take 4 of 5 nodes to decide anything" in said
+        assert "afterwards, 4 of 5 nodes would be needed to decide anything" in said
         assert "start node 4 at 127.0.0.9" in said
         assert f"poqi cluster start {folder / 'node4'}" in said
         said = await operators.run("add", folder, status=Exit.FAILED)  # The address is right now.
@@ -68,7 +68,9 @@ def test_add_uses_the_folder_that_a_refused_add_has_made(tmp_path, capsys):
         await operators.run("add", folder, status=Exit.FAILED)
         key = read_node_file(folder / "node4").public
         said = await operators.run("remove", folder, 1, status=Exit.FAILED)
-        assert "start node 3 again (or remove what is lost for good), and then run" in said
+        assert (
+            "start node 3 again (or remove the nodes that are lost for good), and then run" in said
+        )
         assert "node4" not in said
         said = await operators.run("add", folder, "--host", "127.0.0.1:7", status=Exit.MISUSE)
         assert "write it without https:// and without a port" in said
@@ -92,7 +94,7 @@ def test_nothing_is_put_aside_if_too_few_are_there_to_decide(tmp_path, capsys):
         await operators.close(2, 3)
         for command in ("replace", folder, 2), ("remove", folder, 3), ("rotate", folder, 0):
             said = await operators.run(*command, status=Exit.FAILED)
-            assert "2 of 4 nodes run and can decide a change of members, and it takes 3" in said
+            assert "2 of 4 nodes are running and ready, but a change of members needs 3" in said
         assert not (folder / "replaced").exists()
         assert folders_to_start(folder) == [folder / f"node{number}" for number in range(4)]
         await operators.start(folder / "node2", 2)
@@ -174,9 +176,9 @@ def test_a_new_cluster_is_made_of_two_nodes_that_are_left_of_four(tmp_path, caps
         for file in "cluster.toml", "token":  # Redundant: the nodes' folders have copies.
             (folder / file).unlink()
         said = await operators.run("recover", folder)
-        assert f"node 1 goes on: {folder / 'node1'}\nnode 2 is new: {folder / 'node2'}" in said
+        assert f"node 1 is kept: {folder / 'node1'}\nnode 2 is new: {folder / 'node2'}" in said
         said = await operators.run("recover", folder, status=Exit.MISUSE)
-        assert "4 of 4 nodes are left, and 3 can decide: start them" in said
+        assert "4 of 4 nodes are left, and 3 are enough to decide: start them" in said
         for number in range(4):
             await operators.start(folder / f"node{number}", number)
         await lab.connected()

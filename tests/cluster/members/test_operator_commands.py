@@ -32,7 +32,7 @@ def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, ca
         said = await operators.run("replace", folder, 9, status=Exit.MISUSE)
         assert "there is no node 9" in said
         said = await operators.run("replace", folder, 2, status=Exit.FAILED)
-        assert "a node runs in" in said
+        assert "a node is already running in" in said
         assert "stop it first, or give it new keys" in said
         await operators.delete_node(2)
         with (folder / "node0" / "clients.toml").open("w") as clients:

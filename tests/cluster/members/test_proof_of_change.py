@@ -78,12 +78,15 @@ def test_two_of_four_nodes_prove_a_change_and_how_the_next_epoch_begins(folder):
     [
         (lambda folder: link(folder, signers=(1,)), "1 of the 2 signatures"),
         (lambda folder: link(folder, approving=(0, 1)), "2 of 4 nodes have approved the change"),
-        (lambda folder: link(folder, label=0), "about something else"),
+        (lambda folder: link(folder, label=0), "for a different change or state"),
         (
             lambda folder: structs.replace(link(folder), state=structs.replace(LEFT, view=13)),
-            "else",
+            "different change or state",
         ),
-        (lambda folder: structs.replace(link(folder), change=change(folder, 0, 1, 3)), "else"),
+        (
+            lambda folder: structs.replace(link(folder), change=change(folder, 0, 1, 3)),
+            "different change or state",
+        ),
     ],
 )
 def test_invalid_proofs_of_a_change_of_members_are_refused(folder, forge, reason):

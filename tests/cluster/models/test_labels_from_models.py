@@ -36,12 +36,12 @@ def test_a_model_gives_scores_or_labels(
         # A model may echo a number from its input, and this number is the label that accepts a
         # change of members.
         (["3", "2147483647"], (), "the model answers 2147483647"),
-        ([[0.9], [0.2]], (), r"single column of scores .* numpy.column_stack\(\[1 - p, p\]\)"),
-        ([0.9, 0.2], (), "single column of scores"),
+        ([[0.9], [0.2]], (), r"this score belongs to .* numpy.column_stack\(\[1 - p, p\]\)"),
+        ([0.9, 0.2], (), "which class this score belongs to"),
         ([0, 2], ("a", "b"), "answers 2, but the classes are a, b"),
         ([0, -1], (), "answers -1"),
         (["a", "b"], (), "cluster.toml names no classes"),
-        ([1, 2], ("1", "2", "3"), "the name of a class and the number of another"),
+        ([1, 2], ("1", "2", "3"), "the name of one class and the number of another"),
         ([0, 1, 1], (), r"shape \(3,\) for 2 inputs"),
     ],
 )

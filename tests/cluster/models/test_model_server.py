@@ -33,14 +33,16 @@ def test_inputs_get_the_name_and_type_that_the_model_wants() -> None:
         assert read_answer(load(address(server))(ROWS), 2).labels == (1, 0)
         sent = {"name": "pixels", "datatype": "FP32", "shape": [2, 2], "data": [5.0, 1.0, 1.0, 5.0]}
         assert server.asked == {"inputs": [sent]}
-        with pytest.raises(ValueError, match=r"the model takes FP32 as pixels, not BYTES"):
+        with pytest.raises(
+            ValueError, match=r"the model needs the type FP32 for its input pixels, not BYTES"
+        ):
             load(address(server))(["a text"])
 
 
 def test_fractions_are_refused_for_a_model_that_takes_integers() -> None:
     with serving({"inputs": [{"name": "ids", "datatype": "INT64", "shape": [-1, 2]}]}) as server:
         model = load(address(server))
-        with pytest.raises(ValueError, match="INT64 as ids, which cannot hold the inputs"):
+        with pytest.raises(ValueError, match="INT64 for its input ids, but the values do not fit"):
             model(ROWS / 2)
 
 
@@ -59,7 +61,7 @@ def test_the_fields_of_a_record_are_the_inputs_of_the_model() -> None:
         age, job = server.asked["inputs"]
         assert (age["datatype"], age["shape"], age["data"]) == ("FP32", [2, 1], [30.0, 50.0])
         assert (job["datatype"], job["shape"], job["data"]) == ("BYTES", [2], ["baker", "judge"])
-        with pytest.raises(ValueError, match="takes a field 'job', which a record lacks"):
+        with pytest.raises(ValueError, match="a record lacks the field 'job'"):
             load(address(server))([{"age": 30}])
         with pytest.raises(ValueError, match="takes records with the fields age, job"):
             load(address(server))(ROWS)
@@ -137,7 +139,7 @@ def test_records_for_one_tensor_need_the_order_of_its_columns() -> None:
         load(f"{address(one)}?fields=pay,age,job#scores")(people)
         assert one.asked["inputs"][0]["data"] == [2.5, 30, 4, 9, 50, 7]
         assert one.asked["outputs"] == [{"name": "scores"}]
-        with pytest.raises(ValueError, match="takes a field 'sex', which a record lacks"):
+        with pytest.raises(ValueError, match="a record lacks the field 'sex'"):
             load(f"{address(one)}?fields=sex,age")(people)
 
 

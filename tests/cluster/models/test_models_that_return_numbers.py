@@ -36,13 +36,13 @@ def test_answers_that_are_too_large_or_not_numbers_are_refused_with_the_reason()
     labels, problem = labels_from_numbers([[1e10], [7]], 2, 6)
     assert labels == (ABSTAINS, ZERO + 7_000_000)
     assert problem == (
-        "it gave 1e+10, and with 6 decimals numbers go up to 4e+09; create the cluster with fewer "
-        "--decimals"
+        "it gave 1e+10, but with 6 decimals the largest possible number is 4e+09; create the "
+        "cluster with fewer --decimals"
     )
     with pytest.warns(match="gives 3e-09, which is 0 with 6 decimals"):
         assert labels_from_numbers([3e-9, 0], 2, 6) == ((ZERO, ZERO), "")
     for answer, reason in (
-        ([[1, 2], [3, 4]], r"shape \(2, 2\) for 2 inputs; this cluster takes one number"),
+        ([[1, 2], [3, 4]], r"shape \(2, 2\) for 2 inputs; this cluster needs one number"),
         ([1.0], r"shape \(1,\) for 2 inputs"),
         (["cat", "dog"], "returned 'cat', but this cluster needs numbers"),
         ([True, False], "returned True"),
@@ -115,12 +115,12 @@ def test_a_model_server_with_one_output_gives_numbers():
 @pytest.mark.parametrize(
     ("options", "reason"),
     [
-        (["--kind", "numbers"], "the models that come with PoQI answer in classes; name a --model"),
+        (["--kind", "numbers"], "the example models return classes, not numbers; name a --model"),
         (
             ["--kind", "numbers", "--model", "a:b", "--classes", "a,b"],
             "--kind numbers has no classes",
         ),
-        (["--decimals", "2"], "--decimals is for --kind numbers"),
+        (["--decimals", "2"], "--decimals needs --kind numbers"),
     ],
 )
 def test_options_that_contradict_each_other_are_refused(options, reason, tmp_path, capsys):

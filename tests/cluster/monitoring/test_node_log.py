@@ -16,11 +16,11 @@ def said(watch: ProblemDetector, *looks: NodeStatus) -> list[str]:
 
 def test_the_log_names_lost_nodes_and_says_when_too_few_are_left() -> None:
     watch = ProblemDetector(needed=3)
-    assert said(watch, status()) == ["connected to nodes 1, 2, 3; 4 nodes are there"]
+    assert said(watch, status()) == ["connected to nodes 1, 2, 3; 4 nodes are connected"]
     assert said(watch, status(), status([1, 3]), status([1, 3])) == [
-        "lost node 2; 3 nodes are there"
+        "lost node 2; 3 nodes are connected"
     ]
-    few = "lost node 3; 2 nodes are there, too few to decide: it takes 3"
+    few = "lost node 3; 2 nodes are connected, too few to decide: 3 are needed"
     assert said(watch, status([1]), status([1])) == [few]
     assert said(watch, status([2])) == [f"connected to node 2 and {few.replace('3', '1', 1)}"]
 
@@ -29,7 +29,7 @@ def test_the_log_says_once_that_requests_wait_in_vain() -> None:
     watch = ProblemDetector(needed=3)
     said(watch, status(decisions=5))
     stuck = [status(waiting=4, decisions=5)] * 20
-    expected = "no decision for 30 s, and somebody waits; it is at ballot 2 of sample 7"
+    expected = "no decision for 30 s although requests are waiting; now at ballot 2 of sample 7"
     assert said(watch, *stuck) == [expected]
     assert said(watch, status(decisions=6), status(decisions=6)) == ["the nodes decide again"]
 
@@ -39,9 +39,11 @@ def test_the_log_says_when_a_model_is_often_outvoted() -> None:
     said(watch, status(labels=500, outvoted=20))
     looks = [status(labels=500 + n * 100, outvoted=20 + n * 70) for n in (1, 2, 3)]
     (line,) = said(watch, *looks)
-    assert line.startswith("the others have outvoted it on 70 of the last 100 labels; look at")
+    assert line.startswith(
+        "the other nodes have outvoted its model on 70 of the last 100 labels; check the model"
+    )
     (line,) = said(watch, status(labels=1000, outvoted=231))
-    assert line == "the others have outvoted it on 1 of the last 200 labels"
+    assert line == "the other nodes have outvoted its model on 1 of the last 200 labels"
 
 
 def test_metrics_are_what_prometheus_reads() -> None:
@@ -58,14 +60,14 @@ def test_why_a_peer_is_not_reached_is_told_once_and_known_until_it_is() -> None:
     unreached = {1: refused, 2: refused.replace(".2:", ".9:"), 3: silent}
     lines = [line for _ in range(9) for line in watch.check(status([]), {}, unreached)]
     told = (
-        "cannot reach node 1 at 10.0.0.2:7100, node 2 at 10.0.0.9:7100: Connection refused; "
-        "node 3 at 10.0.0.3:7100: no answer in time; only this node is there, too few "
-        "to decide: it takes 3"
+        "cannot reach node 1 at 10.0.0.2:7100, node 2 at 10.0.0.9:7100: Connection refused; node "
+        "3 at 10.0.0.3:7100: no answer in time; no other node is connected, too few to decide: 3 "
+        "are needed"
     )
     assert lines == [told]
     assert watch.problems == {"peers": told}
     assert list(watch.check(status([1, 2]), {}, {3: silent})) == [
-        "connected to nodes 1, 2; 3 nodes are there"
+        "connected to nodes 1, 2; 3 nodes are connected"
     ]
     told = "cannot reach node 3 at 10.0.0.3:7100: no answer in time"
     assert watch.problems == {"peers": told}
@@ -76,7 +78,7 @@ def test_what_is_wrong_with_the_node_itself_is_told_when_it_begins_and_when_it_i
     said(watch, status())
     nan, fine = {"model": "it gave NaN"}, dict[str, str]()
     lines = [list(watch.check(status(), found)) for found in (nan, fine, nan, nan, nan, fine, fine)]
-    assert lines == [[], [], [], ["it gave NaN"], [], ["the model has labels again"], []]
+    assert lines == [[], [], [], ["it gave NaN"], [], ["the model gives labels again"], []]
 
 
 def test_the_histogram_counts_each_answer_in_every_longer_time() -> None:

@@ -51,7 +51,7 @@ def test_a_model_without_a_label_is_reported_as_a_problem_of_its_node(tmp_path: 
         try:
             await lab.ask(1)
             await lab.until(lambda: lab.services[3].detector.problems)
-            problem = "its model has no label where the others have one: it gave NaN"
+            problem = "its model gives no label for inputs that other models label: it gave NaN"
             assert json.loads(await said_at(lab, 3, "/v1/status"))["problems"] == [problem]
             health = json.loads(await said_at(lab, 3, "/health"))
             assert health == {"healthy": True, "problems": [problems.PROBLEMS["model"]]}

@@ -275,7 +275,7 @@ def test_a_node_goes_on_with_a_torn_journal_but_not_with_a_damaged_one(tmp_path:
         for label in range(6):
             await lab.ask(label)
         await lab.caught_up()
-        with pytest.raises(ClusterError, match="runs"):
+        with pytest.raises(ClusterError, match="already running"):
             ClusterNode(lab.nodes[3].folder, lab.models[3])
         state, file = lab.nodes[3].state, lab.folder / "node3" / JOURNAL
         await lab.kill(3)

@@ -93,7 +93,7 @@ def test_a_key_of_another_cluster_is_noticed(folder: Path, tmp_path: Path) -> No
         text = (folder / node / name).read_text("utf-8").replace("number = 1", "number = 0")
         (tmp_path / name).write_text(text, encoding="utf-8")
     assert len(read_cluster(tmp_path).members) == 4
-    with pytest.raises(ClusterError, match="has another key than"):
+    with pytest.raises(ClusterError, match="differs from the key in"):
         read_node(tmp_path)
 
 

@@ -84,7 +84,7 @@ def test_a_node_listens_where_its_setting_says(tmp_path: Path) -> None:
     assert places(structs.replace(node, listen="127.0.0.2"))[1] == ("127.0.0.2", port + 1)
     with pytest.raises(ClusterError, match="does not have that address; name one that it has"):
         listen_for_nodes(structs.replace(node, listen="192.0.2.7"))
-    taken = pytest.raises(ClusterError, match="another program listens there; end it, or name")
+    taken = pytest.raises(ClusterError, match="the port is in use; free it, or name")
     with socket.create_server(("127.0.0.2", inside)), taken:
         listen_for_nodes(node)
 

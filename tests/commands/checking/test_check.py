@@ -145,8 +145,11 @@ def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys:
     ("question", "expected"),
     [
         ("-n 5 -f 1 --predictions ??AAA --property agreement", "2 nodes are faulty, but the"),
-        ("-n 5 -f 3 --property agreement", "a quorum is 7 nodes, but there are 5: nobody can"),
-        ("-n 3 -f 1 --profile hardened --property unanimity", "it takes 4 nodes to tolerate 1"),
+        (
+            "-n 5 -f 3 --property agreement",
+            "a quorum is 7 nodes, but there are only 5: no node can",
+        ),
+        ("-n 3 -f 1 --profile hardened --property unanimity", "4 nodes are needed to tolerate 1"),
         ("-n 4 -f 1 --profile hardened", "termination is left out, as no protocol can promise"),
         ("-n 4 -f 1 --profile hardened --network rounds", "add --adversary-evidence 2"),
         ("-n 4 -f 1 --property agreement", ""),

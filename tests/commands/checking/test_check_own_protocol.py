@@ -81,9 +81,9 @@ def test_a_violation_is_told_at_once(
     assert main(["check", str(file), "--max-states", "100", "--trace", str(trace)]) == 1
     later = capsys.readouterr()
     assert later.err.startswith("a term begins: violated after 1 step\n  1  server 0 campaigns")
-    assert "the search goes on" in later.err
+    assert "the search continues" in later.err
     assert "a term begins  violated" in later.out
-    assert "0 of 1 instance finished when the limit of states was reached" in later.out
+    assert "0 of 1 instance finished when the state limit was reached" in later.out
     assert trace.is_file()
 
 
@@ -215,19 +215,23 @@ def test_a_trace_is_shrunk_on_the_file_of_its_protocol(
     assert "differs from lamp.py at step 1: light 0 does some" in capsys.readouterr().err
     file.write_text("raise SystemExit('run')")
     assert main(["trace", "shrink", str(trace)]) == 2
-    assert "there is no such protocol here" in capsys.readouterr().err
+    assert "cannot be found from here" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
     ("text", "options", "said"),
     [
-        (PROTOCOL, ["-n", "4"], "--nodes is for PoQI's own protocol"),
+        (PROTOCOL, ["-n", "4"], "--nodes applies only to PoQI's own protocol"),
         (
             PROTOCOL,
             ["--property", "blue"],
-            "there is no property 'blue'; it has on, red, in the end",
+            "there is no property 'blue'; the properties are: on, red, in the end",
         ),
-        (PROTOCOL, ["--engine", "composed"], "the engine composed is for PoQI's own protocol"),
+        (
+            PROTOCOL,
+            ["--engine", "composed"],
+            "the engine composed can check only PoQI's own protocol",
+        ),
         (PROTOCOL + "other = Protocol([Light])", [], "has several protocols; name one of them: "),
         ("x = 1", [], "has no protocol; put one into a variable"),
         ("x = 1\ny = x.z", [], "line 2: AttributeError"),

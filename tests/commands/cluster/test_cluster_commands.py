@@ -100,7 +100,7 @@ def test_an_image_is_classified_and_the_certificate_holds_without_a_network(
     assert (
         main(["cluster", "verify", certificate, other, "--cluster", description]) == Exit.VIOLATED
     )
-    assert "it is about other inputs, or other labels" in capsys.readouterr().out
+    assert "it certifies different inputs or labels" in capsys.readouterr().out
     assert main(["cluster", "status", str(lab)]) == Exit.OK
     assert "connected to 3 nodes" in capsys.readouterr().out
     assert main(["show", str(lab)]) == Exit.OK
@@ -207,7 +207,9 @@ def test_the_folder_of_a_node_is_enough_to_ask_and_watch_the_cluster(
     assert main(["cluster", "add", str(lab / "node1")]) == Exit.MISUSE
     assert "node1 is the folder of a node; name the folder of" in capsys.readouterr().err
     assert main(["cluster", "start", str(lab)]) == Exit.FAILED
-    assert capsys.readouterr().err == f"poqi cluster start: all nodes of {lab} run already\n"
+    assert (
+        capsys.readouterr().err == f"poqi cluster start: all nodes of {lab} are already running\n"
+    )
 
 
 def test_a_large_request_is_read_while_the_node_goes_on(lab: Path) -> None:

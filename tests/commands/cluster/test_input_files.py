@@ -114,7 +114,7 @@ def test_a_text_in_utf_16_is_read_and_one_in_an_unknown_encoding_refused(tmp_pat
     (tmp_path / "x.txt").write_text("schön", encoding="utf-16")
     assert request_of(load_inputs(tmp_path / "x.txt")) == request_of(["schön"])
     (tmp_path / "x.txt").write_text("schön", encoding="latin-1")
-    with pytest.raises(ClusterError, match="not a text in UTF-8; save it in this encoding"):
+    with pytest.raises(ClusterError, match="not UTF-8 text; save it as UTF-8"):
         load_inputs(tmp_path / "x.txt")
 
 

@@ -47,7 +47,7 @@ def test_a_closed_pipe_changes_no_exit_status(command: tuple[str, ...], status: 
     [
         (
             ValueError("no such\nthing"),
-            "report it with the command that repeats it: poqi paper readings",
+            "report it with the command that reproduces it: poqi paper readings",
         ),
         (MemoryError(), "not enough memory"),
         (OSError(errno.ENOMEM, "Cannot allocate memory"), "not enough memory"),

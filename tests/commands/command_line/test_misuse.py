@@ -35,10 +35,10 @@ check -n 4 -f 1 --workers 0               | --workers: must be at least 1, not 0
 check -n 4 -f 1 --trace no/out.itf.json   | cannot write no/out.itf.json: there is no folder no
 check -n 4 -f 1 --trace .                 | it is a folder
 check -n 4 -f 1 --prediction ?AAB         | did you mean --predictions?
-check -n 4 -f 1 --ray --engine full       | --ray is for the engine fast, not full
+check -n 4 -f 1 --ray --engine full       | --ray needs the engine fast, not full
 check -n 30 -f 10                         | more than 100,000 combinations of predictions
-check -n 4 -f 1 --ballots 2               | --ballots is for --profile hardened
-check -n 4 -f 1 --stolen 1                | name the new ones with --members
+check -n 4 -f 1 --ballots 2               | --ballots applies only to --profile hardened
+check -n 4 -f 1 --stolen 1                | list the new members with --members
 check -n 4 -f 1 --members 0,1,2,new       | --members needs --profile hardened
 check -n 4 -f 1 --members 0,1 --labels 3  | --labels cannot be used together with --members
 check -n 4 -f 1 --profile hardened --members 0,1,2,4  | node 4 does not exist
@@ -46,8 +46,8 @@ check -n 4 -f 1 --profile hardened --members 0,1,2,2  | no node can be listed tw
 check -n 4 -f 1 --profile hardened --members 0,1,2,x  | 'x' is not the number of a node
 check -n 4 -f 4 --profile hardened --members 0,1,2    | f must be from 0 to 3, not 4
 check -n 4 -f 1 --profile hardened --members 0,1,2 --byzantine 0 | more faulty nodes would stay
-check -n 4 -f 1 --labels 3 --predictions ?AAB | --labels is for questions without --predictions
-check -n 4 -f 1 --profile hardened --views 2 | --views is for the published protocol
+check -n 4 -f 1 --labels 3 --predictions ?AAB | --predictions already fixes the labels
+check -n 4 -f 1 --profile hardened --views 2 | --views applies only to the published protocol
 check -n 4 -f 1 --network lossy           | say how many messages --network lossy may lose
 simulate -n 4 -f 1 --first-run -1         | --first-run: must be at least 0, not -1
 prove --only everything                   | no theorem 'everything'; poqi prove --list names them
@@ -77,10 +77,10 @@ certify -f 7                              | -f must be from 0 to 6, not 7
 certify -f 1 --faulty-nodes 0,1,2,3,4,5,6 | every node is faulty
 evaluate --classes cat                    | write all names with commas between them, or a file
 robustness --reading quorum=all           | it takes 2f+1 or majority or intersecting
-robustness --nodes vgg11,vgg16            | robustness needs at least three models, and there are 2
+robustness --nodes vgg11,vgg16            | needs at least three models, but there are only 2
 paper tables --outputs nowhere.npz        | there is no file nowhere.npz
 cluster create lab --nodes 0              | --nodes: must be at least 1, not 0
-cluster create lab --port 65530           | the nodes need the ports up to 65537; the last one is
+cluster create lab --port 65530           | the nodes need ports up to 65537, but the highest
 paper train --network lenet --output w    | invalid choice: 'lenet'
 """
 

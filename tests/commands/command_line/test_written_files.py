@@ -46,7 +46,7 @@ def test_a_command_replaces_its_own_output_and_no_other_file(
         assert path.stat().st_mode & 0o777 == 0o640
         path.write_text("my own notes on PoQI")
         assert main([*command, option, str(path)]) == 2
-        assert "is not a trace or report of PoQI" in capsys.readouterr().err
+        assert "overwrites only its own traces and reports" in capsys.readouterr().err
         assert path.read_text() == "my own notes on PoQI"
     os.umask(before)
 

@@ -152,7 +152,7 @@ def test_what_a_box_means_is_asked_about(models: Path, capsys: pytest.CaptureFix
     corner = [{"image_id": 1, "category_id": 3, "bbox": [10, 10, 50, 60], "score": 1}]
     (models / "yolo.json").write_text(json.dumps(corner), encoding="utf-8")
     assert main(COMMAND) == 2
-    assert "say --kind xyxy or --kind xywh" in capsys.readouterr().err
+    assert "use --kind xyxy or --kind xywh" in capsys.readouterr().err
     assert main([*COMMAND, "--kind", "xywh"]) == 0
     assert main([*COMMAND, "--kind", "xyxy"]) == 2
     assert "right or bottom edge before the left or top one" in capsys.readouterr().err
@@ -171,8 +171,8 @@ def test_other_names_for_classes_are_noticed(
     [
         (["--save-labels", "agreed.csv"], "writes these boxes as .json"),
         (["--nodes", "yolo"], "name a file for each model"),
-        (["--samples", "1"], "--samples is not for boxes"),
-        (["--reading", "quorum=majority"], "--reading is for scores and votes"),
+        (["--samples", "1"], "--samples is not supported for boxes"),
+        (["--reading", "quorum=majority"], "--reading applies only to scores and votes"),
         (["--attack", "random"], "name them with --faulty-nodes"),
     ],
 )
@@ -190,4 +190,4 @@ def test_models_can_lie_by_an_attack(capsys: pytest.CaptureFixture[str]) -> None
 
 def test_commands_about_classes_refuse_boxes(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["robustness", "--outputs", "models"]) == 2
-    assert "has boxes around objects" in capsys.readouterr().err
+    assert "contains bounding boxes" in capsys.readouterr().err

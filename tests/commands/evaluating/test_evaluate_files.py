@@ -273,7 +273,7 @@ def test_an_empty_column_is_no_label(tmp_path: Path, capsys: pytest.CaptureFixtu
         ("cat,dog\n", "has no rows"),
         ("", "has no rows"),
         ("id,cat,dog\n7,0.1,0.9\n7,0.3,0.7\n", "has several rows for one id"),
-        ("id,label\n7,cat\n", "has no outputs, but labels"),
+        ("id,label\n7,cat\n", "has no scores, only labels"),
         ("cat,dog,label\n0.1,0.9,dog\n0.3,0.7,dgo\n0.2,0.8,dog\n", "has the label 'dgo' in row 1"),
     ],
 )

@@ -153,9 +153,9 @@ def test_masks_and_numbers_have_a_file_each(
     for name in "abcd":
         np.save(f"masks/{name}.npy", np.eye(3)[np.stack([mask] * 2)])
     assert main(["evaluate", "--outputs", "masks"]) == 2
-    assert "if these are masks, say --kind masks" in capsys.readouterr().err
+    assert "if these are masks, use --kind masks" in capsys.readouterr().err
     assert main(["evaluate", "--outputs", "numbers"]) == 2
-    assert "if these are numbers, say --kind numbers" in capsys.readouterr().err
+    assert "if these are numbers, use --kind numbers" in capsys.readouterr().err
 
 
 def test_questions_that_are_asked_again_are_no_model(
@@ -170,7 +170,7 @@ def test_questions_that_are_asked_again_are_no_model(
     assert main(["evaluate", "--outputs", str(votes), "--profile", "hardened"]) == 0
     shown = capsys.readouterr()
     assert "30 samples of 6 classes, 3 nodes" in shown.out
-    assert "if models answer in free text, say --kind texts" in shown.err
+    assert "if models answer in free text, use --kind texts" in shown.err
 
 
 def test_masks_can_be_pictures_in_a_folder_for_each_model(
@@ -192,14 +192,14 @@ def test_masks_can_be_pictures_in_a_folder_for_each_model(
     assert "4 nodes agree on 480 of 480 places" in shown
     assert "agreed  100.00" in shown
     assert main(["evaluate", "--outputs", "masks"]) == 2
-    assert "if these are masks, say --kind masks" in capsys.readouterr().err
+    assert "if these are masks, use --kind masks" in capsys.readouterr().err
     one_each = [f"masks/{model}/1.png" for model in ("unet", "fcn", "vit")]
     assert main([*command, *one_each]) == 2, "all of them are called 1"
     assert main([*command, "masks/unet"]) == 2
-    assert "unclear of which model each is" in capsys.readouterr().err
+    assert "unclear which model each belongs to" in capsys.readouterr().err
     Image.new("RGB", (20, 12)).save("masks/unet/1.png")
     assert main([*command, "masks"]) == 2
-    assert "1.png has colours" in capsys.readouterr().err
+    assert "1.png is a colour picture" in capsys.readouterr().err
     Path("masks/unet/1.png").unlink()
     assert main([*command, "masks"]) == 2
     assert "have different pictures, such as 1;" in capsys.readouterr().err

@@ -66,7 +66,8 @@ def test_a_warning_where_more_lie_than_the_quorum_assumes(
     shown = capsys.readouterr()
     assert shown.err == (
         "poqi robustness: warning: 4 models tolerate one liar; if more lie than the quorum "
-        "assumes (f = 1), nothing is guaranteed; one liar takes 4 models, and two take 7\n"
+        "assumes (f = 1), nothing is guaranteed; tolerating one liar needs 4 models, and two "
+        "liars 7\n"
     )
     assert "at least 100.0 % of the samples" in shown.out
     assert "if two lie, nothing is guaranteed, but a majority vote on one machine" in shown.out

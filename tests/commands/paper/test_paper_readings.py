@@ -35,7 +35,7 @@ def test_no_median_is_taken_of_classes(
     monkeypatch.chdir(tmp_path)
     profile = [] if command == "robustness" else ["--profile", "hardened"]
     assert main([*command.split(), *profile, "--reading", "outcome=median"]) == 2
-    assert "is for numbers, but these answers are classes" in capsys.readouterr().err
+    assert "needs numbers, but these answers are classes" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("profile", PROFILES)

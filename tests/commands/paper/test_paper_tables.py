@@ -85,7 +85,7 @@ def test_ctrl_c_says_that_the_runs_are_kept(
 
     monkeypatch.setattr(paper_tables, "in_processes", interrupted)
     assert main(command(data)) == Exit.INTERRUPTED
-    assert "keeps what is done, so the same command continues" in capsys.readouterr().err
+    assert "the same command resumes from there" in capsys.readouterr().err
 
 
 @pytest.mark.long

@@ -114,7 +114,7 @@ def test_the_help_names_the_default_values(capsys: Capture) -> None:
     assert main(["paper", "train", "--help"]) == 0
     printed = " ".join(capsys.readouterr().out.split())
     assert f"number of epochs ({EPOCHS}, as in the paper)" in printed
-    assert f"savings of an unfinished training ({SAVE_EVERY})" in printed
+    assert f"checkpoints of the training ({SAVE_EVERY})" in printed
 
 
 def test_an_interrupt_says_that_it_can_go_on(
@@ -128,4 +128,4 @@ def test_an_interrupt_says_that_it_can_go_on(
     monkeypatch.setattr(training, "train", interrupted)
     save(tmp_path, "cifar10", 32, 3)
     assert main(train(tmp_path, "resnet20")) == 130
-    assert "the same command continues from what was saved last" in capsys.readouterr().err
+    assert "the same command resumes from the last checkpoint" in capsys.readouterr().err

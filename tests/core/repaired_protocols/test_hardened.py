@@ -316,8 +316,8 @@ def test_reading_agree_on() -> None:
     ("changes", "complaint"),
     [
         ({"agree_on": "label"}, "timeout=ballot needs agree_on=evidence"),
-        ({"agree_on": "broadcast", "timeout": "vote"}, "take timeout=none"),
-        ({"timeout": "vote"}, "take timeout=ballot"),
+        ({"agree_on": "broadcast", "timeout": "vote"}, "use timeout=none"),
+        ({"timeout": "vote"}, "use timeout=ballot"),
     ],
 )
 def test_reading_agree_on_needs_others_that_fit_it(changes: dict[str, str], complaint: str) -> None:

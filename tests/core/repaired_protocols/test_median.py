@@ -105,5 +105,5 @@ def test_numbers_can_be_larger_than_labels() -> None:
 
 def test_numbers_have_no_ties_and_need_evidence() -> None:
     assert not any(is_tie(Config(4, 1, NUMBERS), said, 1) for said in product(range(3), repeat=4))
-    with pytest.raises(ConfigError, match="take the profile hardened"):
+    with pytest.raises(ConfigError, match="use the profile hardened"):
         Config(4, 1, Readings(outcome="median"))

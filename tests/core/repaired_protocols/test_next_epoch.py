@@ -58,5 +58,5 @@ def test_a_node_that_works_on_a_sample_stays_in_its_epoch():
 
 @pytest.mark.parametrize("stays", [(0, 1, 2), (0, 1, 2, 2), (0, 1, 2, 4), (0, 1, 2, -1)])
 def test_each_member_was_one_that_existed_or_is_new(stays):
-    with pytest.raises(ValueError, match="stays must have the old number, below 4, or None"):
+    with pytest.raises(ValueError, match="stays must give each of the 4 members its old number"):
         next_epoch(left()[0], CONFIG, 0, stays)

@@ -40,7 +40,7 @@ def test_a_time_out_before_its_time_is_a_loss() -> None:
     made = lossy(execution("?AAA", timeout="vote"), losses=1)
     classify(made)
     perform(made, 0, (1, TimeOut(0)))
-    assert "a timer runs out once, in a round in which" in refused(made, 2, TimeOut(0))
+    assert "a timer expires only once, and only in a round without" in refused(made, 2, TimeOut(0))
 
 
 def test_a_partition_keeps_messages_away_while_it_holds() -> None:

@@ -133,12 +133,12 @@ def test_in_rounds_a_timer_runs_out_once_and_only_where_nothing_else_happens() -
     """The primary is silent, so round 1 is idle and the timers of all honest nodes expire in it."""
     made = execution("?AAA", network="rounds", timeout="vote")
     perform(made, 0, (1, Sample(0, A)))
-    assert refused(made, 1, TimeOut(0)).startswith("a timer runs out once, in a round")
+    assert refused(made, 1, TimeOut(0)).startswith("a timer expires only once, and only in a round")
     perform(made, 0, (2, Sample(0, A)), (3, Sample(0, A)))
     with pytest.raises(DepartureError, match="handles TimeOut"):
         made.fork().advance_to(2)
     perform(made, 1, (1, TimeOut(0)))
-    assert "runs out once" in refused(made, 1, TimeOut(0), 1)
+    assert "expires only once" in refused(made, 1, TimeOut(0), 1)
     assert {delivery.node for delivery in made.pending()} == {2, 3}
 
 

@@ -74,7 +74,9 @@ def test_only_a_time_out_that_runs_can_be_early() -> None:
     made = lossy(execution("AAA?", collect="round", timeout="vote"), losses=1)
     classify(made)
     for node, event in ((0, CollectionClosed(0)), (1, TimeOut(7))):
-        assert refused(made, node, event).startswith("a timer runs out once, in a round")
+        assert refused(made, node, event).startswith(
+            "a timer expires only once, and only in a round"
+        )
 
 
 @pytest.mark.parametrize(

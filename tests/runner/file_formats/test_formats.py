@@ -196,7 +196,7 @@ def test_no_file_runs_a_program(tmp_path: Path, capsys: pytest.CaptureFixture[st
         ("p\n0,931\n0,07\n0,2\n", "two numbers, or one", ","),
         ("a;b\n0,931;0.069\n", "the numbers 0,931 and 0.069", ""),
         ("a,b\n0.1,0.9\n0.3,0.7\n0.2,0.8\n0.6,2.4\n", "the sums of its columns", ""),
-        ("a,p\nx.png,[0.1 ... 0.3]\n", "only the first and last numbers", ""),
+        ("a,p\nx.png,[0.1 ... 0.3]\n", "only their first and last numbers", ""),
         ("id,logits,probs\na,[1.5 2.5],[0.7 0.3]\n", r"logits \(--usecols logits\) or", ""),
     ],
 )
@@ -338,7 +338,8 @@ def test_a_column_of_lists_can_stand_alone(ending: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("last", "complaint"), [([1, None, 3], "NaN or infinity in 1 of its rows"), ([1], "one length")]
+    ("last", "complaint"),
+    [([1, None, 3], "NaN or infinity in 1 of its rows"), ([1], "equal length")],
 )
 def test_a_late_list_of_another_kind_is_noticed(
     last: list[int | None], complaint: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

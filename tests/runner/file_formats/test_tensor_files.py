@@ -45,7 +45,9 @@ def test_files_of_pytorch_before_1_6_are_read() -> None:
 
 
 def test_a_whole_network_is_refused_by_name() -> None:
-    with pytest.raises(DataError, match=r"has a Python object, torch.nn.modules.linear.Linear"):
+    with pytest.raises(
+        DataError, match=r"contains a Python object, torch.nn.modules.linear.Linear"
+    ):
         read_torch(FILES / "module.pt")
 
 

@@ -132,7 +132,7 @@ def test_labels_that_fit_and_labels_that_do_not(folder: Path, tmp_path: Path) ->
         load_labels(tmp_path / "test.npz")
     for values, complaint in (
         ([0.5, 1.5], "has the label '0.5' in row 0"),
-        ([[0, 2]], "labels are whole numbers"),
+        ([[0, 2]], "labels must be whole numbers"),
         ([0, 1, 2, 0], "has 4 labels and the outputs have 2 samples"),
         ([-1, 0], "gives sample 0 the label -1"),
         ([0, 3], "gives sample 1 the label 3"),

@@ -146,11 +146,11 @@ def test_another_plan_does_not_go_on_from_there(
     with pytest.raises(KilledError):
         trained(output, kill_after=2)
     before = partial_path(output).read_bytes()
-    with pytest.raises(DataError, match=f"partial is of another training .{complaint}"):
+    with pytest.raises(DataError, match=f"partial belongs to another training .{complaint}"):
         trained(output, changed)
     assert partial_path(output).read_bytes() == before
     trained(output)
-    with pytest.raises(DataError, match=f"w.safetensors is of another training .{complaint}"):
+    with pytest.raises(DataError, match=f"w.safetensors belongs to another training .{complaint}"):
         trained(output, changed)
 
 
@@ -164,7 +164,7 @@ def test_damaged_and_foreign_files_are_refused(tmp_path: Path, undisturbed: byte
     with pytest.raises(DataError, match="partial is not a state of a training, or is damaged"):
         trained(output)
     write_tensors(partial, read_tensors(partial).tensors, {})
-    with pytest.raises(DataError, match="of another training"):
+    with pytest.raises(DataError, match="belongs to another training"):
         trained(output)
     partial.unlink()
     with pytest.raises(KilledError):

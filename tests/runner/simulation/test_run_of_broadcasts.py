@@ -37,7 +37,7 @@ def test_who_shows_everybody_something_else_is_left_out() -> None:
 
 def test_a_broadcast_needs_rounds() -> None:
     asked = Settings((), 1, SYNCHRONOUS, "synchronous", "asynchronous", 1.0, 0)
-    with pytest.raises(SettingsError, match="take the network rounds"):
+    with pytest.raises(SettingsError, match="use the network rounds"):
         evaluate(outputs_of([[0]] * 3), None, asked)
 
 

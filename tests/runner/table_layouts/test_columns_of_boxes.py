@@ -49,5 +49,5 @@ def test_x_can_be_the_centre(tmp_path: Path) -> None:
 
 def test_classes_can_have_the_names_of_edges(tmp_path: Path) -> None:
     check_for_boxes([table(tmp_path / "hands.csv", "image,label,left,top,right,bottom,score")])
-    with pytest.raises(DataError, match="boxes around objects"):
+    with pytest.raises(DataError, match="bounding boxes"):
         check_for_boxes([table(tmp_path / "boxes.csv", "image,label,x1,y1,x2,y2,score")])

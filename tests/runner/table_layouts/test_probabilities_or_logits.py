@@ -62,7 +62,7 @@ def test_doubts_are_settled_by_the_other_networks_or_the_user_and_told() -> None
     kinds, warnings = kinds_of({"a": doubtful})
     assert kinds == {"a": "probabilities"}
     assert warnings == (
-        "a: no number is negative, and rows do not sum up to 1; they are taken for probabilities",
+        "a: no number is negative, and rows do not sum up to 1; they are read as probabilities",
     )
     assert kinds_of({"a": doubtful, "b": LOGITS})[0] == {"a": "logits", "b": "logits"}
     assert kinds_of({"a": doubtful, "b": PROBABILITIES})[0] == dict.fromkeys("ab", "probabilities")

@@ -186,7 +186,7 @@ def test_a_first_row_that_could_be_names_or_a_sample(tmp_path: Path) -> None:
     files = tuple(one_hot(tmp_path, ["0", "1"]))
     outputs = open_outputs(OutputsPlan(files))
     assert outputs.samples == 21
-    assert "its first row, 0,1, counts as a sample" in outputs.warnings[0]
+    assert "its first row, 0,1, is read as a sample" in outputs.warnings[0]
     for header, samples in ((0, 20), (NO_HEADER, 21)):
         outputs = open_outputs(OutputsPlan(files, tables=TableOptions(header=header)))
         assert (outputs.samples, outputs.warnings) == (samples, ())

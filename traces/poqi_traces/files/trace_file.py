@@ -240,7 +240,7 @@ def _check(snapshot: Snapshot, first: Snapshot, nodes: int, place: str) -> None:
     """Check that ``snapshot`` has the same nodes as ``first``, and complete per-node lists."""
     delivery, states, records = snapshot
     if states.keys() != first.nodes.keys() or records.keys() != first.records.keys():
-        raise TraceError(f"{place}: it has other nodes than the initial state")
+        raise TraceError(f"{place}: its nodes differ from those of the initial state")
     if delivery is not None and delivery.node not in states:
         raise TraceError(f"{place}.delivery.node: node {delivery.node} has no state")
     for node, state in states.items():
@@ -248,7 +248,7 @@ def _check(snapshot: Snapshot, first: Snapshot, nodes: int, place: str) -> None:
         if state.heard:
             by_node.append(state.heard)
         if any(len(items) != nodes for items in by_node):
-            raise TraceError(f"{place}.nodes[{node}]: a list has not one entry for each node")
+            raise TraceError(f"{place}.nodes[{node}]: a list must have one entry for each node")
 
 
 def _header(document: dict[str, Json]) -> Json:

@@ -67,7 +67,8 @@ def parse_pattern(text: str) -> tuple[Label | None, ...]:
     items: list[str] = _ITEM.findall(text)
     if "".join(items) != text:
         raise ValueError(
-            f"a pattern is made of A to Z, _, ? and numbers from 26 in brackets, not {text[:40]!r}"
+            "a pattern is made of A to Z, _, ? and numbers from 26 in parentheses, not "
+            f"{text[:40]!r}"
         )
     return tuple(_label(item) for item in items)
 

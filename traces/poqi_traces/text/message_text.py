@@ -159,12 +159,12 @@ def delivery_in_words(delivery: Delivery, run: Run) -> str:
         case Sample(index, prediction):
             return f"node {node} classifies sample {index} as {prediction_in_words(prediction)}"
         case TimeOut():
-            return f"node {node}: its timer for view {event.view} runs out"
+            return f"node {node}: its timer for view {event.view} expires"
         case CollectionClosed():
             return f"node {node}: the round for predictions of view {event.view} is over"
         case BallotTimeOut():
             ballot = f"ballot {event.ballot} of sample {event.sample}"
-            return f"node {node}: its timer for {ballot} runs out"
+            return f"node {node}: its timer for {ballot} expires"
         case BallotCollectionClosed():
             ballot = f"ballot {event.ballot} of sample {event.sample}"
             return f"node {node}: the round for predictions of {ballot} is over"

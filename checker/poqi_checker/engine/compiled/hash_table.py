@@ -123,8 +123,8 @@ class Visited:
         """
         if slots >= _MOST_SLOTS:
             raise CapacityError(
-                f"the states need a table of {slots:,} slots, and this engine can address "
-                f"{_MOST_SLOTS:,}; ask with --engine reduced, or with smaller bounds"
+                f"the states need a hash table of {slots:,} slots, but this engine can address "
+                f"only {_MOST_SLOTS:,}; use --engine reduced, or smaller bounds"
             )
         # The old table is deleted first, so that there are never two of them in memory.
         self.table = np.empty(0, np.uint64)

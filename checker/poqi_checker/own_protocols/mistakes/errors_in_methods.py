@@ -46,4 +46,4 @@ def line_of_function(code: CodeType) -> str:
 def possible_error(error: str) -> str:
     """Return a warning that a method raised ``error``, but possibly in an unreachable state."""
     # A search also tries messages in states in which they cannot arrive, hence the doubt.
-    return f"{error}; it is not known whether a run gets that far"
+    return f"{error}; it is not known whether any run reaches this call"

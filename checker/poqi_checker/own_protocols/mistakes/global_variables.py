@@ -35,6 +35,6 @@ def changed_globals(before: Mapping[str, Hashable], now: Mapping[str, Hashable])
     for name, value in now.items():
         if before.get(name, value) != value:
             yield (
-                f"{name} has changed on the way; processes share nothing, so it belongs in an "
-                "attribute"
+                f"{name} changed during the search; processes must not share memory, so keep it "
+                "in an attribute of the process"
             )

@@ -47,11 +47,11 @@ def collection(found: Iterable[Value], where: Callable[[], str], thing: str) -> 
     """
     if isinstance(found, str | bytes) or hasattr(found, "_fields"):
         raise ModelError(
-            f"{where()} must be a tuple of {thing}s and is the {thing} {found!r} itself; "
-            "a tuple of one has a comma: (one,)"
+            f"{where()} must be a tuple of {thing}s, not the bare {thing} {found!r}; a "
+            "one-element tuple needs a comma: (x,)"
         )
     if not isinstance(found, Iterable):
-        raise ModelError(f"{where()} must be a tuple of {thing}s and is {found!r}")
+        raise ModelError(f"{where()} must be a tuple of {thing}s, not {found!r}")
     return found if isinstance(found, Collection) else tuple(found)
 
 
@@ -67,8 +67,8 @@ def hashable(value: Value, thing: str) -> Value:
         hash(value)
     except TypeError as error:
         raise ModelError(
-            f"the {thing} {value!r} cannot be hashed ({error}); keep tuples and frozensets in it, "
-            "no lists, sets or dictionaries"
+            f"the {thing} {value!r} cannot be hashed ({error}); use tuples and frozensets in it "
+            "instead of lists, sets and dictionaries"
         ) from error
     return value
 
@@ -143,7 +143,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         name = self._system.name(process)
         states = collection(self._system.initial(process), lambda: f"initial({process})", "state")
         if not states:
-            raise ModelError(f"{name} has no state to begin in; initial({process}) is empty")
+            raise ModelError(f"{name} has no initial state; initial({process}) is empty")
         return [self._states.number(hashable(state, "state")) for state in states]
 
     def events(self, process: int, sent: Collection[int]) -> Iterable[int]:
@@ -214,7 +214,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         if outcome is None or isinstance(outcome, Ignored):
             return outcome
         if not isinstance(outcome, Outcome):
-            raise ModelError(f"{where()} must be an Outcome or None and is {outcome!r}")
+            raise ModelError(f"{where()} must be an Outcome or None, not {outcome!r}")
         self._happened.add(event)
         sends = self._collected(outcome.sends, lambda: f"what {where()} sends")
         self._sent.update(sends)
@@ -236,16 +236,16 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         for message, value in enumerate(self._messages.values):
             if type(value) in (tuple, frozenset) and value in self._collections:
                 raise ModelError(
-                    f"{self._collections[value]()} must be a tuple of messages and is the message "
-                    f"{value!r} itself; a tuple of one has a comma: (one,)"
+                    f"{self._collections[value]()} must be a tuple of messages, not the bare "
+                    f"message {value!r}; a one-element tuple needs a comma: (x,)"
                 )
             twins = self._sent.intersection(self._messages.equals(value))
             if twins and message not in self._sent:
                 twin = self._messages.values[min(twins)]
                 raise ModelError(
-                    f"the event {self._needing[message]!r} needs {value!r}, and {twin!r} was sent: "
-                    "they are equal in Python, but not of the same kind; needs() must name the "
-                    "message itself"
+                    f"the event {self._needing[message]!r} needs {value!r}, but {twin!r} was "
+                    "sent: they compare equal, but their types differ; needs() must return the "
+                    "message that is sent"
                 )
 
     def name(self, process: int) -> str:
@@ -410,8 +410,8 @@ class GuardedObserver(Generic[Shown, Seen]):
         if len(twins) > 1 and isinstance(self._observer, EverShown):
             first, second = (self._shown.values[twin] for twin in twins[:2])
             raise ModelError(
-                f"steps show {first!r} and {second!r}, which are equal in Python, so that no "
-                "property can tell them apart; show something else, such as a text"
+                f"steps show {first!r} and {second!r}, which compare equal, so no property can "
+                "tell them apart; show values that differ, such as strings"
             )
         observed = self._observer.observe(self._seen.values[seen], shown)
         after = self._seen.number(hashable(observed, "observation"))

@@ -36,8 +36,8 @@ def difference_as_text(name: str, doing: str, first: str, second: str) -> str:
         second: what the method did the second time; empty for nothing.
     """
     return (
-        f"{name} {doing}, and that does not always do the same: first {first or 'nothing'}, then "
-        f"{second or 'nothing'}; it must depend on the process and the message alone, not on "
-        "chance, a clock, a global variable or the order of a set; self.choose(...) tries several "
-        "possibilities"
+        f"{name} {doing}, and this step is not deterministic: first {first or 'nothing'}, then "
+        f"{second or 'nothing'}; it must depend only on the process and the message, not on "
+        "random numbers, a clock, a global variable or the order of a set; use self.choose(...) "
+        "to try several possibilities"
     )

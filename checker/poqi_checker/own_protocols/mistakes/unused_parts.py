@@ -87,7 +87,10 @@ def unused_disk(kinds: Collection[type[Process]]) -> Iterator[str]:
     for kind in kinds:
         if kind.keeps or kind.restart is not Process.restart:
             what = "keeps" if kind.keeps else "restart"
-            yield f"{kind.__name__}.{what} is for restarts, and there are none without crashes=1"
+            yield (
+                f"{kind.__name__}.{what} only matters for restarts, and no process restarts; add "
+                "crashes=1"
+            )
 
 
 def unused_records() -> Iterator[str]:
@@ -103,6 +106,6 @@ def container_choices(chosen: Mapping[tuple[type[Process], str], object]) -> Ite
     """
     for (kind, method), option in chosen.items():
         yield (
-            f"{kind.__name__}.{method} has {value_as_text(option)} as its only choice; "
-            "self.choose(*several) chooses one of several"
+            f"{kind.__name__}.{method} has {value_as_text(option)} as its only choice; to choose "
+            "from a list, unpack it: self.choose(*options)"
         )

@@ -35,7 +35,9 @@ def created_processes(processes: Iterable[type[Kind] | Kind]) -> list[Kind]:
     except AttributeError as error:
         if error.name != "_turn":
             raise
-        raise ModelError("a process knows nobody in __init__; write start(self)") from error
+        raise ModelError(
+            "a process cannot use the other processes in __init__; move this code to start(self)"
+        ) from error
     for kind in dict.fromkeys(map(type, created)):
         if not issubclass(kind, Process):
             raise ModelError(
@@ -61,7 +63,7 @@ def check_methods(kind: type[Process]) -> None:
             continue
         where = f"{kind.__name__}.{name} {line_of_function(code)}"
         if code.co_flags & (CO_GENERATOR | CO_COROUTINE | CO_ASYNC_GENERATOR):
-            raise ModelError(f"{where} would do nothing, as it is async or has a yield")
+            raise ModelError(f"{where} would do nothing, as it is async or contains a yield")
         if name in _ARGUMENTS and hasattr(method, "is_timer"):
             raise ModelError(f"{where} must not be a timer; remove @timer")
         arguments = ("self", *_ARGUMENTS.get(name, ()))

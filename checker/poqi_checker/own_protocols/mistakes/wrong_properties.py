@@ -22,10 +22,10 @@ _BEGINNINGS = 100
 NOTHING_RECORDED = "no process records anything"
 """Reason why a ``history`` rule holds vacuously: no event was ever recorded."""
 
-TRUE_AT_FIRST = "it is true in the beginning"
+TRUE_AT_FIRST = "it is true in the initial state"
 """Reason why an ``in_the_end`` property holds trivially: it is true in every initial state."""
 
-CAUSE_NEVER_TRUE = "what it begins with never occurs"
+CAUSE_NEVER_TRUE = "its first condition is never true"
 """Reason why a ``leads_to`` property holds vacuously: its cause is never true."""
 
 
@@ -48,7 +48,7 @@ def check_conditions(argument: str, given: object) -> None:
     for value in values:
         functions = value if pairs and isinstance(value, tuple) and len(value) == 2 else [value]
         if len(functions) != 1 + pairs or not all(map(callable, functions)):
-            raise ModelError(f"{argument} has the form {form}")
+            raise ModelError(f"{argument} must have the form {form}")
     for name, value in given.items() if isinstance(given, Mapping) else ():
         for function in value if pairs else [value]:
             check_return(f"the property {name!r}", function)
@@ -85,7 +85,7 @@ def check_names(names: Sequence[str]) -> None:
     """
     for name in names:
         if names.count(name) > 1:
-            raise ModelError(f"two properties have the name {name!r}; give each its own")
+            raise ModelError(f"two properties have the name {name!r}; rename one of them")
 
 
 def missing_properties(names: Collection[str]) -> Iterator[str]:
@@ -104,7 +104,10 @@ def true_at_first(never: Collection[str], violated_at_once: Collection[str]) -> 
     """
     for name in violated_at_once:
         if name in never:
-            yield f"{name!r} is true in the beginning; never names what must not be true"
+            yield (
+                f"{name!r} is true in the initial state; never= takes the conditions that must "
+                "not become true"
+            )
 
 
 def constant_attributes(tracker: AttributeTracker) -> Iterator[str]:

@@ -133,6 +133,7 @@ def chosen_network(name: str, capacity: int, *, loses: bool) -> NetworkKind:
 def too_many_in_transit(capacity: int) -> str:
     """Return the warning that some run was cut off because a channel exceeded ``capacity``."""
     return (
-        f"in some run there is no room for {capacity + 1} messages from one process to another; "
-        "let the process wait for an answer before it sends more, or set capacity=..."
+        f"in some run, {capacity + 1} messages are in transit from one process to another, which "
+        "exceeds the capacity; let the process wait for an answer before it sends more, or set "
+        "capacity=..."
     )

@@ -106,7 +106,7 @@ class ConditionObserver(Generic[Kind]):
             except ModelError:
                 raise
             except (Exception, SystemExit) as error:
-                raise ModelError(f"the property {name!r} ends in {error_as_text(error)}") from error
+                raise ModelError(f"the property {name!r} raises {error_as_text(error)}") from error
 
         if condition not in self._caches:
             self._caches[condition] = ConditionCache(self._tracker)

@@ -154,7 +154,7 @@ class Histories:
         except ModelError:
             raise
         except Exception as error:
-            raise ModelError(f"the history rule {name!r} ends in {error_as_text(error)}") from error
+            raise ModelError(f"the history rule {name!r} raises {error_as_text(error)}") from error
 
     def broken(self, remembered: tuple[Hashable, ...]) -> list[str]:
         """Return the names of the rules that the events of a run have violated."""
@@ -178,7 +178,7 @@ def history_rule(name: str, given: object) -> HistoryRule:
         raise
     except Exception as error:
         raise ModelError(
-            f"the history rule {name!r} cannot begin: {error_as_text(error)}"
+            f"the history rule {name!r} cannot be initialised: {error_as_text(error)}"
         ) from error
     return rule
 

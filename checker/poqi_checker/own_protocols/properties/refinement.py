@@ -48,8 +48,9 @@ class Abstraction(Generic[Kind]):
         names = [name for name, _ in self.beginnings()[0]]
         if sorted(attributes) != names:
             raise ModelError(
-                f"{self.name}: the mapping returns {', '.join(map(str, attributes)) or 'nothing'}, "
-                f"and {self._kind.__name__} has the attributes {', '.join(names) or 'none'}"
+                f"{self.name}: the mapping returns "
+                f"{', '.join(map(str, attributes)) or 'nothing'}, but {self._kind.__name__} has "
+                f"the attributes {', '.join(names) or 'none'}"
             )
         return self._tracker.remember(self._kind, attributes)
 
@@ -83,7 +84,8 @@ class Abstraction(Generic[Kind]):
             if isinstance(made, Outcome):
                 if made.sends:
                     raise ModelError(
-                        f"{self.name}: the abstract process sends a message, but it is alone"
+                        f"{self.name}: the abstract process must not send messages, as it has no "
+                        "peers"
                     )
                 found.append(made.state.memory)
         return found
@@ -128,7 +130,7 @@ class Refinement(NamedTuple, Generic[Kind]):
             attributes = self.abstraction.mapping(processes)
         except Exception as error:
             name = self.abstraction.name
-            raise ModelError(f"{name}: the mapping ends in {error_as_text(error)}") from error
+            raise ModelError(f"{name}: the mapping raises {error_as_text(error)}") from error
         return self.abstraction.remembered(attributes)
 
 
@@ -143,4 +145,4 @@ def abstraction_of(given: object) -> Abstraction[Process]:
         if isinstance(kind, type) and issubclass(kind, Process) and callable(mapping):
             check_methods(kind)
             return Abstraction(kind, mapping)
-    raise ModelError("refines has the form (AbstractProcess, function of the processes)")
+    raise ModelError("refines must have the form (AbstractProcess, function of the processes)")

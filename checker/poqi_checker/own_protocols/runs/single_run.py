@@ -271,8 +271,8 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
             else:
                 raise ModelError(
                     f"{str(left[0].event)!r} cannot happen at "
-                    f"{self._system.name(left[0].process)} any more when the run is repeated; "
-                    "a step must depend on its arguments alone"
+                    f"{self._system.name(left[0].process)} when the run is replayed; a step must "
+                    "depend only on its arguments"
                 )
         return tuple(steps)
 

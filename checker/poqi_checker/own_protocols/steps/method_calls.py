@@ -201,8 +201,8 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             )
             if any(result.records for result in results):
                 raise ModelError(
-                    f"{kind.__name__}.start records an event, and nothing has happened yet; record "
-                    "it in a timer or in receive"
+                    f"{kind.__name__}.start must not record an event; record it in a timer or in "
+                    "receive"
                 )
             if self._comparable(results) != self._comparable(others):
                 first, second = (
@@ -397,13 +397,13 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
                     words = error_as_text(error)
                 if doing == STARTS:
                     raise ModelError(
-                        f"{self.name(process)} starts, and start ends in {words}"
+                        f"the method start of {self.name(process)} raises {words}"
                     ) from error
                 if not self._method_facts.failure:
                     if isinstance(doing, Packet):
                         doing = f"receives {message_as_text(doing.message)}"
                     self._method_facts.failure = (
-                        f"{self.name(process)} {doing}, and that ends in {words}"
+                        f"{self.name(process)} {doing}, which raises {words}"
                     )
                     raise FailureError from None
                 after = ((FAILURE, words), *memory)
@@ -440,7 +440,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             return bool(self._within(one))
         except Exception as error:
             raise ModelError(
-                f"within is called for every process, and for {self.name(process)} it ends in "
+                f"within is called for every process, and for {self.name(process)} it raises "
                 f"{error_as_text(error)}"
             ) from error
 

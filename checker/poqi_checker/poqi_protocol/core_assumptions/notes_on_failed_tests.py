@@ -26,8 +26,8 @@ def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
     are_classes = not config.decides_numbers
     if question.predictions is None and are_classes and not compares_labels(config):
         yield (
-            "these rules do more with labels than compare them, so every pattern was checked, also "
-            "those that differ in the names of the labels alone"
+            "these rules do more with labels than compare them, so every pattern was checked, "
+            "including those that differ only in the names of the labels"
         )
     if question.engine == "auto" and unmet_condition(question) is None:
         if any(
@@ -46,6 +46,6 @@ def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
     explored = {"reduced", "full", "fast"} & {result.engine for result in answer.results}
     if explored and not ignored_events_have_no_effect(config):
         yield (
-            "what these rules say to have no effect can have one, so every event was tried in "
-            "every state"
+            "these rules ignore events that can have an effect later, so every event was tried "
+            "in every state"
         )

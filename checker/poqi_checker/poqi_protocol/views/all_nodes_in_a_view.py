@@ -458,7 +458,7 @@ class ExploredViews:
         )
         if not remembers_proposal and (0, role.classified) not in role.simulations:
             raise QuestionError(
-                "with these readings a node whose network has answered can no longer do all that "
-                "it could have done before; views can be composed where it can"
+                "the engine composed cannot be used with these readings, as a node loses "
+                "possible steps once its network has answered; use --engine reduced"
             )
         return role

@@ -24,8 +24,8 @@ def obstacle_to_composition(question: "Question") -> str | None:
     reason, config = unmet_condition(question), question.config
     if reason is None and not (compares_labels(config) and views_are_independent(config)):
         reason = (
-            "the running core treats labels, nodes or views differently where the published core "
-            "does not, so the engine composed cannot be used; leave out --engine"
+            "the edited rules do not treat all labels, nodes and views alike, so the engine "
+            "composed cannot be used; leave out --engine"
         )
     return reason
 
