@@ -231,13 +231,14 @@ class Protocol(Generic[Kind]):
         """
         is_supported = self._network.is_default and not (self.history or self.refines)
         require_fast_to_save(engine, is_supported=is_supported)
-        # Lazy import: the module is slow to load, and only checkpointing needs it.
-        from poqi_checker.own_protocols.saved_search import SearchFolder, hash_of_protocol
+        # Lazy import: the modules are slow to load, and only checkpointing needs them.
+        from poqi_checker.own_protocols.protocol_hash import hash_of_protocol
+        from poqi_checker.own_protocols.saved_search import SearchFolder
 
         functions = [*self.never.values(), *self.in_the_end.values(), self._within]
         functions += [*self.settles.values(), *chain(*self.leads_to.values())]
         settings = repr((self.crashes, self.liars, self._restarts, self.properties))
-        digest = hash_of_protocol(settings, [type(one) for one in self._prototypes], functions)
+        digest = hash_of_protocol(settings, self._prototypes, functions)
         return lambda name: SearchFolder(path / name, digest)
 
     def _remarks(self, results: Sequence[ModelResult]) -> Iterator[str]:

@@ -9,12 +9,11 @@ with the protocol's Python file.
 import json
 import os
 import pickle
-import sys
 import time
-from collections.abc import Callable, Collection, Hashable, Mapping
-from hashlib import sha256
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, BinaryIO, Generic, NamedTuple, TypeVar, cast
 
 import numpy as np
 
@@ -23,7 +22,7 @@ from poqi_checker.engine.compiled.array_format import Numbers
 from poqi_checker.engine.compiled.compiled_search import SavedStates, UnfinishedSearch
 from poqi_checker.engine.transition_table import LocalState, Processes, Tables, Vector
 from poqi_checker.own_protocols.mistakes.guarded_system import GuardedObserver, GuardedSystem
-from poqi_checker.own_protocols.process import Process
+from poqi_checker.own_protocols.protocol_hash import ProtocolHash
 from poqi_checker.system import (
     Event,
     Exploration,
@@ -78,8 +77,8 @@ class SearchFolder:
     existing files writes a new generation, and deletes the old one once the new one is complete.
     """
 
-    def __init__(self, path: Path, protocol: str) -> None:
-        """Open the folder ``path``; ``protocol`` is a hash of the protocol's files and settings.
+    def __init__(self, path: Path, protocol: ProtocolHash) -> None:
+        """Open the folder ``path`` for a search of the protocol with the given hash.
 
         Raises:
             ModelError: the folder belongs to the search of another protocol.
@@ -89,7 +88,9 @@ class SearchFolder:
         self.generation = 0
         if (path / _ABOUT).exists():
             self.about = self.read(lambda: json.loads((path / _ABOUT).read_text("utf-8")))
-            if (self.about["protocol"], self.about["poqi"]) != (protocol, __version__):
+            # Checkpoints of earlier releases lack the hash of the definition.
+            saved = self.about["protocol"], self.about.get("definition", protocol.definition)
+            if (saved, self.about["poqi"]) != (protocol, __version__):
                 raise ModelError(
                     f"{path} contains a search that was saved for another protocol, another "
                     "version of this protocol, or another version of PoQI; name another folder"
@@ -143,24 +144,31 @@ class SearchFolder:
         try:
             self._path.mkdir(parents=True, exist_ok=True)
             for number, states in levels.items():
-                np.save(
-                    self._path / f"level-{self.generation}-{number}.npy", states.astype(np.int32)
-                )
+                with self._replacing(f"level-{self.generation}-{number}.npy") as file:
+                    np.save(file, states.astype(np.int32))
             for name, value in objects.items():
-                self._replace(f"{name}-{self.generation}.pickle", pickle.dumps(value))
-            known = {"protocol": self._protocol, "poqi": __version__, "generation": self.generation}
-            self._replace(_ABOUT, json.dumps({**known, **about}).encode())
+                with self._replacing(f"{name}-{self.generation}.pickle") as file:
+                    pickle.dump(value, file)
+            known = {
+                "protocol": self._protocol.source,
+                "definition": self._protocol.definition,
+                "poqi": __version__,
+                "generation": self.generation,
+            }
+            with self._replacing(_ABOUT) as file:
+                file.write(json.dumps({**known, **about}).encode())
             for path in self._path.glob("*-*.*"):
                 if path.stem.split("-")[1] != str(self.generation):
                     path.unlink()
         except (OSError, AttributeError, TypeError, pickle.PickleError) as error:
             raise ModelError(f"the search cannot be saved in {self._path}: {error}") from None
 
-    def _replace(self, name: str, content: bytes) -> None:
-        """Write a file atomically, so that a crash cannot leave it incomplete."""
+    @contextmanager
+    def _replacing(self, name: str) -> Iterator[BinaryIO]:
+        """Open a file for an atomic write, so that a crash cannot leave it incomplete."""
         new = self._path / f"{name}.new"
         with new.open("wb") as file:
-            file.write(content)
+            yield file
             file.flush()
             os.fsync(file.fileno())
         new.replace(self._path / name)
@@ -304,24 +312,3 @@ class SavedSearch(
         new = {number: level(number) for number in range(self._written, levels)}
         self._folder.write(about, {FACTS: self._facts, _VALUES: values}, new)
         self._written, self._due = levels, time.monotonic() + _EVERY
-
-
-def hash_of_protocol(
-    settings: str, kinds: Collection[type[Process]], functions: Collection[object]
-) -> str:
-    """Hash a protocol's settings and source files, to detect changes since a checkpoint.
-
-    The hashed files are those that define the process classes ``kinds`` and the user's
-    ``functions``, such as properties.
-    """
-    digest = sha256(settings.encode())
-    for source in sorted(_sources(kinds, functions)):
-        digest.update(source)
-    return digest.hexdigest()
-
-
-def _sources(kinds: Collection[type[Process]], functions: Collection[object]) -> set[bytes]:
-    """Return the content of the files in which these classes and functions are defined."""
-    files = {getattr(sys.modules.get(kind.__module__), "__file__", None) for kind in kinds}
-    files |= {getattr(getattr(it, "__code__", None), "co_filename", None) for it in functions}
-    return {Path(file).read_bytes() for file in files if file and Path(file).is_file()}

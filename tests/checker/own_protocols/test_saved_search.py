@@ -1,5 +1,6 @@
 """A search that is stopped, saved and resumed gives the same result as an uninterrupted one."""
 
+import json
 from collections import Counter
 from contextlib import suppress
 from itertools import count
@@ -134,3 +135,47 @@ def test_the_search_of_another_protocol_does_not_go_on(tmp_path: Path) -> None:
         Protocol([Walker] * 3, never={"far": far}).check(save=tmp_path)
     with pytest.raises(EngineError, match="only supports the default network"):
         Protocol([Walker], network="fifo").check(save=tmp_path)
+
+
+class Climber(Process):
+    def __init__(self, top):
+        self.top = top
+
+    def start(self):
+        self.height = 0
+
+    @timer
+    def climbs(self):
+        self.height = min(self.height + 1, self.top)
+
+
+BOUND = 9
+
+
+def climbers(number: int = 3, top: int = 9, most: int = 27) -> Protocol:
+    return Protocol(
+        [Climber(top) for _ in range(number)],
+        never={"too high": lambda all: sum(one.height for one in all) > most},
+        within=lambda one: one.height <= BOUND,
+    )
+
+
+@pytest.mark.parametrize("change", [{"number": 4}, {"top": 12}, {"most": 2}, {}], ids=str)
+def test_the_same_file_with_other_parameters_does_not_resume_a_search(
+    change, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """With ``most=2``, the violation is among the saved states, which are not judged again."""
+    climbers().check(budget=Budget(states=300), save=tmp_path)
+    if not change:
+        monkeypatch.setitem(globals(), "BOUND", 3)
+    with pytest.raises(ModelError, match="name another folder"):
+        climbers(**change).check(save=tmp_path)
+
+
+def test_a_search_of_an_earlier_release_is_resumed(tmp_path: Path) -> None:
+    climbers().check(budget=Budget(states=600), save=tmp_path)
+    (path,) = tmp_path.glob("*/search.json")
+    about = json.loads(path.read_text())
+    del about["definition"]
+    path.write_text(json.dumps(about))
+    assert climbers().check(budget=Budget(states=600), save=tmp_path).states == 1_000
