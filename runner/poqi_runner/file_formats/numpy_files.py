@@ -89,18 +89,30 @@ def _in_pieces(stream: IO[bytes]) -> AnyArray:
     return found.T if is_fortran else found
 
 
-def dense(arrays: dict[str, AnyArray]) -> Mapping[str, AnyArray]:
+def dense(path: Path, arrays: dict[str, AnyArray]) -> Mapping[str, AnyArray]:
     """Convert a sparse matrix from ``scipy.sparse.save_npz`` to a dense array.
 
     If the arrays are not the parts of a sparse matrix, they are returned unchanged.
+
+    Raises:
+        DataError: the matrix is damaged, or its format is not CSR, CSC or COO.
     """
-    if not {"indptr", "indices", "data", "shape"} <= arrays.keys():
+    if not {"format", "data", "shape"} <= arrays.keys():
         return arrays
-    begins, columns, shape = (
-        arrays[name].astype(np.int64) for name in ("indptr", "indices", "shape")
-    )
-    full = np.zeros(tuple(shape.tolist()))
-    full[np.repeat(np.arange(len(full)), begins[1:] - begins[:-1]), columns] = arrays["data"]
+    remedy = "save matrix.tocsr() with scipy.sparse.save_npz"
+    with naming_errors(path, "sparse matrix in the format CSR, CSC or COO", remedy):
+        form = arrays["format"].astype(str).item()
+        if form == "coo":
+            cells = (
+                tuple(arrays["coords"]) if "coords" in arrays else (arrays["row"], arrays["col"])
+            )
+        else:
+            begins = arrays["indptr"].astype(np.int64)
+            counts = begins[1:] - begins[:-1]
+            outer, inner = np.repeat(np.arange(len(counts)), counts), arrays["indices"]
+            cells = {"csr": (outer, inner), "csc": (inner, outer)}[form]
+        full = np.zeros(tuple(arrays["shape"].tolist()))
+        np.add.at(full, cells, arrays["data"])  # SciPy adds up duplicate entries.
     return {"": full}
 
 

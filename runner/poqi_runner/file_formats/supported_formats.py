@@ -45,7 +45,7 @@ def read_tables(
 
 
 def _numpy(path: Path, options: TableOptions, _: FileProgress) -> Iterator[Table]:
-    yield table_of_arrays(path, dense(read_arrays(path, mapped=options.nrows is not None)))
+    yield table_of_arrays(path, dense(path, read_arrays(path, mapped=options.nrows is not None)))
 
 
 def _tensors(path: Path, _: TableOptions, __: FileProgress) -> Iterator[Table]:

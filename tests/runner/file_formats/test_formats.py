@@ -13,10 +13,12 @@ from time import process_time
 import numpy as np
 import pandas as pd
 import pytest
+from scipy import sparse
 
 from poqi_runner import large_arrays
 from poqi_runner.data_errors import DataError
 from poqi_runner.file_formats import parquet_and_arrow
+from poqi_runner.file_formats.supported_formats import read_tables
 from poqi_runner.file_formats.table_options import TableOptions
 from poqi_runner.models_and_labels.common_order import Names, align
 from poqi_runner.models_and_labels.outputs import Outputs, OutputsPlan, open_outputs
@@ -388,3 +390,19 @@ def test_one_long_text_does_not_make_the_others_large(tmp_path: Path) -> None:
         tracemalloc.stop()
         assert outputs.sample_names[1] == "review 1"
         assert most < 30 * 2**20
+
+
+@pytest.mark.parametrize("samples", [3, 12], ids=["square", "long"])
+@pytest.mark.parametrize("kind", [sparse.csr_matrix, sparse.csc_matrix, sparse.coo_array])
+def test_sparse_matrices_are_read_as_scipy_reads_them(kind, samples: int, tmp_path: Path) -> None:
+    for node, values in enumerate(PROBABILITIES):
+        sparse.save_npz(tmp_path / f"m{node}.npz", kind(values[:samples]))
+    (table,) = read_tables(tmp_path / "m1.npz", TableOptions())
+    assert np.array_equal(table.columns[0].cells, PROBABILITIES[1, :samples])
+
+
+@pytest.mark.parametrize("kind", [sparse.bsr_matrix, sparse.dia_matrix])
+def test_other_sparse_formats_are_refused_with_advice(kind, tmp_path: Path) -> None:
+    sparse.save_npz(tmp_path / "m.npz", kind(PROBABILITIES[0]))
+    with pytest.raises(DataError, match=r"save matrix.tocsr\(\)"):
+        read_tables(tmp_path / "m.npz", TableOptions())
