@@ -44,6 +44,7 @@ class CommandError(Exception):
 
 
 _ARGUMENTS = {
+    r"pass a dict of columns": "list all models with --usecols",
     r"samples=('.+?')": r"--index-col \1",
     r"kind='(\w+)'": r"--kind \1",
     r"(?:options|classes)=\[.*?\]": "--classes",

@@ -86,6 +86,7 @@ def read_answer_files(plan: OutputsPlan, progress: ReadProgress) -> AnswerFiles:
             Frame(None, {name: cells for name, cells in columns.items() if name not in roles}),
             plan.tables.index_col,
             are_texts=False,
+            models=plan.tables.usecols,
         )
         rows = next(iter(found.values())).row_names
         if any(cells is rows for cells in columns.values()):

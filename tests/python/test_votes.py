@@ -1,5 +1,6 @@
 """Tests of votes in ``poqi.agree``: which answers count, are missing, or are ambiguous."""
 
+import io
 import re
 from collections.abc import Callable, Sequence
 
@@ -271,3 +272,31 @@ def test_counts_of_votes_are_not_taken_for_votes() -> None:
     assert poqi.agree(counts, kind="votes").nodes == ("cat", "dog", "bird")
     rotated = [np.arange(20) % 3, np.arange(1, 21) % 3, np.arange(2, 22) % 3]
     assert len(poqi.agree(rotated).labels) == 20
+
+
+@pytest.mark.parametrize(
+    ("others", "kind"),
+    [
+        ({"b": [0, 1, 2], "c": [0, 1, 2], "d": [2, 2, 0]}, None),
+        ({"b": [1, 2, 0], "c": [1, 2, 2], "d": [2, 2, 0]}, None),
+        ({"b": [0.1, 1.2, 1.9], "c": [0.2, 1.1, 2.3], "d": [9, 9, 9]}, "numbers"),
+    ],
+)
+def test_a_model_whose_answers_look_like_row_numbers_is_asked_about(others, kind) -> None:
+    columns = {"a": [0, 1, 2], **others}
+    with pytest.raises(ValueError, match="'a' could be row numbers or the answers of a model"):
+        poqi.agree(pd.DataFrame(columns), kind=kind)
+    assert len(poqi.agree(columns, kind=kind).predictions) == 4
+
+
+def test_row_numbers_that_no_model_could_have_answered_name_the_samples() -> None:
+    votes = {name: [0, 1, 1, 0, 2, 1, 0, 0] for name in "abc"}
+    assert len(poqi.agree(pd.DataFrame({"X": range(1, 9), **votes})).predictions) == 3
+    short = pd.DataFrame({"X": range(8), **votes}).head(3)
+    assert len(poqi.agree(short, samples="X").predictions) == 3
+
+
+def test_a_long_table_can_have_the_index_that_pandas_saves() -> None:
+    long = pd.DataFrame({"sample": [*"xyxyxy"], "model": [*"aabbcc"], "answer": ["cat", "dog"] * 3})
+    saved = pd.read_csv(io.StringIO(long.to_csv()))
+    assert poqi.agree(saved).answers.tolist() == ["cat", "dog"]

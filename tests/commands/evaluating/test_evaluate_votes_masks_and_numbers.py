@@ -235,3 +235,19 @@ def test_samples_can_have_several_labels(
     assert agreed.agreed_labels["0.png"] == "; ".join(name for name in names if tags[name][0])
     assert main(["evaluate", "--kind", "multilabel", "--outputs", "truth.csv"]) == 2
     assert "--kind multilabel needs a file for each model" in capsys.readouterr().err
+
+
+def test_options_settle_whether_a_column_has_row_numbers_or_answers(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    path = tmp_path / "prices.csv"
+    path.write_text("a,b,c,d\n1,1.1,1.2,9\n2,2.2,2.1,9\n3,2.9,3.3,9\n")
+    command = ["evaluate", "--outputs", str(path), "--kind", "numbers"]
+    assert main(command) == 2
+    assert (
+        "--index-col 'a' if it numbers the rows, or list all models with --usecols"
+        in capsys.readouterr().err
+    )
+    for option, nodes in (["--index-col", "a"], 3), (["--usecols", "a,b,c,d"], 4):
+        assert main([*command, *option]) == 0
+        assert f"{nodes} nodes agree on 3 of 3 numbers" in capsys.readouterr().out
