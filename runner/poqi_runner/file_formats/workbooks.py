@@ -67,7 +67,7 @@ def sheets_in(path: Path) -> Iterator[Sheet]:
                 continue
             sheet = book.get_sheet_by_name(about.name)
             if sheet.height:
-                _refuse_missing_values(path, sheet)
+                _refuse_uncomputed_formulas(path, sheet)
                 yield Sheet(about.name, map(_texts, sheet.iter_rows()))
 
 
@@ -79,7 +79,7 @@ def _texts(row: Sequence[object]) -> list[str]:
     ]
 
 
-def _refuse_missing_values(path: Path, sheet: "CalamineSheet") -> None:
+def _refuse_uncomputed_formulas(path: Path, sheet: "CalamineSheet") -> None:
     """Check that no score is a formula whose result was never computed.
 
     Excel saves each formula with its result.  Libraries such as openpyxl and XlsxWriter do not

@@ -147,13 +147,13 @@ def kind_of_cells(columns: Sequence[AnyArray]) -> str:
     """
     found = "nothing"
     for column in columns:
-        if column.dtype.kind == "f" and _has_parts(as_numbers(column[:_LOOKED_AT])):
+        if column.dtype.kind == "f" and _has_fractions(as_numbers(column[:_LOOKED_AT])):
             return "fraction"
     for column in columns:
         values = to_numbers(column)
         if values is None:
             return "text"
-        if _has_parts(values):
+        if _has_fractions(values):
             return "fraction"
         values = values[~np.isnan(values)]
         if not np.isin(values, (0, 1)).all():
@@ -163,6 +163,6 @@ def kind_of_cells(columns: Sequence[AnyArray]) -> str:
     return found
 
 
-def _has_parts(values: NDArray[np.float64]) -> bool:
+def _has_fractions(values: NDArray[np.float64]) -> bool:
     """Return whether any value is fractional or infinite, ignoring NaN."""
     return bool(((values != np.floor(values)) & ~np.isnan(values)).any() or np.isinf(values).any())

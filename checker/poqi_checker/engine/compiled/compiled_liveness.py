@@ -19,7 +19,7 @@ from poqi_checker.engine.compiled.liveness_functions import (
     REPEATABLE,
     ROOT,
     UNREACHED,
-    Shorts,
+    Int32s,
     classify,
     fill_table,
     find_end,
@@ -218,7 +218,7 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
             )
         return Reached(before, order[:end])
 
-    def _find_end(self, reached: "Reached", order: Shorts) -> tuple[Shorts, int] | None:
+    def _find_end(self, reached: "Reached", order: Int32s) -> tuple[Int32s, int] | None:
         """Find the first state in ``order`` at which a run can end, or begin an endless cycle.
 
         The run must stay among the ``reached`` states.
@@ -252,7 +252,7 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
             return None
         return component, int(order[control[ROOT]])
 
-    def _fair_cycle(self, component: Shorts, start: int) -> list[tuple[int, int]]:
+    def _fair_cycle(self, component: Int32s, start: int) -> list[tuple[int, int]]:
         """Return a fair cycle through ``start``, as ``(process index, event number)`` steps.
 
         The cycle is empty if the run can end at ``start``.  ``component`` maps each state to the
@@ -289,7 +289,7 @@ class StateGraph(Generic[State, Event, Message, Shown, Seen]):
         labels = self._labels[self._first[state] : self._first[state + 1]]
         return frozenset((labels[labels & _DEMANDED == _DEMANDED] >> LABEL_BITS).tolist())
 
-    def _shortest_path(self, component: Shorts, begin: int, event: int, goal: int) -> list[int]:
+    def _shortest_path(self, component: Int32s, begin: int, event: int, goal: int) -> list[int]:
         by, order = np.full_like(component, UNREACHED), np.empty_like(component)
         path = [
             shortest_path(
@@ -325,5 +325,5 @@ class Reached(NamedTuple):
         order: the reached states; those nearest to the protocol's initial states come first.
     """
 
-    before: Shorts
-    order: Shorts
+    before: Int32s
+    order: Int32s

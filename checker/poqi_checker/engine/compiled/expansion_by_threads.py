@@ -334,7 +334,7 @@ class ThreadedStore:
         while blocks and not blocks.stopped:
             pending = [states for worker in active for states in worker.written()]
             room = 2 * threads * active[0].reserve
-            if visited.have_room(room, arrays.functions, budget, pending):
+            if visited.make_room(room, arrays.functions, budget, pending):
                 proceed = partial(self._spend, active, budget, depth, size)
                 visited.count += self._run(active, arrays, blocks, proceed)
             else:

@@ -92,7 +92,7 @@ class Visited:
     def _empty_level(self) -> Level:
         return StatesOnDisk(self.packing.words) if self._on_disk else []
 
-    def have_room(
+    def make_room(
         self, room: int, functions: SearchFunctions, budget: Budget, pending: Sequence[Words] = ()
     ) -> bool:
         """Grow the hash table, if necessary, so that ``room`` more states fit.

@@ -29,7 +29,7 @@ from poqi_checker.engine.compiled.array_format import (
 )
 from poqi_checker.engine.compiled.search_functions import mover_field, row_of, slot_of
 
-Shorts: TypeAlias = npt.NDArray[np.int32]
+Int32s: TypeAlias = npt.NDArray[np.int32]
 
 PROGRESS, REPEATABLE = 1, 2
 LABEL_BITS = 2
@@ -63,7 +63,7 @@ def compiled(signature: str) -> Callable[[Function], Function]:
 
 
 @compiled("void(uint64[::1], int64, int64, int32[::1])")
-def fill_table(states: Words, words: int, mover_bits: int, slots: Shorts) -> None:
+def fill_table(states: Words, words: int, mover_bits: int, slots: Int32s) -> None:
     """Fill the hash table ``slots``, in which :func:`find_slot` looks up the number of a state.
 
     Also clears the bits in ``states`` that record which process moved last, because equal states
@@ -85,7 +85,7 @@ def fill_table(states: Words, words: int, mover_bits: int, slots: Shorts) -> Non
 
 
 @compiled("int64(uint64[::1], int64, int32[::1], uint64[::1])")
-def find_slot(states: Words, words: int, slots: Shorts, wanted: Words) -> int:
+def find_slot(states: Words, words: int, slots: Int32s, wanted: Words) -> int:
     """Return the slot that holds the number of the state ``wanted``, or else a free slot for it."""
     slot = slot_of(wanted, 0, words, len(slots))
     while slots[slot] != NO_STATE:
@@ -109,11 +109,11 @@ def write_edges(
     fields: Numbers,
     rows: Words,
     edges: Words,
-    edge_labels: Shorts,
-    slots: Shorts,
+    edge_labels: Int32s,
+    slots: Int32s,
     first: Numbers,
-    targets: Shorts,
-    labels: Shorts,
+    targets: Int32s,
+    labels: Int32s,
     in_scope: Flags,
     begin: int,
     end: int,
@@ -179,8 +179,8 @@ def classify(
     fields: Numbers,
     rows: Words,
     keys: Words,
-    slots: Shorts,
-    classes: Shorts,
+    slots: Int32s,
+    classes: Int32s,
     examples: Numbers,
 ) -> int:
     """Group the states that no property can tell apart.
@@ -220,10 +220,10 @@ def classify(
 @compiled("int64(int64[::1], int32[::1], uint8[::1], int32[::1], int32[::1], int64, int64)")
 def reach_successors(
     first: Numbers,
-    targets: Shorts,
+    targets: Int32s,
     closed: Flags,
-    before: Shorts,
-    order: Shorts,
+    before: Int32s,
+    order: Int32s,
     begin: int,
     end: int,
 ) -> int:
@@ -249,11 +249,11 @@ def reach_successors(
 )
 def _is_fair(
     first: Numbers,
-    targets: Shorts,
-    labels: Shorts,
-    members: Shorts,
-    component: Shorts,
-    events: Shorts,
+    targets: Int32s,
+    labels: Int32s,
+    members: Int32s,
+    component: Int32s,
+    events: Int32s,
     name: int,
 ) -> bool:
     """Return whether a fair run can stay in a strongly connected component forever.
@@ -303,11 +303,11 @@ def _is_fair(
 )
 def shortest_path(
     first: Numbers,
-    targets: Shorts,
-    labels: Shorts,
-    component: Shorts,
-    by: Shorts,
-    order: Shorts,
+    targets: Int32s,
+    labels: Int32s,
+    component: Int32s,
+    by: Int32s,
+    order: Int32s,
     begin: int,
     event: int,
     goal: int,
@@ -367,15 +367,15 @@ ROOT, FOUND, DEPTH, WAITING, COMPONENTS = range(5)
 )
 def find_end(
     first: Numbers,
-    targets: Shorts,
-    labels: Shorts,
-    before: Shorts,
-    order: Shorts,
+    targets: Int32s,
+    labels: Int32s,
+    before: Int32s,
+    order: Int32s,
     in_scope: Flags,
-    work: Shorts,
-    component: Shorts,
+    work: Int32s,
+    component: Int32s,
     lasts: Flags,
-    events: Shorts,
+    events: Int32s,
     control: Numbers,
     steps: int,
 ) -> bool:

@@ -136,7 +136,7 @@ class StatePartition:
         """Add the new states in ``found`` to the last level, if there is memory for them."""
         visited, words = self.visited, self._arrays.packing.words
         states, functions = np.concatenate(found), self._arrays.functions
-        if visited.have_room(len(states) // words, functions, self._budget):
+        if visited.make_room(len(states) // words, functions, self._budget):
             new = functions.insert(visited.table, states, visited.packing.mover_bits)
             visited.count += new
             visited.levels[-1].append(states[: new * words])

@@ -438,7 +438,7 @@ class Symmetry:
             for states in level:
                 columns = before.unpack(states)
                 for permutation, tables in self.permutations.items():
-                    if not unfolded.have_room(len(columns[0]), arrays.functions, budget):
+                    if not unfolded.make_room(len(columns[0]), arrays.functions, budget):
                         return None
                     image = [columns[0]] * len(columns)
                     for index, column in enumerate(columns):
@@ -498,7 +498,7 @@ class SymmetricStore:
         not enough memory.
         """
         visited, words, total = self._visited, arrays.packing.words, 0
-        if not visited.have_room(len(states) // words, arrays.functions, budget):
+        if not visited.make_room(len(states) // words, arrays.functions, budget):
             return None
         least, orbits = self._symmetry.canonical(arrays.packing, states)
         for orbit in np.unique(orbits).tolist():

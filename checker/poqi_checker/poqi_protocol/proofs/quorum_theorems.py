@@ -144,7 +144,7 @@ ENOUGH = SUPPORTERS > FAULTS
 ACCEPTED = z3.And(z3.Not(REJECTED), ENOUGH)
 """The condition under which a view decides its primary's label y."""
 
-_PEOPLE = (
+_NODE_COUNTS = (
     HONEST_FOR + HONEST_OTHER + HONEST_SILENT + FAULTY == NODES,
     FAULTY <= FAULTS,
     *(number >= 0 for number in (HONEST_FOR, HONEST_OTHER, HONEST_SILENT, FAULTY, FAULTS)),
@@ -156,7 +156,7 @@ _PEOPLE = (
     S_FAULTY_FOR + S_FAULTY_OTHER + S_FAULTY_SILENT <= FAULTY,
     NODES >= 1,
 )
-CERTIFICATE = (*_PEOPLE, SIZE >= NODES - FAULTS)
+VALID_EVIDENCE = (*_NODE_COUNTS, SIZE >= NODES - FAULTS)
 """Premises for valid evidence: at least N-f signers, and honest ones sign their true prediction."""
 _ALL_ANSWER = HONEST_SILENT == 0
 # The primary predicts y in the evidence, so y has at least one supporter.
@@ -249,7 +249,7 @@ THRESHOLD_THEOREMS: tuple[Theorem, ...] = (
         "honest-supporter",
         "A label with more than f supporters in S is predicted by an honest node.",
         EVERY_N,
-        CERTIFICATE,
+        VALID_EVIDENCE,
         (ENOUGH,),
         S_FOR >= 1,
         {"f supporters": (SUPPORTERS >= FAULTS, _BOUND, FAULTS >= 1)},
@@ -258,7 +258,7 @@ THRESHOLD_THEOREMS: tuple[Theorem, ...] = (
         "unanimity-accepts",
         "If all honest nodes predict y, a view decides y if its primary predicts y in S.",
         "N >= 3f+1",
-        (*_PEOPLE, *_UNANIMOUS),
+        (*_NODE_COUNTS, *_UNANIMOUS),
         (SIZE >= NODES - FAULTS, _BOUND),
         ACCEPTED,
         {
@@ -271,7 +271,7 @@ THRESHOLD_THEOREMS: tuple[Theorem, ...] = (
         "If no honest node abstains, more than N/2-2f honest nodes predict a label that a view "
         "decides.",
         EVERY_N,
-        (*CERTIFICATE, _ALL_ANSWER, ENOUGH),
+        (*VALID_EVIDENCE, _ALL_ANSWER, ENOUGH),
         (z3.Not(REJECTED),),
         2 * S_FOR > NODES - 4 * FAULTS,
         {"a primary from which half of the nodes differ": (2 * OBJECTORS == NODES, FAULTS >= 1)},
@@ -280,7 +280,7 @@ THRESHOLD_THEOREMS: tuple[Theorem, ...] = (
         "majority-not-rejected",
         "A primary is never rejected if more than N/2 honest nodes predict its label.",
         EVERY_N,
-        CERTIFICATE,
+        VALID_EVIDENCE,
         (2 * HONEST_FOR > NODES,),
         z3.Not(REJECTED),
         {"exactly N/2": (2 * HONEST_FOR == NODES, _BOUND)},
@@ -289,7 +289,7 @@ THRESHOLD_THEOREMS: tuple[Theorem, ...] = (
         "strong-support",
         "A label that more than 2f honest nodes predict has more than f supporters in every S.",
         EVERY_N,
-        CERTIFICATE,
+        VALID_EVIDENCE,
         (HONEST_FOR > 2 * FAULTS,),
         ENOUGH,
         {"2f honest nodes": (HONEST_FOR >= 2 * FAULTS, _BOUND, FAULTS >= 1)},
@@ -309,7 +309,7 @@ THRESHOLD_THEOREMS: tuple[Theorem, ...] = (
         "If S has every honest prediction and k nodes are missing in it, a label with f+1-k "
         "supporters is predicted by an honest node.",
         EVERY_N,
-        (*CERTIFICATE, SUPPORTERS >= 1),
+        (*VALID_EVIDENCE, SUPPORTERS >= 1),
         (*_ALL_HONEST, SUPPORTERS >= _NEEDED),
         S_FOR >= 1,
         {
@@ -326,7 +326,7 @@ THRESHOLD_THEOREMS: tuple[Theorem, ...] = (
         "If S has every honest prediction, and all of them are y, a view decides y if its primary"
         " predicts y.",
         "N >= 2f+1",
-        (*CERTIFICATE, *_ALL_HONEST, *_UNANIMOUS),
+        (*VALID_EVIDENCE, *_ALL_HONEST, *_UNANIMOUS),
         (NODES >= 2 * FAULTS + 1,),
         ACCEPTED,
         {"N = 2f": (NODES == 2 * FAULTS, FAULTS >= 1)},

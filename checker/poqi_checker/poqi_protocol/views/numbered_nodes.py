@@ -154,19 +154,19 @@ def explored_view(
     """
     primary = instance.config.primary(instance.start_view + view_index)
     members: dict[Group, list[int]] = {}
-    leader: Group | MissingPrimary = (
+    primary_group: Group | MissingPrimary = (
         MissingPrimary.BYZANTINE if primary in instance.byzantine else MissingPrimary.ABSENT
     )
     for node, group in groups.items():
         if node == primary:
-            leader = group
+            primary_group = group
         else:
             members.setdefault(group, []).append(node)
     ordered = sorted(members.items())
-    byzantine = len(instance.byzantine) - (leader is MissingPrimary.BYZANTINE)
+    byzantine = len(instance.byzantine) - (primary_group is MissingPrimary.BYZANTINE)
     sizes = tuple((group, len(nodes)) for group, nodes in ordered)
-    explored = explored_views.of(Participants(leader, sizes, byzantine, instance.labels))
-    led = (primary,) if isinstance(leader, Group) else ()
+    explored = explored_views.of(Participants(primary_group, sizes, byzantine, instance.labels))
+    led = (primary,) if isinstance(primary_group, Group) else ()
     return explored, (led, *(tuple(nodes) for _, nodes in ordered))
 
 
