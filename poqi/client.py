@@ -196,7 +196,7 @@ class Cluster:
         latest = max(clusters, key=len, default=())
         if any(one != latest[: len(one)] for one in clusters):
             raise ClusterError(
-                "nodes report different changes of members; somebody is signing with the keys of "
+                "nodes report different membership changes; somebody is signing with the keys of "
                 "former members"
             )
         if latest:
@@ -234,7 +234,7 @@ class Cluster:
             for cluster in self.follow()[:1]:
                 if cluster == next_cluster(before, change):
                     return True
-                raise ClusterError("another change of members came first; try again")
+                raise ClusterError("another membership change came first; try again")
             if not taken:
                 raise problems[0]
         return False

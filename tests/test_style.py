@@ -32,6 +32,17 @@ IS_NO = re.compile(
 )
 """Phrases such as "is no value of JSON", which should be "is not valid JSON"."""
 
+TERMS = {
+    r"timers? (that )?(runs?|ran) out": "a timer expires",
+    r"change places": "commute, or are symmetric",
+    r"changes? of members": "membership change",
+    r"for ever": "forever",
+}
+"""Pattern for a paraphrase -> the term that the project uses instead."""
+
+PARAPHRASE = re.compile(rf"\b({'|'.join(TERMS)})\b", re.IGNORECASE)
+"""Pattern that matches any paraphrase in :data:`TERMS`."""
+
 
 @pytest.mark.parametrize(
     "command", ["ruff format --check .", "ruff check .", "mypy"], ids=["format", "lint", "types"]
@@ -56,10 +67,11 @@ def test_each_habit_is_found_in_a_bad_example(tmp_path: Path) -> None:
         '"""So many rows tell what a table is like."""\n\n\n'
         "def columns() -> int:\n"
         '    """The number of columns."""\n'
-        '    raise ValueError("line 3 is no value of JSON")  # A tab is no separator here.\n',
+        '    raise ValueError("line 3 is no value of JSON")  # A tab is no separator here.\n'
+        "# The node waits until its timer runs out.\n",
         encoding="utf-8",
     )
-    assert [finding.split(":")[1] for finding in habits(path)] == ["4", "8", "9", "9"]
+    assert [finding.split(":")[1] for finding in habits(path)] == ["4", "8", "9", "9", "10"]
 
 
 def python_files() -> Iterator[Path]:
@@ -75,7 +87,7 @@ def habits(path: Path) -> Iterator[str]:
     """Yield a message for each bad sentence in a Python file: its place, and what to change.
 
     Docstrings must name their subject, and docstrings of functions must begin with a verb.  All
-    texts must avoid phrases such as "is no number".
+    texts must avoid phrases such as "is no number", and the paraphrases in :data:`TERMS`.
     """
     source = path.read_text(encoding="utf-8")
     tree = ast.parse(source)
@@ -84,10 +96,13 @@ def habits(path: Path) -> Iterator[str]:
             yield f"{path}:{line}: name the subject: {text}"
         elif belongs_to_function and NO_VERB.match(text):
             yield f"{path}:{line}: begin with a verb: {text}"
-    noted = comments(source) if IS_NO.search(source) else ()
+    noted = comments(source) if IS_NO.search(source) or PARAPHRASE.search(source) else ()
     for line, text in (*strings(tree), *noted):
         if IS_NO.search(text):
             yield f"{path}:{line}: write 'is not a ...': {text}"
+        if found := PARAPHRASE.search(text):
+            term = next(TERMS[one] for one in TERMS if re.fullmatch(one, found[0], re.IGNORECASE))
+            yield f"{path}:{line}: write {term!r}, not {found[0]!r}"
 
 
 def strings(tree: ast.Module) -> Iterator[tuple[int, str]]:

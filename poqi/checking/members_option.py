@@ -22,7 +22,7 @@ _KNOWN = CHECK_OPTIONS | {
 def check_members(
     arguments: argparse.Namespace, configure: Callable[[argparse.ArgumentParser], None]
 ) -> int:
-    """Search for violations after a change of members, print them, and return the exit status.
+    """Search for violations after a membership change, print them, and return the exit status.
 
     ``configure`` declares the options of ``poqi check``.
 

@@ -130,5 +130,5 @@ def _line(result: ModelResult, width: int) -> str:
     line = f"{result.name:<{width}}  {result.verdict.value}"
     if result.run is not None:
         line += f" in {counted(result.length, 'step')}"
-        line += ", and then for ever" if result.run.for_ever else ""
+        line += ", and then forever" if result.run.for_ever else ""
     return line if result.reason is None else f"{line}, since {result.reason}"

@@ -204,7 +204,7 @@ async def _serve(service: Service, log: NodeLog) -> None:
         if is_first:
             where = f"clients at https://{node.folder.member.http}"
             log.say(f"node {node.number}, process {os.getpid()}: {where}")
-        else:  # After a change of members the node can have another number, and other keys.
+        else:  # After a membership change the node can have another number, and other keys.
             log.begin(node.number)
             interface.renew()
         is_first = False

@@ -54,9 +54,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "--trace", type=Path, metavar="FILE", help="write a run that breaks a property"
     )
     parser.add_argument("--json", action="store_true", help="print one JSON object")
-    parser.add_argument(
-        "--members", metavar="NODES", help="members after a change of members, such as 0,1,2,new"
-    )
+    parser.add_argument("--members", metavar="NODES", help="new list of members, such as 0,1,2,new")
     parser.add_argument("--stolen", metavar="NODES", help=argparse.SUPPRESS)
     search = parser.add_argument_group("search")
     search.add_argument(
@@ -123,7 +121,7 @@ def run(arguments: argparse.Namespace) -> int:
         return check_members(arguments, configure)
     if arguments.stolen is not None:
         raise CommandError(
-            "--stolen applies only to a change of members; list the new members with --members"
+            "--stolen applies only to a membership change; list the new members with --members"
         )
     if arguments.ray is not None and arguments.engine == "auto":
         arguments.engine = "fast"

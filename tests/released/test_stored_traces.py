@@ -27,7 +27,7 @@ TOLD = {
         "network     ordered, from view 0",
     ),
     "c1434ea/endless": (
-        "termination is violated: the steps 16 to 33 repeat for ever",
+        "termination is violated: the steps 16 to 33 repeat forever",
         "node 2 -> node 1: signed prediction A, sample 0",
     ),
     "c1434ea/evidence_distinct-no": (

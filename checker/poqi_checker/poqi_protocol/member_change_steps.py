@@ -1,4 +1,4 @@
-"""Model of a change of members: votes, lagging nodes, and when a key is stolen.
+"""Model of a membership change: votes, lagging nodes, and when a key is stolen.
 
 In sample 0 (the old *epoch*), the old members vote on the change.  Sample 1 (the new epoch) belongs
 to the new members.  A node enters the new epoch when it decides the change, or catches up when f+1
@@ -172,7 +172,7 @@ class SettledSample(NamedTuple):
         label = "no label" if self.label is None else f"label {letter(self.label)}"
         # Each epoch has one sample, with the epoch's number, so sample ``OLD`` is the vote.
         if self.sample == OLD:
-            label += ": the members change" if self.label == YES else ": no change of members"
+            label += ": the members change" if self.label == YES else ": no membership change"
         return f"{label}, decided for sample {self.sample} by evidence {self.evidence}"
 
 
@@ -368,7 +368,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
                 return f"receives in the {epoch} epoch from node {sender}: {said}"
             case Sample():
                 if event.epoch == OLD:
-                    return f"votes {letter(YES)} for the change of members, in sample {OLD}"
+                    return f"votes {letter(YES)} for the membership change, in sample {OLD}"
                 return f"classifies sample {NEW} in the new epoch"
         return f"stops waiting in the {epoch} epoch"
 

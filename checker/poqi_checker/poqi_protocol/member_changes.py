@@ -41,7 +41,7 @@ PROPERTIES: EverShown[SettledSample] = EverShown(
         "rewards-stay": lambda seen: all(one.keeps_rewards for shown in seen for one in shown),
     }
 )
-"""The properties of a change of members: agreement on labels and evidence, and kept rewards."""
+"""The properties of a membership change: agreement on labels and evidence, and kept rewards."""
 
 
 def member_changes(
@@ -53,7 +53,7 @@ def member_changes(
     stolen: tuple[int, ...] = (),
     ballots: int = 1,
 ) -> tuple[MembersChange, ...]:
-    """List the cases to check: one change of members, with every choice of faulty nodes.
+    """List the cases to check: one membership change, with every choice of faulty nodes.
 
     A faulty node that stays remains faulty.  New members are then made faulty too, up to the number
     that the new cluster tolerates.

@@ -38,9 +38,9 @@ def too_few_to_decide(running: Collection[int], cluster: ClusterDescription) -> 
     if len(running) >= needed:
         return None
     return TooFewError(
-        f"only {len(running)} of {len(cluster.members)} nodes are running and ready, but a change "
-        f"of members needs {needed}: start the others, or if they are lost for good, see poqi "
-        "cluster recover --help"
+        f"only {len(running)} of {len(cluster.members)} nodes are running and ready, but a "
+        f"membership change needs {needed}: start the others, or if they are lost for good, see "
+        "poqi cluster recover --help"
     )
 
 

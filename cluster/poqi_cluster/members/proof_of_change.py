@@ -38,14 +38,14 @@ class EpochLink(Struct, frozen=True):
         try:
             signers(before, certificate)
         except CertificateError as error:
-            raise ClusterError(f"the change of members is not proved: {error}") from None
+            raise ClusterError(f"the membership change is not proved: {error}") from None
         is_about_it = certificate.is_about(change_request(self.change)[0])
         is_about_state = certificate.results[-1:] == (
             result_hash(*state_to_sign(self.state)).hex(),
         )
         if not is_about_it or not is_about_state or certificate.labels != (ACCEPTED,):
             raise ClusterError(
-                "the change of members is not proved: the certificate is for a different change "
+                "the membership change is not proved: the certificate is for a different change "
                 "or state"
             )
         return approved_cluster(before, self.change)

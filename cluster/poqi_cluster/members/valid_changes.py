@@ -101,7 +101,7 @@ def read_change(data: bytes) -> MemberChange:
         check_format(json.decode(data, type=dict[str, object]))
         return json.decode(data, type=MemberChange)
     except (ValueError, RecursionError) as error:
-        raise ClusterError(f"the file is not a change of members: {error}") from None
+        raise ClusterError(f"the file is not a membership change: {error}") from None
 
 
 def wanted_cluster(change: MemberChange) -> ClusterDescription:

@@ -97,7 +97,7 @@ _GAUGES = {
     "sample": "Number of the next input to decide; inputs are numbered from 0.",
     "ballot": "Failed attempts to decide the next input, as leaders did not answer.",
     "waiting": "Requests that the nodes have not decided yet.",
-    "epoch": "Number of changes of members so far.",
+    "epoch": "Number of membership changes so far.",
     "connected": "Other nodes to which the node is connected.",
     "needed": "Nodes that are needed to decide, including this one.",
     "seconds_since_decision": "Time since the last decision, or since the start.",

@@ -133,7 +133,7 @@ class Connections:
     @property
     def taking_part(self) -> int:
         """Number of nodes that can take part in decisions, including this node."""
-        # After a change of members, all nodes need some time to connect to each other again.
+        # After a membership change, all nodes need some time to connect to each other again.
         there = len(self._links) + 1
         return max(there, self._needed) if monotonic() < self.reconnects_until else there
 

@@ -456,10 +456,10 @@ class Echo(Process):
 @pytest.mark.parametrize(
     ("kinds", "note"),
     [
-        ([Term], "term of term 0 seems to grow for ever; within=lambda one: one.term <= 2 would"),
+        ([Term], "term of term 0 seems to grow forever; within=lambda one: one.term <= 2 would"),
         ([Term, Echo], "not isinstance(one, Term) or one.term <= 2"),
         ([Logger], "len(one.log) <= 2"),
-        ([Echo] * 2, "messages seem to grow for ever"),
+        ([Echo] * 2, "messages seem to grow forever"),
         ([Orderly], None),
     ],
 )

@@ -53,7 +53,7 @@ def test_a_stolen_old_key_deceives_a_node_that_is_late():
     """
     (change,) = member_changes(4, 1, LAST_REPLACED, byzantine=(0,), stolen=(1,))
     run = broken(ChangingMembers(change), "agreement")
-    assert run.index("sends its old key to the liars") < run.index("label B: no change of members")
+    assert run.index("sends its old key to the liars") < run.index("label B: no membership change")
 
 
 def test_rewards_that_do_not_follow_their_node_are_noticed(monkeypatch):

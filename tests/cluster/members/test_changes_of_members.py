@@ -1,4 +1,4 @@
-"""Tests of changes of members under client load and while nodes are down."""
+"""Tests of membership changes under client load and while nodes are down."""
 
 import asyncio
 import shutil
@@ -56,7 +56,7 @@ def test_a_node_whose_disk_is_gone_is_replaced_while_clients_ask(tmp_path):
 
 @pytest.mark.parametrize("killed", [(1,), (0, 1, 2, 3)])
 def test_nodes_that_are_killed_between_two_epochs_get_to_the_next(tmp_path, killed):
-    """All nodes stop after deciding a change of members, but before they have its proof.
+    """All nodes stop after deciding a membership change, but before they have its proof.
 
     A power failure can cause this.
     """

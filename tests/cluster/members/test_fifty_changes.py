@@ -1,4 +1,4 @@
-"""Operators make fifty consecutive changes of members by command, while nodes are killed."""
+"""Operators make fifty consecutive membership changes by command, while nodes are killed."""
 
 import os
 import re

@@ -1,4 +1,4 @@
-"""The ``poqi cluster`` commands refuse changes of members that operators could not undo."""
+"""The ``poqi cluster`` commands refuse membership changes that operators could not undo."""
 
 import asyncio
 import shutil
@@ -94,7 +94,7 @@ def test_nothing_is_put_aside_if_too_few_are_there_to_decide(tmp_path, capsys):
         await operators.close(2, 3)
         for command in ("replace", folder, 2), ("remove", folder, 3), ("rotate", folder, 0):
             said = await operators.run(*command, status=Exit.FAILED)
-            assert "2 of 4 nodes are running and ready, but a change of members needs 3" in said
+            assert "2 of 4 nodes are running and ready, but a membership change needs 3" in said
         assert not (folder / "replaced").exists()
         assert folders_to_start(folder) == [folder / f"node{number}" for number in range(4)]
         await operators.start(folder / "node2", 2)

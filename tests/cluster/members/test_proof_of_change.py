@@ -1,4 +1,4 @@
-"""Tests of which proofs of a change of members are accepted, and which are refused."""
+"""Tests of which proofs of a membership change are accepted, and which are refused."""
 
 from dataclasses import replace
 from unittest.mock import Mock

@@ -34,9 +34,9 @@ def test_a_model_gives_scores_or_labels(
     ("said", "classes", "reason"),
     [
         # A model may echo a number from its input, and this number is the label that accepts a
-        # change of members.
+        # membership change.
         (["3", "2147483647"], (), "the model answers 2147483647"),
-        ([[0.9], [0.2]], (), r"this score belongs to .* numpy.column_stack\(\[1 - p, p\]\)"),
+        ([[0.9], [0.2]], (), r"this score belongs to; .* numpy.column_stack\(\[1 - p, p\]\)"),
         ([0.9, 0.2], (), "which class this score belongs to"),
         ([0, 2], ("a", "b"), "answers 2, but the classes are a, b"),
         ([0, -1], (), "answers -1"),

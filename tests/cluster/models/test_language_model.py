@@ -27,7 +27,7 @@ class _Api(BaseHTTPRequestHandler):
         elif text.startswith("wait") and text not in self.waited:
             self.waited.add(text)
             self._say(429, {"error": {"message": "slow down"}}, {"Retry-After": "0.1"})
-        elif text == "wait for ever":
+        elif text == "wait forever":
             self._say(429, {}, {"Retry-After": "3600"})
         elif text == "filter":
             self._say(400, {"error": {"message": "filtered"}})
@@ -69,7 +69,7 @@ def test_each_text_gets_a_class_or_none(api: str) -> None:
         "refuse": None,
         "filter": None,
         "wait, positive": None,  # Retried after HTTP 429, but the echo is not a class.
-        "wait for ever": None,
+        "wait forever": None,
     }
     assert choose(list(questions), CLASSES, api, "m", seconds=5) == [*questions.values()]
     assert "wait, positive" in _Api.waited

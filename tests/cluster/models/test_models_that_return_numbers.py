@@ -74,7 +74,7 @@ def test_nodes_decide_the_median_and_prove_it(tmp_path):
 
 
 def test_members_change_where_answers_are_numbers(tmp_path, capsys):
-    """A change of members is voted on like an input, so here it is decided by the median.
+    """A membership change is voted on like an input, so here it is decided by the median.
 
     A single liar therefore cannot decide it.
     """

@@ -109,7 +109,7 @@ def test_a_cluster_is_upgraded_node_by_node_while_clients_ask(released, tmp_path
 def test_a_node_of_the_first_release_follows_a_change_of_members_once_it_is_upgraded(
     released, tmp_path
 ):
-    """The first release does not support changes of members.
+    """The first release does not support membership changes.
 
     A node of that release abstains when the others vote on a change.  They decide without it.
     """

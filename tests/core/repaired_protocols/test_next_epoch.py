@@ -1,4 +1,4 @@
-"""Tests of what nodes carry over into the next epoch after a change of members."""
+"""Tests of what nodes carry over into the next epoch after a membership change."""
 
 from dataclasses import replace
 

@@ -62,7 +62,7 @@ def own_diagram(
     lanes += [Lane(*_name(name), follows=False) for name in liars]
     places = {name: place for place, name in enumerate([*names, *liars])}
     rows = [_row(number, step, run, places) for number, step in enumerate(run.every, 1)]
-    end = "it goes on like this for ever" if run.for_ever else "this is where it ends"
+    end = "it goes on like this forever" if run.for_ever else "this is where it ends"
     if run.resting:
         end = "; ".join([AT_REST, *run.in_vain()])
     if trace.violated is None:

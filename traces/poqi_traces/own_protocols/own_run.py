@@ -81,7 +81,7 @@ class ToldRun(NamedTuple):
         if any(step.faulty for step in self.every):
             lines.append("  * a crash, or with the help of a faulty process")
         end = f"in the end {AT_REST}" if self.resting else "in the end"
-        lines += ["", "before it goes on for ever" if self.for_ever else end]
+        lines += ["", "before it goes on forever" if self.for_ever else end]
         lines += [f"  {name}: {state}" for name, state in self.final]
         lines += [f"  {sentence}" for sentence in self.in_vain()]
         return "\n".join(lines)

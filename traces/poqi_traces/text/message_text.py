@@ -81,8 +81,10 @@ def message_in_short(message: Message) -> tuple[str, ...]:
             return (letters(message.label),)
         case Relay():
             return (letters(message.prediction.label),)
-        case ViewChange() | BallotChange():
+        case ViewChange():
             return ("a vote against the primary",)
+        case BallotChange():
+            return ("a ballot change",)
     if isinstance(message, LabelMessage):
         return tuple(letter(label_of(getattr(message, name))) for name in LABELS_IN[type(message)])
     if hasattr(message, "evidence"):

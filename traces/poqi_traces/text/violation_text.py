@@ -23,7 +23,7 @@ def headline(trace: Trace) -> str:
     if trace.breach is None:
         return f"a walk of {steps}"
     if "loop" in trace.unknown_settings:
-        loop = f"the steps {trace.unknown_settings['loop']} to {trace.steps} repeat for ever"
+        loop = f"the steps {trace.unknown_settings['loop']} to {trace.steps} repeat forever"
         return f"{trace.breach.property} is violated: {loop}"
     return f"{trace.breach.property} is violated after {steps}"
 

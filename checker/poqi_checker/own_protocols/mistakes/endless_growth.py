@@ -57,14 +57,14 @@ def what_grows(system: HandlerSystem) -> Iterator[str]:
             bound = _bound(f"one.{name}", thaw(values[0]), thaw(values[-1]))
             found.setdefault(
                 (kind, name),
-                f"{name} of {system.name(one)} seems to grow for ever; "
+                f"{name} of {system.name(one)} seems to grow forever; "
                 f"within=lambda one: {others}{bound} would bound it",
             )
     yield from found.values()
     if not found and len(largest) > 1 and _grows([packet.message for packet in largest]):
         words = message_as_text(largest[-1].message)
         yield (
-            f"messages seem to grow for ever, such as {words[:60]}; the process that sends them "
+            f"messages seem to grow forever, such as {words[:60]}; the process that sends them "
             "has to stop at some size"
         )
 

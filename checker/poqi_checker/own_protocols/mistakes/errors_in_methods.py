@@ -32,6 +32,7 @@ def error_as_text(error: BaseException) -> str:
 
     If the name of an attribute is misspelt, the text suggests the right name.
     """
+    # Trace files store this text and a replay compares it, so rewording it breaks old traces.
     words = type(error).__name__ + (f": {error}" if str(error) else "")
     if isinstance(error, AttributeError) and isinstance(error.obj, Process):
         words += suggestion(error.name or "", vars(error.obj)) or "; start(self) can set it"
