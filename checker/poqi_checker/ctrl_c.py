@@ -18,8 +18,8 @@ def interrupted() -> bool:
 def ctrl_c_ends_searches() -> Iterator[None]:
     """Stop all searches in the ``with`` block on the first Ctrl-C, and the program on the second.
 
-    If Ctrl-C was pressed in the block, it is ignored after the block, so that the program can still
-    report its results.  Call this only from the main thread.
+    If the user pressed Ctrl-C in the block, any further presses after the block are ignored, so
+    that the program can still report its results.  Call this only from the main thread.
     """
     before = signal.signal(signal.SIGINT, _remember_first)
     try:

@@ -141,9 +141,10 @@ class ProtocolRuns(Generic[Kind]):
         return self._system(network, self.faults)
 
     def learn_lies(self) -> None:
-        """Collect the messages of a few random runs, so that liars can send them too.
+        """Collect the messages of a few honest random runs, as messages that liars can send.
 
-        Call this method only for a choice of faults without liars.
+        Call this method only on a :class:`ProtocolRuns` in which no process lies.  The messages are
+        shared with the :class:`ProtocolRuns` objects that do have liars.
         """
 
         def sent() -> Collection[Packet]:

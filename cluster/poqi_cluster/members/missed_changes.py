@@ -1,7 +1,8 @@
 """Catching up on missed membership changes, and how often a node asks for them.
 
-When a node that was offline reconnects, its peers send it proofs of the changes.  If it was removed
-or has old keys, they refuse the connection, so it asks them over HTTPS like a client.
+When a node that was offline reconnects, its peers send it proofs of the changes.  But peers refuse
+connections from a node that was removed or has old keys.  Such a node requests the proofs over
+HTTPS, like a client.
 """
 
 import asyncio

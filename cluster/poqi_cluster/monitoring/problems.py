@@ -29,7 +29,7 @@ PROBLEMS = {
     _STUCK: "Requests are waiting, but nothing is being decided.",
     DISK: "Its disk is nearly full.",
 }
-"""Problem name, as in ``/metrics`` -> sentence that ``/health`` shows."""
+"""The sentence that ``/health`` shows for each problem.  The keys are the names in ``/metrics``."""
 
 _OVER = {
     ADDRESS: "the other nodes can reach this node again",
@@ -43,17 +43,21 @@ _CHECKS_TO_REPORT = {MODEL: 2, ADDRESS: 5, _STUCK: 15}
 """Problem name -> consecutive checks that must find it before it is reported (default 1)."""
 
 _CHECKS_TO_REPORT_PEERS = 3
-"""Consecutive checks after which an unreachable peer is reported; it may just be starting."""
+"""Number of consecutive checks at which a peer must be unreachable before it is reported.  One
+check is not enough, because the peer might still be starting."""
 
 _LABELS_TO_JUDGE = 100
-"""Minimum number of decided labels over which the model's outvoted rate is measured."""
+"""Minimum number of decided labels needed to judge how often the node's model is outvoted."""
 
 _LEAST_ROOM = 1 << 28
 """Free disk space in bytes below which a problem is reported; a full disk stops the node."""
 
 
 def problems_of(node: ClusterNode) -> dict[str, str]:
-    """Return a node's address, certificate, model and disk problems as name -> description."""
+    """Find problems with a node's address, certificate, model or disk.
+
+    The result maps the name of each problem to its description.
+    """
     found, connections = {}, node.connections
     one_way = connections.connected - connections.incoming
     if one_way:

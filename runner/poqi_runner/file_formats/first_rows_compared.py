@@ -47,9 +47,11 @@ def settle_first_rows(
 ) -> set[int]:
     """Decide for each table with an ambiguous first row whether that row is a header.
 
-    The choice that matches the row count of an unambiguous table wins, and misread tables are
-    replaced in ``models``.  If all tables are ambiguous, each first row 0, 1, 2, ... that counts as
-    a sample adds a warning to ``warnings``.
+    The row is interpreted so that the table has as many rows as an unambiguous table.  Tables that
+    were misread are replaced in ``models``.
+
+    If all tables are ambiguous, they stay unchanged.  A warning is then added to ``warnings`` for
+    each table whose first sample is ``0, 1, 2, ...``, since that row could be a header.
 
     Returns:
         The distinct row counts of the tables.

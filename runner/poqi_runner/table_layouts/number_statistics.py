@@ -48,8 +48,8 @@ def constant_sum(rows: Rows) -> float | None:
 def is_descending(rows: Rows, *, few: bool = False) -> bool:
     """Return whether every row is sorted in descending order, like top-k scores.
 
-    A table so small that this could be chance gives False.  Pass ``few=True`` to accept small
-    tables when there is other support for a top-k layout.
+    The result is False for a very small table, because its rows could be sorted by chance.  Pass
+    ``few=True`` to accept small tables too, if something else already suggests top-k scores.
     """
     rows = np.nan_to_num(rows, nan=-np.inf, neginf=-np.inf)
     samples, count = rows.shape
@@ -75,8 +75,9 @@ def _agreement(one: Rows, other: Rows) -> float:
 def agreements(models: Sequence[AnyArray]) -> list[float]:
     """Return how much each model agrees with all others, in standard deviations above chance.
 
-    The value is high for real models with the same samples in the same order, negative for the
-    classes of a single model, and near 0 for unrelated samples.
+    The values are high if the arrays are outputs of different models for the same samples in the
+    same order.  They are near 0 if the samples are unrelated.  They are negative if the supposed
+    models are really the class columns of a single model.
     """
     if len(models) < 2 or len({one.shape for one in models}) > 1:
         return [0.0] * len(models)
@@ -95,7 +96,8 @@ def are_ranks(rows: Rows) -> bool:
 def is_ranked(rows: Rows, classes: Sequence[str]) -> bool:
     """Return whether the columns are top-k scores: best class, second best, and so on.
 
-    Any column names in ``classes`` must be numbered, such as ``top1`` and ``top2``.
+    ``classes`` contains the column names, if any.  The result is False if the names are not
+    numbered like ``top1``, ``top2``.
     """
     is_counted = all(one.isdigit() for one in without_common_parts(classes))
     return rows.shape[1] > 2 and is_counted and is_descending(rows)

@@ -21,7 +21,7 @@ SAMPLES = 40
 def data(tmp_path: Path) -> Path:
     """Save the outputs of four networks.
 
-    Each is wrong about every fourth sample, and no two are wrong about the same one.
+    Each network misclassifies a different quarter of the samples.
     """
     true = np.arange(SAMPLES) % 5
     (tmp_path / "outputs").mkdir()

@@ -1,7 +1,7 @@
 """Liveness checking: find fair runs in which a required event never happens.
 
-A liveness property requires a condition to become true, such as "some process leads".  A
-counterexample either ends or loops forever without that
+A liveness property requires a condition to become true, such as "some process leads".  In a
+counterexample, the condition is still false when the run ends, or stays false in an endless loop
 (:mod:`poqi_checker.engine.plain_liveness`).
 """
 
@@ -65,7 +65,8 @@ answer".
 class _Conditions(Generic[Shown, Seen]):
     """An observer wrapper that also labels states with the liveness conditions true in them.
 
-    :meth:`broken` returns the labels, such as "cause of an answer", after the violated properties.
+    :meth:`broken` lists the violated properties, followed by these labels.  For example, a state
+    gets the label "cause of X" if the cause of the ``leads_to`` property X is true in that state.
     """
 
     def __init__(

@@ -48,11 +48,12 @@ def still_violates(
 ) -> bool:
     """Return whether a recorded run still violates the property ``name``.
 
-    The same events are replayed in order, but a fixed protocol may react to them differently.
-    Events that are no longer possible are skipped.
+    The same events are replayed in order, but after a bug fix the protocol might react to them
+    differently.  Events that are no longer possible are skipped.
 
     Raises:
-        DepartureError: the protocol's processes do not match the run, or a timer is missing.
+        DepartureError: the protocol has different processes than the run, or no longer has a timer
+            that expires in the run.
     """
     system = setup.system
     if [process for process, _ in run.begins] != [system.name(one) for one in system.processes]:

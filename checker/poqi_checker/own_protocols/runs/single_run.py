@@ -360,7 +360,8 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         - the run is unfair: it omits a required event that stays enabled; or
         - a process is outside the user's bounds.
 
-        The events of ``cycle`` are appended to this run, so call the method on a copy to keep it.
+        The method appends the events of ``cycle`` to this run.  To leave the run unchanged, call
+        the method on a copy.
         """
         begin = self._whole_state
         made = set(map(self._occurrence, cycle))

@@ -1,4 +1,4 @@
-"""Notes for users on reductions disabled because edited rules failed a test.
+"""Notes on the reductions that are off because edited rules failed a test.
 
 Each reduction relies on an assumption, such as that nodes only compare labels.  If the edited
 protocol fails the test of that assumption, the search runs without the reduction.

@@ -1,8 +1,8 @@
 """Find nodes that stay undecided forever although all honest messages arrive.
 
 A node can be blocked because its peers left the view before sending what it needs.  This search
-therefore tries every order of steps and every set of nodes that can enter the next view, whereas
-:mod:`.one_sample_search` skips most of both.
+therefore tries every order of steps and every set of nodes that can enter the next view.  In
+contrast, :mod:`.one_sample_search` skips most of these orders and sets.
 """
 
 from collections.abc import Iterator
@@ -69,8 +69,9 @@ class BlockedNodes:
     def blocked(self, instance: Instance) -> Iterator[tuple[Stage, ...]]:
         """Yield runs in which some node never leaves a view.  The instance must have one sample.
 
-        Each run blocks at least one node, in any view, that no earlier run blocked.  Nodes with the
-        same prediction are interchangeable, so blocking one counts as blocking them all.
+        A run is yielded only if it blocks a new node: one that no earlier run blocked in any view.
+        Nodes with the same prediction are interchangeable, so blocking one counts as blocking them
+        all.
         """
         views, blocked = OneSampleViews(self._explored_views, instance), set[int]()
         level: dict[int, tuple[Stage, ...]] = {sum(1 << node for node in instance.honest): ()}
@@ -149,8 +150,9 @@ def _by_who_rejects(
 ) -> Iterator[tuple[int, dict[int, int]]]:
     """Yield each choice of which nodes rejected the primary in ``stuck_state``.
 
-    ``stuck_state`` records only how many nodes of each group did.  Each choice is a pair: the bit
-    mask of the rejecting nodes, and a mapping from node number to state index.
+    For each group of interchangeable nodes, ``stuck_state`` records how many rejected the primary,
+    but not which ones.  Each choice is a pair: the bit mask of the rejecting nodes, and a dict that
+    assigns each node one of the node states in ``stuck_state``.
     """
     ways: list[list[tuple[int, dict[int, int]]]] = []
     for node_states, ends, nodes in zip(stuck_state.state, stuck_state.ends, members, strict=True):

@@ -166,7 +166,7 @@ def _pairs_in(
 def _leaving(pair: EndingPair) -> Iterator[tuple[int, Leave]]:
     """Yield ``(node, how it leaves)`` for the nodes of ``pair`` that finish in the last view.
 
-    Among the candidates in ``pair``, the nodes that need the fewest events are chosen.
+    If several nodes can finish as ``pair`` describes, choose those that need the fewest events.
     """
     result = pair.result
     ends = [
@@ -200,9 +200,10 @@ def _go_on(
 
 
 def _largest(level: Level) -> Level:
-    """Keep only the states of ``level`` whose set of entrants is maximal and not empty.
+    """Keep only the states of ``level`` in which a maximal set of nodes enters the next view.
 
-    States are compared only if they have the same earlier decision.
+    A state is dropped if its set is empty, or if another state has a superset and the same earlier
+    decision.
     """
     kept: Level = {}
     for state in sorted(level, key=lambda state: -state.entrants.bit_count()):
