@@ -23,10 +23,10 @@ from poqi_cluster.storage.file_formats import FORMAT, check_format
 from poqi_core.version import __version__
 
 TIES = hashed(b"ties")
-"""Pseudo request name under which a batch's list of tied votes is signed.
+"""Placeholder for the hash of a request, used to sign which votes in a batch were tied.
 
-A node signs one hash per request, computed from the request's name and labels.  The list of ties is
-signed as if it were one more request.
+Nodes sign ``result_hash(request, labels)`` for each request in a batch.  They sign the list of ties
+as if it were one more request: ``result_hash(TIES, ties)``.
 """
 
 
@@ -116,9 +116,9 @@ class Certificate:
         return "" if not ties else "a tie" if len(self.labels) == 1 else f"{ties} ties"
 
     def is_about(self, request: bytes) -> bool:
-        """Return whether the labels belong to a request, without checking signatures.
+        """Return whether this certificate's labels are the answer to ``request``.
 
-        ``request`` is the hash that identifies the request.
+        ``request`` is the hash that identifies the request.  Signatures are not checked.
         """
         there = 0 <= self.place < len(self.results)
         return there and self.results[self.place] == result_hash(request, self.labels).hex()

@@ -1,4 +1,4 @@
-"""Fetch the unedited rules for ``poqi compare`` from the last commit or another one."""
+"""Fetch the protocol's rules from before the user's edits, for ``poqi compare``."""
 
 import io
 import subprocess
@@ -22,8 +22,8 @@ _PACKAGES = ("", "checker", "traces", "runner", "cluster")
 def unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
     """Provide the protocol's rules from before the user's edits, during a ``with`` block.
 
-    Rules from a commit come with all packages of that commit, since the current packages may be
-    incompatible with them.
+    If the old rules are in a commit, all packages of that commit are extracted, because the current
+    packages might not work with the old rules.
 
     Args:
         named: the commit with the old rules, or a folder ``poqi_core`` that contains them; None for

@@ -42,7 +42,10 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
         self._distances = {local: 0}
         self._layers = [[local]]
         self._targets: list[list[int]] = []
-        """At index n: the local states to explore after macro-steps of n + 1 events."""
+        """The local states in which macro-steps end; entry n is for macro-steps of n + 1 events.
+
+        States that the search can skip are omitted (:meth:`_without_dominated`).
+        """
         self._all_targets: set[int] = set()
         self._events_to_end: int | None = None
         self.beyond = not automaton.in_scope[local]
@@ -108,9 +111,10 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
     def targets(
         self, macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]", depth: int
     ) -> list[int] | None:
-        """Return the local states to explore after the macro-steps of ``depth`` + 1 events.
+        """Return the local states in which the macro-steps of ``depth`` + 1 events end.
 
-        Returns None if all macro-steps are shorter.
+        States that the search can skip are omitted (:meth:`_without_dominated`).  Returns None if
+        all macro-steps have fewer events.
         """
         while len(self._targets) <= depth:
             if not self._layers[len(self._targets)]:
@@ -276,8 +280,9 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
     ) -> Iterator[tuple[str, int]]:
         """Yield ``(property name, length of the counterexample)`` for each violated property.
 
-        ``cost`` is the number of events that lead to ``vector``.  For a property about the end of
-        runs, the length also includes the events from ``vector`` to the end.
+        ``cost`` is the number of events that lead to ``vector``.  Some properties, such as
+        termination, are violated only once a run has ended.  Their counterexamples also include the
+        invisible events from ``vector`` to the end of the run.
         """
         broken = self.processes.broken(vector)
         for name in broken.always:
@@ -308,8 +313,9 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
     def run(self, vectors: Sequence[Vector], violated: str) -> Sequence[ProcessDelivery[Event]]:
         """Return the events of a run that violates the property ``violated``.
 
-        ``vectors`` are the global states on the way.  If the property is about the end of runs, the
-        result includes the events from the last of these states to the end.
+        The run passes through the global states ``vectors``.  Some properties, such as termination,
+        are violated only once a run has ended.  For such a property, the run continues after the
+        last vector until every process is in a state where it can stay forever.
         """
         deliveries: list[ProcessDelivery[Event]] = []
         for before, after in pairwise(vectors):

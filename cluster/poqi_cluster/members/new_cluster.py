@@ -1,4 +1,4 @@
-"""Create a cluster: its folder, token, and default number of nodes and ports.
+"""Create a cluster: its folder, token, default ports and default node count.
 
 The cluster folder contains ``cluster.toml``, the client token, and a folder per node.  A node's
 folder contains its private keys, and can be moved to another machine as it is.

@@ -126,10 +126,10 @@ class SampleCache:
         self._known[key, result.end_of_sent_labels, sent] = result
 
     def find(self, key: SampleKey, labels: Sequence[int]) -> CachedSample | None:
-        """Return the cached result of an earlier sample that began in the same way, or None.
+        """Return the cached result for ``key`` and the predicted ``labels``, or None.
 
         ``labels`` contains the label that each node predicts, as an index in
-        :attr:`Renumbering.labels`.
+        :attr:`Renumbering.labels`.  Labels that are never sent need not match the cached sample's.
         """
         # Keys depend on which labels will be sent, which is not known yet.
         for end_of_sent_labels in self._ends:

@@ -129,9 +129,10 @@ def test_a_counted_delivery_can_wait_for_any_other_event_of_the_view(seed: int) 
 
 
 def assert_alike_for_ever(here: Situation, one: NodeState, other: NodeState) -> None:
-    """Check that a node behaves identically from both states under random events of the view.
+    """Check that a node reacts alike to random events in the states ``one`` and ``other``.
 
-    The states differ only in counted messages that no longer matter.
+    The two states differ only in which messages the node has counted.  All events belong to the
+    node's current view.
     """
     for _ in range(30):
         events = [here.draw().event for _ in range(12)]

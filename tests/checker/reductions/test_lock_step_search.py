@@ -119,10 +119,10 @@ def test_in_rounds_a_proposal_is_heard_before_honest_votes_can_overtake_it() -> 
 
 @pytest.mark.parametrize(("pattern", "decided"), [("AAAA", True), ("AAAB", True), ("AABB", False)])
 def test_without_faults_a_pattern_has_one_outcome(pattern: str, decided: bool) -> None:
-    """Three nodes that predict the same label are a quorum, and the sample is decided.
+    """Four nodes decide a sample if at least three of them (a quorum) predict the same label.
 
-    If two of the four nodes predict another label, they are enough to reject each primary.  After
-    four rejected primaries the sample has no label.
+    With the pattern ``AABB``, two nodes vote against each primary, which is enough to reject it.
+    After four rejected primaries the sample has no label.
     """
     question = Question(4, 1, network="rounds", predictions=parse_patterns(pattern))
     verdicts = {result.name: result.verdict for result in answer(question).results}

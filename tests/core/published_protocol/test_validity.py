@@ -42,10 +42,9 @@ def test_a_node_that_leaves_a_view_must_have_acted_on_the_proposal(
 
 
 def test_votes_that_overtake_the_proposal_break_validity() -> None:
-    """Two honest nodes get the proposal and vote against it, and their votes overtake it.
+    """Two votes against the primary reach a node before the primary's proposal does.
 
-    A third node gets these votes before the proposal.  So it rejects the primary without having
-    seen the proposal, although no node is faulty.
+    So the node rejects the primary without having seen the proposal.  All nodes are honest.
     """
     asked = Question(4, 1, predictions=parse_patterns("AABB"), properties=(VALIDITY,))
     (result,) = answer(asked).results

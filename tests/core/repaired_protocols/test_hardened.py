@@ -428,10 +428,10 @@ def test_reading_lock(value: str, reason: Reason | None) -> None:
 
 @pytest.mark.parametrize(("value", "label"), [("N", A), ("1", B)])
 def test_reading_conflict_after_on_evidence(value: str, label: Label) -> None:
-    """Nodes 1 to 3 reject the label of node 0, and then decide their own label.
+    """Nodes 1 to 3 reject the label of node 0, and the label that they predict is decided.
 
-    With ``conflict_after=N`` they do so in the next view.  With ``conflict_after=1`` the sample
-    becomes a conflict sample first.
+    With ``conflict_after=N`` their label is decided in the next view.  With ``conflict_after=1``
+    the rejection makes the sample a conflict sample, and the rules for conflicts pick their label.
     """
     facts = decided("BAAA" if value == "N" else "ABBB", conflict_after=value)
     assert [fact.label for fact in facts if isinstance(fact, Decided)] == [label]

@@ -280,9 +280,10 @@ def _schema(document: dict[str, Json]) -> int:
 
 
 def _run_without_deliveries(header: Header) -> tuple[Run, dict[str, str]]:
-    """Return ``(run, unknown settings)`` as described by ``header``.
+    """Build the run that ``header`` describes, and return ``(run, unknown)``.
 
-    The run has no events yet, because they are not in the header.
+    The run has no events yet, because they are not in the header.  ``unknown`` maps name to value
+    for each setting in the header that this version of PoQI does not recognise.
 
     Raises:
         TraceError: parts of the header contradict each other.
@@ -366,7 +367,10 @@ def _predicted_by_honest(
 
 
 def _readings(header: Header) -> tuple[Readings, dict[str, str]]:
-    """Return ``(readings, unknown)``: the header's known readings, and the rest as text by name."""
+    """Parse the readings in ``header``, and return ``(readings, unknown)``.
+
+    ``unknown`` maps name to value for each reading that this version of PoQI does not recognise.
+    """
     readings, unknown = PROFILES.get(header.profile, Readings()), dict[str, str]()
     for name, value in header.readings.items():
         try:

@@ -67,10 +67,10 @@ class _Cache(dict[int, Result]):
 
 
 Change: TypeAlias = _Cache[int]
-"""A lazily computed map ``old number -> new number`` for one component of a global state.
+"""An update to one entry of a global state, as a lazily computed map from old value to new value.
 
-Each process's component also encodes the messages in transit to it.  So a step that sends a message
-to process 1 applies a ``Change`` to the component of process 1.
+A global state is a tuple of interned numbers.  The entry of a process encodes its state and its
+inbox.  So sending a message to process 1 applies a ``Change`` to the entry of process 1.
 """
 
 
@@ -272,7 +272,10 @@ class StatesWithTransit(JudgedStateSpace[int]):
         )
 
     def _recording(self, process: int, events: tuple[Event, ...]) -> Change:
-        """Return the map from old to new history numbers when ``process`` records ``events``."""
+        """Return the map that updates the history when ``process`` records ``events``.
+
+        The map takes the interned number of the old history to that of the new history.
+        """
 
         def after(history: int) -> int:
             told = self._rules.history_after(self._histories.values[history], process, events)
