@@ -80,9 +80,10 @@ class Ignored(Enum):
 
 
 def kind_of(value: Hashable) -> str:
-    """Return the kind of a message or an event, such as ``vote`` for the tuple ``("vote", 3)``.
+    """Return the kind of a message or an event.
 
-    A string is its own kind.  For any other value, the kind is its class name.
+    Both the string ``"vote"`` and a plain tuple that begins with it, such as ``("vote", 3)``, have
+    the kind ``vote``.  Any other type of value has the name of its class as its kind.
     """
     if type(value) is tuple and value and isinstance(value[0], str):
         return value[0]

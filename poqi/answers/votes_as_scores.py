@@ -21,8 +21,9 @@ class VoteScores(NamedTuple):
     Attributes:
         vectors: one-hot rows, or uniform rows for missing votes; float64, shape (models, samples,
             classes).
-        kept: the class number behind each score of each sample, in ascending order; shape (samples,
-            classes).  None if no classes were dropped.
+        kept: for each sample, the classes that have a score, in ascending order; shape (samples,
+            classes).  If there are many classes, each sample has scores for only a few.  None if
+            every class has a score.
     """
 
     vectors: NDArray[np.float64]

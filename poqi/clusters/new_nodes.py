@@ -39,10 +39,11 @@ def only_host(cluster: ClusterDescription) -> str:
 
 
 def model_of(operator: Operator, number: int) -> str:
-    """Return the model of node ``number``, or infer it if the node has no folder here.
+    """Return the model that node ``number`` runs, or should run.
 
-    The inferred model is the one that all other nodes share.  If they run different example models,
-    it is the least used of those.
+    If the node has no folder on this machine, the model is inferred from the other nodes.  If they
+    all run the same model, return that model.  If they run different example models, return the
+    example model that the fewest nodes run.
 
     Raises:
         CommandError: the model cannot be inferred.
@@ -131,8 +132,8 @@ def next_keys(operator: Operator, number: int, own: NodeFolder) -> NewNode:
 def _new_node(operator: Operator, number: int, host: str, model: str) -> NewNode:
     """Create keys for a new node, and choose its addresses.
 
-    A node that replaces another one on the same machine keeps its addresses.  Otherwise the next
-    free ports are taken.
+    If the new node replaces an old node on the same machine, it takes over the old node's
+    addresses.  Otherwise it gets the next free ports.
     """
     cluster = operator.cluster
     addresses = [host_and_port(member.address) for member in cluster.members]

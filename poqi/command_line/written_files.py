@@ -98,7 +98,10 @@ def print_answer(text: str, file: Path | None) -> None:
 
 
 def warn_about_old_counterexample(path: Path | None) -> None:
-    """Warn that no counterexample was found, if ``path`` exists from an earlier run."""
+    """Warn that the file at ``path``, if there is one, is left over from an earlier run.
+
+    Call this function after a search that has found no counterexample to write to ``path``.
+    """
     if path is not None and path.is_file():
         print(f"no counterexample was found; {path} is from an earlier run", file=sys.stderr)
 

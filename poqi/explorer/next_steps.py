@@ -33,9 +33,9 @@ def list_of_steps(
 ) -> Iterator[str]:
     """Yield the HTML of the list of possible next steps, with a search field.
 
-    ``chosen`` contains the numbers in the page's URL, such as (3, 0, 7) for ``walk=3.0.7``.  Only
-    steps whose description contains ``search`` are listed.  ``steps`` is the length of the run so
-    far.
+    ``chosen`` contains the user's :data:`.Choices` that have led to this page, such as (3, 0, 7)
+    for a URL with ``walk=3.0.7``.  Only steps whose description contains ``search`` are listed.
+    ``steps`` is the length of the run so far.
     """
     yield (
         f'<form action="/#step-{steps}">'

@@ -1,9 +1,12 @@
 """Forward clients' inputs and lists of waiting requests to all peers.
 
 A client sends its request to one node, which forwards the inputs to its peers.  Periodically
-(:mod:`.timeouts`), the node also lists the requests that its clients still wait for.  The peers
-then drop its unlisted requests, fetch inputs that they lack, and send answers that they have.  A
-long request is held until enough peers have received it, so that it does not delay short ones.
+(:mod:`.timeouts`), the node also sends a list of the requests that its clients still wait for.  For
+each listed request, a peer sends the answer if it has one, or fetches the inputs if it lacks them.
+The peer drops all other requests that came from this node.
+
+A long request is kept out of batches until enough peers have received its inputs, so that the
+transfer does not delay short requests.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator
@@ -28,8 +31,8 @@ class InputSender:
 
     Attributes:
         unsent: short requests that clients have just sent.  They are soon passed on together.
-        relayed: names of the requests in a batch begun without the leader.  They are announced
-            because peers may lack them.
+        relayed: names of the requests in the current batch, if this node chose the batch itself
+            because the leader was late.  The node announces these requests, as peers may lack them.
         must_update: True if a client has given up, so the peers need a new list of waiting
             requests.
     """
@@ -131,8 +134,9 @@ class InputSender:
     ) -> Iterable[AnswerFrame]:
         """Handle a peer's list of waiting requests, and return the cached answers to them.
 
-        Its unlisted requests are dropped, except those being decided (``in_progress``).  Missing
-        inputs are fetched.
+        Requests that came from ``peer`` but are not on the list are dropped, unless they are being
+        decided (``in_progress``).  If this node lacks the inputs of a listed request, it asks
+        ``peer`` for them.
         """
         self._arriving[peer] = frozenset(frame.coming)
         self.drop_requests(peer, (*frame.ready, *frame.coming, *in_progress))

@@ -48,7 +48,10 @@ class SimilarSamples:
     """
 
     def __init__(self, config: Config, faulty: Sequence[int], network: SendingOrder) -> None:
-        """Create separate nodes for simulating the patterns; ``network`` must be empty."""
+        """Create an empty cache, with its own nodes on which to simulate the patterns of lies.
+
+        ``network`` must contain no messages.
+        """
         self._config, self._faulty = config, faulty
         # Reuse requires a protocol that agrees on evidence, and a deterministic delivery order.
         self.can_be_used = config.uses_evidence and network.repeats
@@ -93,8 +96,9 @@ class SimilarSamples:
         """Simulate one sample with the given leader and pattern of lies.
 
         Returns:
-            ``(message counts, heard)``, or None if the result cannot be reused.  ``heard`` maps
-            each liar to the receiver whose version of its label ends up in the evidence.
+            ``(message counts, heard)``, or None if the result cannot be reused.  ``heard`` says
+            which lie of each liar ends up in the evidence.  For example, ``{3: 2}`` means that the
+            evidence contains the label that liar 3 told node 2.
         """
         exchange, nodes = self._exchange, self._config.nodes
         exchange.start_at(leader, 0, (Fraction(1),) * nodes)

@@ -282,7 +282,8 @@ _COUNTS = {
 }
 """``(reading, word)`` -> the number that stands for this word in TLA+.
 
-For example, ``collect=quorum`` becomes 0, because the value of ``collect`` can also be a number.
+Some readings, such as ``collect``, take either a number or a word.  TLC cannot compare numbers with
+strings, so the words become numbers too.  For example, ``collect=quorum`` becomes 0.
 """
 
 

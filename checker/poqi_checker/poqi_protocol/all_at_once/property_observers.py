@@ -102,8 +102,8 @@ class RecordObserver:
 
         Args:
             seen: the record of each node, honest nodes first.  Faulty nodes are ignored.
-            stuck: True if no honest node can make progress.  Properties about the end of runs are
-                checked only if True, and all others only if False.
+            stuck: True to check the properties about the end of runs (no honest node can make
+                progress); False to check all other properties.
         """
         records = dict(zip(self._honest, seen, strict=False))
         for entry in self._properties:
