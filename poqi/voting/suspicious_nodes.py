@@ -33,10 +33,10 @@ _REPLACED = 0.6
 class's samples."""
 
 _NATURAL = 0.3
-"""Threshold above which a confusion of two classes counts as natural rather than as poisoning.
+"""Threshold for how common a mistake must be among models to count as natural, not as poisoning.
 
-For example, answering "cat" for dogs is natural if "cat" makes up more than this share of the other
-models' mistakes on dogs.
+For example, one model answers "cat" for dogs.  The mistake is natural if the remaining models also
+make it: more than 30 % of their wrong answers for dogs are "cat".
 """
 
 
@@ -45,25 +45,24 @@ _WEAK = 0.8
 the model is merely weak."""
 
 _RARE = 3
-"""Class-frequency ratio above which a confusion is not suspicious.
+"""Factor by which a class must outnumber another to excuse a model that confuses the two.
 
-Weak models favour frequent classes, so answering "cat" for dogs is ignored if cats are more than
-this many times as frequent as dogs.
+Weak models favour frequent classes.  So answering "cat" for dogs is not suspicious if there are
+more than 3 times as many cats as dogs.
 """
 
 _AS_SURELY = 0.85
-"""Threshold for poisoning: the rate of one confusion, as a fraction of the model's accuracy.
+"""Threshold for poisoning: a model makes one mistake almost as reliably as it is right elsewhere.
 
-For example, a model with 90 % accuracy on the other classes has a threshold of 0.85 * 90 % = 77 %.
-If it answers "cat" for more than 77 % of the dogs, it counts as poisoned, even if cats and dogs
-look alike.
+For example, a model has 90 % accuracy on all classes but dogs.  If it answers "cat" for more than
+0.85 * 90 % = 77 % of the dogs, it counts as poisoned, even if cats and dogs look alike.
 """
 
 _ANSWERS_FOR_ONE_MORE_MISTAKE = 200
-"""Number of answers per pseudo-count that is added to the other models' mistakes, for smoothing.
+"""Smoothing for easy classes: one extra mistake is assumed per this many answers.
 
-For example, if the other models gave 400 answers for dogs, two mistakes are added to their real
-ones.
+To judge a model that answers "cat" for dogs, we count the remaining models' mistakes on dogs.  If
+they gave 400 answers for dogs, two mistakes are added to that count.
 """
 
 

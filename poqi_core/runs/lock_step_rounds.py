@@ -178,8 +178,8 @@ class RoundRules:
     def pending(self, here: NodeInRound, losses: int) -> list[int]:
         """Return the numbers of the events that the node must still handle in this round.
 
-        ``RoundEnded``, if present, comes last.  Messages are omitted if all of them fit into
-        ``losses``, the number of messages that may still be lost.
+        ``RoundEnded``, if present, comes last.  ``losses`` is how many more messages the network
+        can lose.  If it can lose all of the node's remaining messages, they are not listed.
         """
         pending = self.effective(here, here.due)
         messages = [event for event in pending if self._is_message(event)]
@@ -294,10 +294,10 @@ class RoundRules:
         return tuple(found)
 
     def waits_for_partition(self, number: int) -> bool:
-        """Return whether a partition still blocks messages after round ``number``.
+        """Return whether a temporary partition still blocks messages after round ``number``.
 
         An idle run is not stuck while this is true: once the partition heals, resent messages
-        arrive.  Always False for a permanent partition.
+        arrive.  A permanent partition never heals, so the result for it is False.
         """
         partition = self._run.partition
         return partition is not None and partition.first is not None and number < partition.last

@@ -41,8 +41,10 @@ class VotesOnChanges:
         self._cluster, self._number = folder.cluster, folder.number
         self._core, self._answers, self._wake = core, answers, wake
         self._certificates: dict[bytes, asyncio.Future[Certificate]] = {}
-        """Hash of a proposed change -> future certificate of the decision on it, resolved once
-        enough nodes have signed."""
+        """A future for each proposed change, keyed by the hash of the change.
+
+        The future resolves to a certificate once enough nodes have signed the decision.
+        """
 
     def vote(self, name: bytes, change: bytes) -> Labels:
         """Return this node's vote on a membership change: :data:`.ACCEPTED`, or -1 to abstain."""

@@ -18,10 +18,10 @@ class KeptForOthers:
     The oldest entries are evicted at the memory limit.
 
     Attributes:
-        proofs: first input number of a decided batch -> (proof, first input number of the next
-            batch).
-        needed_from: the input number from which proofs are never evicted, as no checkpoint covers
-            them yet.
+        proofs: the proof of each decided batch, as ``start -> (proof, end)``.  The batch has the
+            inputs with numbers in ``range(start, end)``.
+        needed_from: the number of the first input that no checkpoint covers yet.  Proofs of batches
+            that start at or after this input are not evicted.
     """
 
     def __init__(self) -> None:

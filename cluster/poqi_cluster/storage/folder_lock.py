@@ -13,8 +13,10 @@ LOCK = "lock"
 """Name of the locked file, which contains the process ID of the node."""
 
 _MOMENT = 0.5
-"""Seconds for which a starting node waits for the lock, which commands hold briefly to check
-whether the node is running."""
+"""Seconds for which a starting node keeps trying to get the lock.
+
+The lock can be busy for a moment, because :func:`is_running` also takes it.
+"""
 
 
 def lock_folder(folder: Path) -> TextIO:

@@ -39,7 +39,9 @@ def possible_sample_names(outputs: ModelOutputs) -> list[list[str]]:
 
 
 def repeated_sample_names(models: Sequence[ModelOutputs]) -> tuple[str, ...]:
-    """Return the sample names of label-only models, allowing duplicates such as repeated questions.
+    """Return the sample names, even if some repeat, as when a question is asked twice.
+
+    Repeated names are allowed only if the models answer with labels, not with scores.
 
     Returns:
         The names in order.  Empty if the models give scores, or if no column has the same names in
@@ -99,8 +101,9 @@ def common_sample_names(columns: Sequence[Sequence[Sequence[str]]]) -> list[tupl
         columns: for each file, its duplicate-free columns, likeliest first.
 
     Returns:
-        The names for each file in its own order, spelled alike across files.  Empty for a file that
-        has only row numbers.
+        A tuple of sample names for each file, in the order of the file's rows.  If all files name
+        the same samples, the names are spelled as in the first file.  A file that has only row
+        numbers gets an empty tuple.
     """
     for first in columns[0]:
         found = [_spelled_as(first, others) for others in columns]

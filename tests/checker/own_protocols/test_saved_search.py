@@ -164,7 +164,11 @@ def climbers(number: int = 3, top: int = 9, most: int = 27) -> Protocol:
 def test_the_same_file_with_other_parameters_does_not_resume_a_search(
     change, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """With ``most=2``, the violation is among the saved states, which are not judged again."""
+    """A saved search is refused if the protocol's parameters have changed.
+
+    Resuming could miss a violation, because saved states are not checked again.  For example, with
+    ``most=2`` some saved states already violate the property.
+    """
     climbers().check(budget=Budget(states=300), save=tmp_path)
     if not change:
         monkeypatch.setitem(globals(), "BOUND", 3)

@@ -130,7 +130,10 @@ def decided_after_conflict(
 def test_a_conflict_ends_with_one_of_the_expected_labels_for_all_rewards(
     labels: list[int], faulty: set[int], seed: int
 ) -> None:
-    """After a conflict, the rewards can select any node's label, and a liar's can be anything."""
+    """After a conflict, any node's label can win, depending on the rewards.
+
+    A liar can claim any label, so with a liar every label is possible.
+    """
     pattern = tuple(None if node in faulty else label for node, label in enumerate(labels))
     predicted = frozenset(label for label in pattern if label is not None)
     attained = labels_after_conflict(pattern)

@@ -36,7 +36,7 @@ def test_a_core_with_a_smaller_quorum_is_noticed(
 
 
 def test_votes_of_a_single_liar_can_be_left_out() -> None:
-    """Skipping the liar's votes leaves a node with less than a tenth of its states."""
+    """If the search skips the liar's votes, a node reaches under a tenth as many states."""
     instance = Instance(Config(4, 1, LITERAL, samples=1), ((0, None, 0, 1),), views=4)
     reached = []
     for lets_votes_wait in (False, True):

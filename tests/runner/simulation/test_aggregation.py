@@ -34,7 +34,7 @@ def test_ties_go_to_the_lowest_class() -> None:
 
 
 def test_under_equivocation_each_receiver_aggregates_something_else() -> None:
-    """Two honest nodes disagree, so the faulty third node can choose the majority at each."""
+    """Two honest nodes disagree, so the faulty third node picks the winner at each receiver."""
     vectors = vectors_of([[1], [2], [0]])
     shown = vectors_of([[2], [1], [0]])[None]
     assert majority_vote(received(vectors, shown, [2], 0)).tolist() == [2]

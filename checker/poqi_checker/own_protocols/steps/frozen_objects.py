@@ -179,7 +179,10 @@ def _keep(value: Hashable, freezing: _Freezing) -> Hashable:
 
 
 def _maker(value: object) -> _Call:
-    """Return a constructor that builds the type of ``value``, a tuple or set, from an iterable."""
+    """Return a function that turns an iterable into an object of the same type as ``value``.
+
+    ``value`` is a tuple, a named tuple or a set.
+    """
     return cast("_Call", getattr(value, "_make", type(value)))
 
 

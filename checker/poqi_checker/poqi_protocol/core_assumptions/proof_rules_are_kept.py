@@ -53,9 +53,9 @@ def keeps_to_proof(config: Config) -> bool:
 
 
 def _follows(config: Config, before: NodeState, outputs: tuple[Output, ...]) -> bool:
-    """Return whether a step that settles on evidence outputs the outcome computed from it.
+    """Return whether a step's outputs match the outcome computed from the agreed evidence.
 
-    Any other step passes trivially.
+    The result is True for a step that does not agree on evidence (has no ``Settled`` output).
     """
     settled = next((output for output in outputs if isinstance(output, Settled)), None)
     if settled is None:
@@ -78,7 +78,10 @@ class _BallotSteps:
         self._signed: set[tuple[type, int, int, Evidence]] = set()
         """``(type, signer, ballot, evidence)`` of each prepare or commit received or sent."""
         self._changes: dict[tuple[int, int], set[int]] = {}
-        """``(node, ballot)`` -> ballots of the locks in that ballot change; -1 for no lock."""
+        """The locks that ``BallotChange`` messages have reported, by ``(sender, new ballot)``.
+
+        Each lock is stored as the number of its ballot; -1 stands for a message without a lock.
+        """
         self._locks: set[tuple[int, Evidence]] = set()
         self._proved: Evidence | None = None
 

@@ -141,7 +141,7 @@ def _draw(question: Question, seed: int, deadline: float | None, number: int) ->
 def _in_order(
     draw: Callable[[int], RandomRun | None], numbers: Iterator[int], workers: int
 ) -> Iterator[RandomRun | None]:
-    """Yield the result of each run in the order of ``numbers``, drawn by ``workers`` processes."""
+    """Call ``draw`` for each run number in ``workers`` processes; yield the results in order."""
     with worker_pool(workers, serve_as_worker) as pool:
         if pool is None:
             yield from map(draw, numbers)

@@ -5,15 +5,16 @@ view.  A search state therefore contains a :class:`.Situation` for each honest n
 carries into the next view.  Each level of the search is one view.
 
 Example: nodes 0 to 2 and two samples.  Node 0 is faulty, and nodes 1 and 2 predict A for both
-samples (``--predictions '?AA,?AA'``).  A quorum needs all three nodes.  The search finds
+samples (``--predictions '?AA,?AA'``).  A quorum needs all three nodes.  The search finds these
+states at the start of each view:
 
 =======  ==============================================================================
-before   states: what nodes 1 and 2 have done
+view     what nodes 1 and 2 have done so far
 =======  ==============================================================================
-view 0   both start with sample 0
-view 1   both rejected primary 0, or both decided A with it and go on with sample 1
-view 2   both decided A in view 1 after the rejection, or both have decided both samples
-view 3   both have decided both samples, one view later
+0        both start with sample 0
+1        both rejected primary 0, or both decided A in view 0 and go on with sample 1
+2        both decided A in view 1 after the rejection, or both have decided both samples
+3        both have decided both samples, one view later
 =======  ==============================================================================
 
 A property concerns at most two nodes, so the properties are checked on each pair of nodes in turn.
@@ -47,7 +48,10 @@ from poqi_core.history import EVERY_FACET, Facet, Record
 class _MergedResults(NamedTuple):
     """Several possible ends of a view, merged into one to save time.
 
-    ``options`` maps each node to the union of its ways to leave the view in these ends.
+    Attributes:
+        results: the ends that were merged.
+        options: for each node, what it can do in any of these ends: decide a label, reject the
+            primary, or stay in the view forever.
     """
 
     results: tuple[NumberedResult, ...]
@@ -110,7 +114,8 @@ class SeveralSamplesViews:
     ) -> tuple[_MergedResults, ...]:
         """Explore a view and return its possible ends.
 
-        ``entering`` gives each honest node's group in the view, or None if the node does not enter.
+        ``entering`` has an entry for each honest node: a :class:`.Group` with traits such as the
+        node's predicted label, or None if the node does not enter the view.
         """
         by_node = zip(self._instance.honest, entering, strict=True)
         groups = {node: group for node, group in by_node if group is not None}
@@ -149,7 +154,8 @@ class SeveralSamplesSearch:
     def reached(self) -> Iterator[Situations]:
         """Yield each reachable search state: what the honest nodes carry into the next view.
 
-        A state is pruned if every node can do at least as much in another state of the same level.
+        A state is skipped if another state before the same view subsumes it: there, every node can
+        do at least as much.
         """
         first = tuple(
             self._table.first(node, watched=node in self.watched) for node in self._instance.honest
@@ -207,7 +213,11 @@ class SeveralSamplesSearch:
         return tuple(reversed(stages))
 
     def _after(self, parent: _Parent) -> Iterator[Situations]:
-        """Yield the successor states, one for each combination of the nodes' ways to leave."""
+        """Yield each search state that can follow the view in ``parent``.
+
+        A node can have several options, such as deciding a label or rejecting the primary.  The
+        states cover every combination of the nodes' options.
+        """
         options = parent.merged.options
         return product(
             *(
@@ -220,7 +230,11 @@ class SeveralSamplesSearch:
 
 
 def _merged(results: Sequence[NumberedResult], nodes: Sequence[int]) -> tuple[_MergedResults, ...]:
-    """Merge ``results`` that differ only in how one of the ``nodes`` can leave the view."""
+    """Merge possible ends of a view if they differ in the options of only one node.
+
+    A node's options are what it can do at the end, such as deciding a label or rejecting the
+    primary.  ``nodes`` are the honest nodes in the view.
+    """
     # Merging along one node at a time neither adds nor loses a combination of the nodes' options.
     merged = [_MergedResults((result,), result.options) for result in results]
     for node in nodes:
