@@ -338,10 +338,11 @@ def core_test(name: str) -> str:
 
 
 def verdicts(core: Path, question: str) -> dict[str, str]:
-    """Return the results of ``poqi check`` or of a test, with the ``poqi_core`` in ``core``.
+    """Run ``poqi check`` or a test on a copy of ``poqi_core``, and return the results.
 
-    The keys are the names of the properties, or the name of the test.  ``question`` holds the
-    options for ``poqi check``, or names a test, such as ``test_file.py::test``.
+    ``core`` is the folder that contains the copy.  ``question`` holds the options for ``poqi
+    check``, or names a test, such as ``test_file.py::test``.  The keys of the result are the names
+    of the properties, or the name of the test.
     """
     if question.startswith("test_"):
         tested = run_with(core, "pytest", "-q", "-o", "pythonpath=", core_test(question))

@@ -6,8 +6,8 @@ Examples:
   poqi cluster classify lab --text "I would buy it again"
 
 FILE is a picture; an array whose first axis has the inputs (.npy); a text on each line (.txt); a
-JSON value on each line (.jsonl); or a JSON list (.json).  An answer counts only if enough nodes
-have signed it to include at least one honest node.
+JSON value on each line (.jsonl); or a JSON list (.json).  An answer is accepted only if so many
+nodes have signed it that at least one of them must be honest.
 
 Exit status: 0 done, 2 wrong options or files, 3 the nodes agree on no label, 4 no answer.
 """

@@ -1,4 +1,4 @@
-"""Thresholds: quorum size, half of the votes reject a primary, 0.51 for experts, enough evidence.
+"""Thresholds for a quorum, for rejecting a primary (half), for experts (0.51) and for evidence.
 
 - A quorum of identical messages decides: :attr:`Thresholds.quorum`.
 - Half of the votes reject a primary: :meth:`Thresholds.rejects`.

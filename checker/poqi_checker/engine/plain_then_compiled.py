@@ -1,4 +1,4 @@
-"""When the search of a user's own protocol switches from plain Python to compiled code.
+"""The switch from plain Python to compiled code in the search of a user's own protocol.
 
 Plain Python finishes most searches before the compiled functions could even be loaded.  It is also
 faster on a small frontier, as in a long chain of messages: compiled code takes as long for a
@@ -144,9 +144,10 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
     def liveness_search(
         self, occurs_finitely: Callable[[Event], bool], budget: Budget
     ) -> LivenessSearch:
-        """Return a liveness checker over the states of this search, which must be complete.
+        """Return a liveness checker for the states that this search has found.
 
-        ``occurs_finitely`` tells whether an event can happen only finitely often, like a crash.
+        Call this only after the search has explored all states.  ``occurs_finitely`` tells whether
+        an event can happen only finitely often, like a crash.
 
         Raises:
             ExhaustedError: the budget is exhausted.

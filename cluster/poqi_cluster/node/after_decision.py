@@ -53,7 +53,7 @@ def _far_from_others(node: int, decision: DecidedBatch) -> Iterator[bool]:
 
 
 def _answering(decision: DecidedBatch) -> Counter[bytes]:
-    """Return request name -> number of models that answered at least one of its inputs."""
+    """Count, for each request name, the models that answered at least one input of the request."""
     answers, begins, found = (
         [labels_of(one.label) for one in decision.evidence],
         0,
@@ -94,8 +94,9 @@ class AfterDecision:
     def count_and_sign(self, core: CoreAndJournal, decision: DecidedBatch) -> None:
         """Update the counters after a decision, sign its labels, and send them to the peers.
 
-        The peers need the signature to answer their own clients.  Requests with unlabelled inputs
-        may be decided again.
+        The peers need the signature to answer their own clients.  If models abstained and some
+        inputs of a request got no label, the request is retried, within the limits of
+        :func:`.decide_again`.
         """
         self._count(core.config, decision)
         sample, evidence, parts, labels = decision

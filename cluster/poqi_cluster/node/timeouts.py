@@ -1,8 +1,8 @@
-"""Timeouts for votes, the model, the leader and inputs, and what a node then does or asks.
+"""What a node does when votes, its model, the leader or inputs take too long.
 
 For example, a node votes without its model if the model takes too long, and asks the leader for
-inputs that have not arrived.  No timeout can lead to a wrong answer: the protocol was checked with
-timeouts at any time.
+inputs that have not arrived.  No timeout can lead to a wrong answer: when the protocol was
+checked, timers could expire at any moment.
 """
 
 import asyncio
@@ -35,10 +35,13 @@ _ASK_FOR_DECISIONS_AFTER = 0.1
 """Seconds to wait before asking peers for missed decisions, and between retries."""
 
 _ASK_FOR_PROOF_AFTER = 0.3
-"""Seconds after a decided membership change before asking peers for their missing signatures."""
+"""Seconds to wait for the peers to sign a decided membership change, before asking them to."""
 
 _LIST_EVERY = 5.0
-"""Maximum seconds between a node's announcements of the requests that its clients wait for."""
+"""Maximum seconds between two announcements to the peers.
+
+An announcement lists the requests that this node's clients are still waiting for.
+"""
 
 
 def patience(usual: float, ballot: int, model: float) -> float:

@@ -27,7 +27,10 @@ UNUSUAL_NOTATIONS = {
     r"(?<=\d)[Dd](?=[+-]\d\d)": "e",  # Fortran writes 0.1D+00 for 0.1e+00.
     r"(?<=[,;\t ])\*(?=[\d.])": "",  # WEKA writes *0.9 for the best class.
 }
-"""Pattern -> replacement, to normalize number notations that only some programs write."""
+"""Regular expressions for unusual ways to write a number, each with its replacement.
+
+For example, Fortran's ``0.1D+00`` becomes ``0.1e+00``.
+"""
 
 
 def to_number(cell: str, decimal: str = ".") -> float:

@@ -284,7 +284,10 @@ def test_rewards_stay_small_however_many_samples_are_judged() -> None:
 
 
 def test_one_vote_is_enough_for_a_label_if_the_faulty_node_is_missing() -> None:
-    """In lock-step rounds, only faulty nodes can be missing, so here all votes are honest."""
+    """In lock-step rounds, a node that is missing from the evidence must be faulty.
+
+    Here f=1 and node 0 is missing, so the three remaining votes are all honest.
+    """
     config = Config(4, 1, SYNCHRONOUS, samples=1)
     evidence = tuple(SignedPrediction(node, 0, label) for node, label in ((1, A), (2, B), (3, C)))
     facts = compute_outcome(config, 0, (Fraction(1),) * 4, 0, evidence).facts

@@ -123,9 +123,9 @@ def write_edges(
     Args:
         states: packed global states.
         words: the number of 64-bit words in a state.
-        masks: the size of a bit mask of messages, in 64-bit words.
+        masks: the number of 64-bit words in a bit mask with one bit per message.
         fields: the position of each process's local state in a state.
-        rows: a description of each local state of each process.
+        rows: a table with a row for each local state of each process; see :mod:`.array_format`.
         edges: the steps from each local state.
         edge_labels: for each of these steps, its event ID and two flags.
         slots: the hash table that :func:`fill_table` fills.
@@ -133,8 +133,8 @@ def write_edges(
         targets: output; the state to which each edge leads.
         labels: output; for each edge, its event ID and two flags.
         in_scope: output; for each state, whether it is within the bounds of the search.
-        begin: the first state.
-        end: the number after the last state.
+        begin: the number of the first state.
+        end: the number of the last state, plus one.
     """
     processes, stride, width = len(fields) // FIELD, SENT + masks, masks + 1
     unsent, after = np.empty(masks, np.uint64), np.empty(words, np.uint64)
@@ -185,14 +185,14 @@ def classify(
 ) -> int:
     """Group the states that no property can tell apart.
 
-    Returns the number of groups; :data:`NO_STATE` if ``examples`` is too short for them.
+    Returns the number of groups, or :data:`NO_STATE` if there are more than ``len(examples)``.
 
     Args:
         states: packed global states.
         words: the number of 64-bit words in a state.
-        masks: the size of a bit mask of messages, in 64-bit words.
+        masks: the number of 64-bit words in a bit mask with one bit per message.
         fields: the position of each process's local state in a state.
-        rows: a description of each local state of each process.
+        rows: a table with a row for each local state of each process; see :mod:`.array_format`.
         keys: scratch space with ``words`` entries for each entry of ``examples``.
         slots: an empty hash table, in which each slot is :data:`NO_STATE`; it must be longer than
             ``examples``.

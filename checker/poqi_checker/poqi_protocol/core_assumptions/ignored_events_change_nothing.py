@@ -1,8 +1,8 @@
 """Test that an ignored event still has no effect when it is repeated.
 
-To save time, searches do not retry an event that a node has ignored: some events never, and others
-not until the node reaches another view, sample or ballot.  This test retries them anyway, and
-checks that the node still does nothing.
+To save time, searches skip an event that a node has already ignored.  Some events are skipped
+forever, and others until the node reaches another view, sample or ballot.  This test delivers the
+skipped events anyway, and checks that the node still does nothing.
 """
 
 from collections.abc import Hashable
@@ -27,7 +27,7 @@ _EVER = 10**6
 
 @cached_on_disk
 def ignored_events_have_no_effect(config: Config) -> bool:
-    """Return whether an event that a node has ignored still has no effect when repeated."""
+    """Test on random runs whether a node that has ignored an event ignores its repeats, too."""
     return passes_on_random_walks(replace(config, proofs=0), _ignores_repeated_events)
 
 
@@ -36,7 +36,11 @@ def _ignores_repeated_events(walk: Walk, random: Random) -> bool:
     predicted = ((0,) * config.nodes,) * (config.samples or 1)
     system = PoqiSystem(Instance(config, predicted, _EVER, ballots=_EVER))
     ignored: list[tuple[Hashable, PossibleEvent]] = []
-    """``(stage, event)`` pairs: the node must ignore the event in that stage, or always if None."""
+    """The events that the node must ignore, as ``(stage, event)`` pairs.
+
+    An event must be ignored as long as the node is in that stage (see :meth:`.PoqiSystem.stage`).
+    A stage of None means that the event must be ignored forever.
+    """
 
     def has_effect(possible: PossibleEvent) -> bool:
         return isinstance(system.step(node, walk.state, possible), Outcome)

@@ -5,9 +5,8 @@ the sets and their intersections matter.  These sizes are z3 variables, so a pro
 any size.
 
 The other theorems are about an arbitrary label y and the evidence S (the signed predictions on
-which the nodes agree).  They distinguish four kinds of nodes: honest nodes that predict y, predict
-another label or abstain, and faulty nodes.  The variables count the nodes of each kind, in total
-and in S.
+which the nodes agree).  An honest node predicts y, predicts another label, or abstains.  The
+variables count these three kinds of honest nodes and the faulty nodes, both in total and in S.
 """
 
 from collections.abc import Callable, Sequence
@@ -166,10 +165,10 @@ _UNANIMOUS = (HONEST_OTHER == 0, _ALL_ANSWER, SUPPORTERS >= 1)
 _ALL_HONEST = (_ALL_ANSWER, S_FOR == HONEST_FOR, S_OTHER == HONEST_OTHER)
 """Premises: the evidence contains a label from every honest node, as in lock-step rounds."""
 _NEEDED = FAULTS + 1 - (NODES - SIZE)
-"""The number of supporters that guarantees a label an honest supporter in lock-step rounds.
+"""The number of nodes that must predict a label, so that at least one of them is honest.
 
-The threshold is f+1, minus one for each node missing from the evidence, since a missing node must
-be faulty.
+The number is f+1, minus one for each node missing from the evidence.  It applies only to lock-step
+rounds, where a missing node must be faulty.
 """
 
 

@@ -34,12 +34,15 @@ from poqi_core.runs.run import Delivery, Run
 _LAST = 1_000.0
 """Delay that makes a message arrive after all others."""
 _DRAWS = 8
-"""The number of draws allowed, on average, per effective message of a faulty node."""
-_QUIET_ROUNDS = 3
-"""The number of consecutive rounds without an event that ends a run.
+"""The number of tries that faulty nodes get, on average, to draw a message that has an effect.
 
-One is not enough: if all messages of a round are lost, that round is empty, but a timer expires in
-the next.
+For example, if they are allowed 5 such messages in a run, they get ``5 * _DRAWS`` tries in total.
+"""
+_QUIET_ROUNDS = 3
+"""The number of empty rounds in a row after which a run ends.
+
+A round is empty if no event is delivered in it.  One such round is not enough: if all messages of
+a round are lost, a timer still expires in the next round.
 """
 
 
@@ -90,7 +93,8 @@ class _Schedule(ABC):
         self.deliveries: list[Delivery] = []
         self.round = 0
         self.early: dict[int, list[Event]] = {node: [] for node in self.execution.states}
-        """Node number -> premature messages, retried when its view, sample or ballot changes."""
+        """For each node, the messages that reached it too early.  They are retried when the node
+        moves on, for example to another view, sample or ballot."""
         self._properties, predicted = question.properties, instance.predicted_by_honest
         self._asked = [entry for entry in question.properties if entry.premise(predicted)]
         self._violated: set[str] = set()
@@ -202,11 +206,11 @@ class _Schedule(ABC):
     def check_end(self) -> Delivery | None:
         """Record violations of properties about the end of runs, such as termination.
 
-        A violation counts only if no honest node can take another step.
+        A violation is recorded only if no honest node can take another step.
 
         Returns:
-            A remaining honest step, if that is all that keeps a violation from counting; otherwise
-            None.
+            A step that an honest node can still take, if ending the run now would violate a
+            property.  None if there is no such step or no violation.
         """
         suspects = [
             entry
@@ -298,7 +302,7 @@ class _LockStep(_Schedule):
 
     @property
     def _rounds(self) -> Rounds:
-        """The rounds of the run, with the messages that are due in the current one."""
+        """The round scheduler, which knows the messages that are due in the current round."""
         assert self.execution.rounds is not None
         return self.execution.rounds
 
