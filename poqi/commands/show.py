@@ -5,8 +5,8 @@ Examples:
   poqi show --html out.html out.itf.json
   poqi show --svg out.svg --png out.png out.itf.json
 
-`poqi FILE` does the same as `poqi show FILE`.  If the protocol would act differently today, a line
-says so.
+`poqi FILE` does the same as `poqi show FILE`.  You get a warning if this version of PoQI would act
+differently from the recorded nodes.
 
 Exit status: 0 shown, 2 the file is not a trace.
 """

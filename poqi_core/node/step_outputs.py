@@ -79,7 +79,7 @@ class Passed:
 class Conflicted:
     """The declaration that ``sample`` is a conflict sample: no primary's label could be decided.
 
-    ``view`` is the view of the last of these primaries.
+    ``view`` is the last view in which the nodes tried to decide the sample.
     """
 
     sample: int

@@ -1,6 +1,7 @@
 """Give up a sample on which the published protocol is stuck.
 
-Only runs over a data set do this.  The paper has no such rule.
+Nodes give up samples only when the protocol is simulated on a data set.  The paper has no such
+rule.
 """
 
 from poqi_core.messages.events import NextSample

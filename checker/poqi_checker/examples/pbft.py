@@ -205,8 +205,8 @@ class Pbft(System[Local, Action, Message, Vote]):
     def _is_safe(self, vote: Vote, changes: Collection[Message]) -> bool:
         """Return whether the view-changes allow a replica to prepare ``vote``.
 
-        Corresponds to ``KnowsSafeAt`` in the TLA+ specification.  Each faulty replica counts for
-        every vote, as it can say anything.
+        Corresponds to ``KnowsSafeAt`` in the TLA+ specification.  All faulty replicas are assumed
+        to support ``vote``, because they can send any view-change.
         """
         if vote.view == 0 or self._believes:
             return True

@@ -102,8 +102,9 @@ def check_changes(
 ) -> Findings:
     """Check ``changes`` in order, stopping at the first for which a property does not hold.
 
-    ``asked`` names the properties to check.  If it is empty, all are checked, or only ``agreement``
-    if keys are stolen (:attr:`.MembersChange.stolen`).
+    ``asked`` names the properties to check.  An empty ``asked`` selects the default: only
+    ``agreement`` for a change with stolen keys (:attr:`.MembersChange.stolen`), and all properties
+    for any other change.
 
     Returns:
         The findings for the last change that was checked.  The numbers of states and transitions

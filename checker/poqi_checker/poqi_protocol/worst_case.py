@@ -1,16 +1,17 @@
 """The worst that liars can do to a sample: a wrong label, disagreement, or no label.
 
-``poqi certify`` prints the result.  It covers everything that faulty nodes can send, and every
-order of messages in the asynchronous network.  Faulty nodes cannot do more in lock-step rounds.
+``poqi certify`` prints the result.  The analysis covers everything that faulty nodes can send, and
+every order of messages in the asynchronous network.  A lock-step network allows no further attacks.
 
-*Published protocol:* the views of the sample are explored until every primary was rejected, which
-is a conflict.  How a conflict ends depends on rewards and on the next sample.  So every label that
-a node has proposed counts as possible.
+*Published protocol:* the views of the sample are explored up to a conflict, in which every primary
+was rejected.  The label that is decided after a conflict depends on rewards and on the next sample.
+So the analysis assumes that any proposed label can then be decided.
 
 *Repaired protocol* (profile ``hardened``): all honest nodes compute the label from the same
-evidence, which is proved for N >= 3f+1 (``docs/hardened.md``).  Evidence contains signed
-predictions of at least N-f nodes.  Honest nodes sign their true predictions.  Faulty nodes sign any
-label, abstain or are absent.  The label is computed for every possible set of evidence.
+evidence.  Their agreement on the evidence is proved for N >= 3f+1 (``docs/hardened.md``).  Evidence
+contains signed predictions of at least N-f nodes.  Honest nodes sign their true predictions.
+Faulty nodes sign any label, abstain or are absent.  The analysis computes the label for every
+possible set of evidence.
 """
 
 from collections import Counter
@@ -39,7 +40,8 @@ class WorstCase:
     """The worst that faulty nodes can do to a sample.
 
     Attributes:
-        labels: the labels that an honest node can be made to decide, among the honest predictions.
+        labels: the labels that an honest node can be made to decide.  Only labels that some honest
+            node predicts are listed.
         every_label: True if an honest node can even be made to decide a label that no honest node
             predicts.
         differ: True if two honest nodes can end up with different labels, either directly or after
@@ -129,7 +131,7 @@ class PublishedProtocol:
             )
         self._config = question.config
         self._known: dict[int, tuple[ExploredViews, BlockedNodes]] = {}
-        """Number of labels -> the cached views and the search for blocked nodes."""
+        """Number of labels -> ``(cache of explored views, search for nodes stuck in a view)``."""
 
     def canonical(self, pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
         """Return the canonical representative of ``pattern``, and the old label for each new one.
@@ -193,9 +195,9 @@ class PublishedProtocol:
 def labels_after_conflict(pattern: Pattern) -> frozenset[Label]:
     """Return the labels that can be decided after a conflict, in which every primary was rejected.
 
-    The protocol then adopts one node's label.  The choice depends on rewards and on the next
-    primary, so it can be any node, including a faulty one with any label.  One extra label in the
-    result stands for all labels that no honest node predicts.
+    The protocol then adopts one node's label.  Any node can be chosen, depending on rewards and on
+    the next primary.  A faulty node can propose any label.  So if there are faulty nodes, the
+    result has one extra label, which stands for all labels that no honest node predicts.
     """
     predicted = _predicted(pattern)
     return frozenset(range(2 + max(predicted))) if None in pattern else predicted

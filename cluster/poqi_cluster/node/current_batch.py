@@ -22,7 +22,7 @@ class _BatchInProgress:
     Attributes:
         parts: the requests of the batch; empty until the node knows the batch.
         digest: the hash of the batch (:func:`.batch_digest`).
-        followed_ballot: the latest ballot whose leader's batch the node has adopted; -1 if none.
+        followed_ballot: the last ballot in which the node adopted the leader's batch; -1 if none.
         began: the time at which the node got its first batch since the last decision.
     """
 

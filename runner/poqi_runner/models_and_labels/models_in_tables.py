@@ -89,7 +89,7 @@ def read_models(
 def _doubtful_labels(
     tables: Sequence[Table], other_columns: Collection[str], options: TableOptions
 ) -> Iterator[str]:
-    """Yield a warning for words such as ``NA``, which count as no answer but can be labels."""
+    """Warn about words such as ``NA`` that are read as missing answers but might be labels."""
     for table in tables:
         answers = [
             one for one in table.columns if one.name not in other_columns and one.cells.ndim == 1
@@ -107,9 +107,9 @@ def _distinct(texts: Iterable[str]) -> tuple[str, ...]:
 
 
 def _labels_in(truth: Table | None) -> tuple[tuple[str, ...], int]:
-    """Return ``(distinct true labels, their count)`` for a table.
+    """Return ``(class names, number of classes)`` for a table of true labels.
 
-    Numeric labels, such as ``3``, are only counted: the first element is then empty.
+    If the labels are numbers, such as ``3``, the tuple of class names is empty.
     """
     columns = () if truth is None else truth.columns
     texts = [as_text(one.cells) for one in columns if one.cells.ndim == 1]
@@ -171,8 +171,11 @@ def _read_alike(
 def _is_like(table: Table, others: Sequence[Table]) -> bool:
     """Return whether a table resembles one of ``others``.
 
-    The file suffixes must match.  In addition, the two tables must be equally long or share a
-    column name, unless ``table`` has no column names.
+    Two tables resemble each other if their files have the same suffix and one of these holds:
+
+    - They have the same number of rows.
+    - They share a column name.
+    - ``table`` has no column names.
     """
     names = {one.name for one in table.columns if not is_unnamed(one.name)}
     return any(

@@ -74,9 +74,10 @@ def test_nodes_decide_the_median_and_prove_it(tmp_path):
 
 
 def test_members_change_where_answers_are_numbers(tmp_path, capsys):
-    """A membership change is voted on like an input, so here it is decided by the median.
+    """A cluster whose models return numbers can change its members.
 
-    A single liar therefore cannot decide it.
+    Nodes vote on a membership change as they do on an input.  In such a cluster the median of the
+    votes decides, so a single liar cannot determine the result.
     """
     create(tmp_path / "lab", ["127.0.0.1"] * 4, [""] * 4, 1, (), free_port(8), decimals=0)
 

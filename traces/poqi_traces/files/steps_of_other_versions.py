@@ -115,9 +115,12 @@ def _without_doubtful_outputs(steps: list[ExecutedStep]) -> list[ExecutedStep]:
 def _missing_messages(
     steps: Sequence[ExecutedStep], guessed: Collection[int]
 ) -> Iterator[tuple[int, Send]]:
-    """Yield ``(index of the probable sending step, message)`` for arrivals with no known send.
+    """Find the messages that a node receives although no earlier step's outputs contain them.
 
     ``guessed`` contains the indexes of the steps whose outputs are guessed.
+
+    Yields:
+        ``(index of the step that probably sent the message, message)``.
     """
     sent: set[tuple[int, int, Message]] = set()
     last: dict[int, int] = {}

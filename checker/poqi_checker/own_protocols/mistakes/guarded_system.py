@@ -87,14 +87,20 @@ class _GuardedListener(Generic[State, Event]):
         self._is_asked = is_asked
 
     def add(self, number: int, event: int) -> None:
-        """Add an event under ``number``, which must be greater than all numbers so far.
+        """Register an event with the user's listener.
 
-        ``event`` is an index into the constructor's ``events``.
+        Args:
+            number: the key by which :meth:`heeded` refers to the event.  Keys must increase from
+                call to call.
+            event: the index of the event in the constructor's ``events``.
         """
         self._listener.add(number, self._events[event])
 
     def heeded(self, state: int, events: range) -> Iterable[int]:
-        """Return the numbers in ``events``, except those known to have no effect in ``state``."""
+        """Filter out the events that are known to have no effect in ``state``.
+
+        Both ``events`` and the result contain the keys that were passed to :meth:`add`.
+        """
         # Filter nothing at first, so that the determinism check also covers ignored events.
         return self._listener.heeded(self._states[state], events) if self._is_asked() else events
 
@@ -130,7 +136,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
 
     @property
     def processes(self) -> Sequence[int]:
-        """The numbers of the processes; there must be at least one."""
+        """The numbers that identify the processes; a system needs at least one process."""
         processes = tuple(self._system.processes)
         if not processes:
             raise ModelError("the system has no processes")
@@ -139,7 +145,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return processes
 
     def initial(self, process: int) -> Sequence[int]:
-        """Return the numbers of the initial states of a process; there must be at least one."""
+        """Return the initial states of a process as interned numbers; at least one is needed."""
         name = self._system.name(process)
         states = collection(self._system.initial(process), lambda: f"initial({process})", "state")
         if not states:

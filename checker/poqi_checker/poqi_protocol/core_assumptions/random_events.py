@@ -1,8 +1,8 @@
 """Generate random messages and timeouts for one node, to test the protocol's code.
 
-A node with its sequence of random events is called a *random walk*.  The tests use random walks to
-look for a step that breaks an assumption.  Messages mostly arrive in protocol order, so that the
-node quickly gets to prepare, to decide, and into conflicts.
+A node with its sequence of random events is called a *random walk*.  The checker uses random walks
+to test its assumptions about the protocol's code.  Messages mostly arrive in protocol order, so
+that the node soon reaches the later stages: preparing, deciding, and declaring a conflict.
 """
 
 from abc import ABC, abstractmethod
@@ -119,9 +119,9 @@ class Walk(ABC):
     def _next_type(self, types: int, *turn: int) -> int:
         """Draw the type of the next message, as an index below ``types``.
 
-        Types are indexed in protocol order.  The result is usually the next one in that order, and
-        otherwise random.  Progress is tracked separately for each ``turn``: a view, or a sample and
-        ballot.
+        Successive calls usually cycle through 0, 1, 2, ..., which is the order of the types in the
+        protocol.  Occasionally a call returns a random type instead.  Each ``turn`` has its own
+        cycle.  ``turn`` is either a view, or a sample and a ballot.
         """
         if self._random.random() < 0.2:
             return self._random.randrange(types)
@@ -161,7 +161,10 @@ class WalkInViews(Walk):
                 yield Received(sender, message_of(kind, sender, primary, view))
 
     def elsewhere(self) -> Event:
-        """Return a message for the previous view, the next view, or this primary's next view."""
+        """Return a message for a view other than the node's current one.
+
+        The view is the previous one, the next one, or the next one that has the current primary.
+        """
         random, now = self._random, self.state.view
         view = random.choice([now + 1, now + self.config.nodes, *([now - 1] if now else [])])
         sender = random.choice(self.peers or [self.node])
@@ -230,7 +233,7 @@ class WalkInBallots(Walk):
         evidence: Evidence,
         lock: PreparedCertificate | None,
     ) -> EvidenceMessage | None:
-        """Build a message of type ``form``, or return None for a ballot change to ballot 0.
+        """Build a message of the type ``form``.
 
         The codes for ``form`` follow protocol order:
 
@@ -240,6 +243,8 @@ class WalkInBallots(Walk):
         - 3: prepare
         - 4: commit
         - 5: at random, a proof of the decision or a change to a later ballot
+
+        Returns None if ``form`` and ``ballot`` are both 0, because no node changes to ballot 0.
         """
         sample, random = self.state.sample, self._random
         match form:

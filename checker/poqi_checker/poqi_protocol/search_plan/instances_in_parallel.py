@@ -70,9 +70,11 @@ class InstanceSweep:
     ) -> None:
         """Prepare a sweep over ``instances``.
 
-        ``limits`` bounds the total time, memory and states.  ``lengths`` maps each violated
-        property to the length of a known counterexample; if it is given, the sweep looks only for
-        shortest counterexamples.
+        ``limits`` bounds the total time, memory and states.
+
+        Pass ``lengths`` to find the shortest counterexamples for properties that are already known
+        to be violated.  ``lengths`` maps each such property to the length of its known
+        counterexample.
         """
         self._question = question
         self._instances = instances
@@ -248,7 +250,11 @@ class InstanceSweep:
 
 
 def _batches(instances: tuple[Instance, ...], *, one_by_one: bool) -> Iterator[list[Instance]]:
-    """Yield three batches: the first instance, the others with its faulty nodes, and the rest.
+    """Split ``instances`` into three batches.
+
+    1. The first instance alone.
+    2. All other instances that have the same faulty nodes as the first.
+    3. The rest.
 
     With ``one_by_one``, the second batch is split into single instances.
     """
