@@ -1,7 +1,7 @@
 """The median that nodes decide if models predict numbers, and its rounding.
 
 With at least 2f+1 predictions, f liars cannot move the median out of the range of the honest
-predictions.  At least f+1 predictions lie at or below the median, so one of them is honest; the
+predictions.  At least f+1 predictions are at or below the median, so one of them is honest; the
 same holds above the median.
 """
 

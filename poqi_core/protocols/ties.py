@@ -1,4 +1,4 @@
-"""Detect ties: votes so close that a second vote could end differently."""
+"""Detect ties: votes so close that voting again could end differently."""
 
 from collections.abc import Sequence
 
@@ -7,10 +7,11 @@ from poqi_core.messages.prediction import ABSTAINS, Label
 
 
 def is_tie(config: Config, labels: Sequence[Label], decided: Label) -> bool:
-    """Return whether a second vote on the same input could decide another label, or none.
+    """Return whether voting again on the same input could decide another label, or none.
 
-    Each vote may miss up to f nodes, and not always the same ones, so the decision can change even
-    if no prediction does.  Always False if labels encode numbers (``config.decides_numbers``).
+    A decision can be made without the predictions of up to f nodes.  Next time, different nodes
+    could be missing, so the decision can change even if no prediction does.  Always False if labels
+    encode numbers (``config.decides_numbers``).
 
     ``labels`` contains the labels counted in the first vote, and ``decided`` is the winner.
     """

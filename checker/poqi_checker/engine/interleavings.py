@@ -10,7 +10,7 @@ from poqi_checker.system import Event, Message, Observer, ProcessDelivery, Seen,
 
 
 class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Shown, Seen]):
-    """The state space of an asynchronous network in which a step is one event at any process."""
+    """The state space of an asynchronous network, with one event at one process per step."""
 
     def __init__(
         self, tables: Tables[State, Event, Message, Shown], observer: Observer[Shown, Seen]
@@ -36,8 +36,8 @@ class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Sh
     def successors(self, vector: Vector, events: int) -> Successors[Vector]:
         """Return the global states after one event at any process.
 
-        Every step is a single event, so the result is empty if ``events`` is 0 (see
-        :meth:`.StateSpace.successors`).
+        ``events`` is the number of events that a step must have (:meth:`.StateSpace.successors`).
+        Here every step has exactly one event, so 0 gives no states.
         """
         if not events:
             return Successors((), more=True)

@@ -125,9 +125,10 @@ class JudgedStateSpace(StateSpace[Vector, Event], JudgedStates[Event]):
 
     @abstractmethod
     def seen(self, vector: Vector) -> Sequence[int]:
-        """Return, for each process, an ID of what the :class:`.Observer` remembers of it.
+        """Return an ID for the observation of each process in the global state ``vector``.
 
-        Processes that have shown the same to the observer have the same ID.
+        An observation is what the :class:`.Observer` remembers about a process, such as its
+        decisions.  Equal observations have the same ID.
         """
 
 

@@ -47,7 +47,7 @@ class Epochs(Struct, frozen=True):
         return self.links[epoch - self.first.epoch :] if epoch >= self.first.epoch else ()
 
     def clusters(self) -> dict[int, ClusterDescription]:
-        """Return epoch number -> cluster description, for all known epochs.
+        """Map the number of each known epoch to the cluster as it was in that epoch.
 
         Raises:
             ClusterError: the proof of a membership change is not valid.

@@ -68,7 +68,10 @@ def clusters_after(
 
 
 def state_to_sign(state: StateFrame) -> tuple[bytes, tuple[int | None, ...]]:
-    """Return ``(hash of state, ())``, to sign a state like a request without labels."""
+    """Return ``(hash of state, ())``, the form in which nodes sign a protocol state.
+
+    Nodes sign answers as ``(hash of request, labels)``.  A state uses the same form with no labels.
+    """
     return hashed(packed(state)), ()
 
 

@@ -1,8 +1,9 @@
 """Valid membership changes: their content, and how many nodes must approve them.
 
-A change contains the ``cluster.toml`` of the next epoch, and is approved once a quorum of the
-current members has signed it.  The nodes then decide it like a client's input, but without asking
-their models.  If they accept it, the next epoch begins with the next input.
+A change contains the ``cluster.toml`` of the next epoch, and takes two steps.  First, a quorum of
+the current members approves the change by signing it.  Then the running nodes vote on the change,
+as they do on a client's input, but without asking their models.  If this vote succeeds, the next
+epoch begins with the next input.
 """
 
 from collections.abc import Sequence

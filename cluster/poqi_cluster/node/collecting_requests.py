@@ -21,8 +21,8 @@ class RequestPause:
     def __init__(self, speed: SpeedOfNodes) -> None:
         self._speed, self._last = speed, 0.0
         self._lately_waiting = self._just_answered = 0
-        """Recent peak in the number of waiting requests.  ``_just_answered`` counts the requests
-        from this node's clients that the last decision answered."""
+        """Two counts of requests.  ``_lately_waiting``: the recent peak of waiting requests.
+        ``_just_answered``: how many the last decision answered for this node's own clients."""
 
     def seconds_left(self, times: int) -> float:
         """Return the seconds left in the pause; 0 or less if it is over.
@@ -33,18 +33,20 @@ class RequestPause:
         return times * min(self._speed.usual, _LONGEST_PAUSE) - since
 
     def all_have_asked(self, requests: int) -> bool:
-        """Return whether the node should now forward its clients' new ``requests`` to its peers.
+        """Return whether the node should now forward its clients' new requests to its peers.
 
-        Clients often ask again at once, so the node waits up to 25 ms for as many new requests as
-        the last decision answered.
+        ``requests`` is the number of new requests.  Clients often send their next request as soon
+        as they get an answer.  So if the last decision answered three requests of this node's
+        clients, the node waits for three new ones, but for at most 25 ms.
         """
         return requests >= self._just_answered or self.seconds_left(1) <= 0
 
     def all_are_waiting(self, requests: int) -> bool:
-        """Return whether the leader should choose a batch now, given that ``requests`` wait.
+        """Return whether the leader should choose a batch now, rather than wait for more requests.
 
-        Clients often ask again at once, so the leader waits up to 50 ms for the number of waiting
-        requests to reach its recent peak.
+        ``requests`` is the number of pending requests.  Clients often send their next request as
+        soon as they get an answer, so the leader waits up to 50 ms for ``requests`` to reach its
+        recent peak.
         """
         return requests >= self._lately_waiting or self.seconds_left(2) <= 0
 

@@ -24,7 +24,8 @@ class SpeedOfNodes:
     def absent(self, connected: Collection[int]) -> set[int]:
         """Return the disconnected or slow peers, which this node does not wait for.
 
-        The set is empty if there are more than f, since no decision is possible without them.
+        If more than f peers are disconnected or slow, return an empty set: the remaining nodes are
+        too few to decide, so this node has to wait.
         """
         absent = self._peers.difference(connected) | self.slow
         return absent if len(absent) <= self._faults else set()

@@ -1,8 +1,8 @@
 """Plain reference search of a user's own protocol, for any network and for history properties.
 
-:class:`PlainSearch` supports only the default network, which can duplicate messages.  This search
-adds message loss, delivery without duplicates, crashes without a restart, and properties of the
-events that processes record.
+:class:`PlainSearch` supports only the default network, which can duplicate messages.
+:class:`PlainNetworkSearch` extends it with message loss, delivery without duplicates, and crashes
+without a restart.  It also checks history properties: rules about the events that processes record.
 """
 
 from collections import Counter
@@ -61,9 +61,9 @@ class SharedState(NamedTuple):
     """The part of a global state that belongs to no process, such as the messages in transit.
 
     Attributes:
-        copies: the messages in transit, each once for every recipient.
-        last: for each property in :attr:`Environment.forbidden`, the last recorded value, or
-            :data:`BROKEN` once the property is violated.
+        copies: the messages in transit, with a separate copy for each recipient.
+        last: an entry for each property in :attr:`Environment.forbidden`.  The entry is the latest
+            value that any process has recorded, or :data:`BROKEN` once the property is violated.
         departs: whether some step of the run was not in :attr:`Environment.allowed`.
     """
 
@@ -107,7 +107,8 @@ class PlainNetworkSearch(PlainSearch):
     def follow(self, world: World) -> Iterator[tuple[Any, bool, World]]:
         """Yield ``(event, fair, successor)`` for every step from ``world``.
 
-        A *fair* event cannot be postponed forever while it could change the state.
+        ``fair`` is True if weak fairness applies: the event must eventually happen if it stays
+        enabled and would change the state.
         """
         *locals_, shared = world
         if self.is_full(shared):

@@ -43,8 +43,8 @@ class MessageListener:
     def __init__(self, create: Callable[[Memory], tuple[Process, Turn]], results: int) -> None:
         """Create a filter without any events; :meth:`add` adds the events of a process.
 
-        ``results`` is the number of events per message arrival: one for each possible result of a
-        method that calls ``choose``.
+        A method that calls ``choose`` has several possible results, and each result is a separate
+        event.  So the arrival of one message is represented by ``results`` events.
         """
         self._create, self._results = create, results
         self._others: list[int] = []
@@ -64,9 +64,10 @@ class MessageListener:
             self._messages.append((number, packet.sender, packet.message, changes))
 
     def heeded(self, state: ProcessState, events: range) -> Iterator[int]:
-        """Yield the numbers in ``events`` of the events that can affect the process in ``state``.
+        """Yield the number of each event that can affect the process in ``state``.
 
-        Only message arrivals are filtered; timers and other events are always included.
+        ``events`` is the range of event numbers to examine.  Only message arrivals are filtered;
+        timers and other events are always included.
         """
         first, end = (bisect_left(self._others, one) for one in (events.start, events.stop))
         yield from self._others[first:end]

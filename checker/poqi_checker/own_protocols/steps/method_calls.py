@@ -498,7 +498,10 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return counted_event_as_text(self._kinds[process], event)
 
     def handlers(self, sent: Collection[Packet]) -> Iterable[str]:
-        """Yield the names that ``poqi simulate`` counts: timers and kinds of ``sent`` messages."""
+        """Yield the names under which ``poqi simulate`` counts events.
+
+        Each timer has a name, and so does each kind of message in ``sent``.
+        """
         for process in self._processes:
             for timer in self._timers[self._kinds[process]]:
                 yield self.handler(process, ProcessEvent(timer))

@@ -1,8 +1,8 @@
 """Reverse the iteration order of sets, to detect steps that depend on it.
 
-The order of a set can differ between Python processes, so no step may depend on it.  A step may
-depend on the insertion order of a dictionary.  But tracking that order multiplies the states, so
-the checker ignores it until some step turns out to depend on it.
+A step must not depend on the order of a set, which can differ between Python processes.  A step is
+allowed to depend on the insertion order of a dictionary.  But tracking that order multiplies the
+states, so the checker tracks it only after finding a step that depends on it.
 
 To detect either dependence, the checker repeats steps with sets and dictionaries reversed.
 """

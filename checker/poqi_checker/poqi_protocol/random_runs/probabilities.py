@@ -30,7 +30,10 @@ AGAINST_PRIMARY = 0.8
 WITH_LOCK = 0.5
 """Probability that a faulty node shows a lock in a ballot change or a proposal, if it can."""
 BALLOTS_AHEAD = (0, 0, 0, 1)
-"""How many ballots a faulty node's message is ahead of its receiver; one value is drawn."""
+"""Offsets from which a faulty node picks at random to choose the ballot of a message.
+
+0 means the receiver's current ballot, and 1 the next ballot.
+"""
 UNSURE_IS_LOST = 0.5
 """Probability that a message is lost if its sender crashed while sending it."""
 
@@ -47,9 +50,12 @@ class RunProbabilities(NamedTuple):
     usual_lies: Mapping[int, Label]
     """Honest node -> the label that faulty nodes usually tell it."""
     repeats_own: bool
-    """True if the usual lie to each honest node is that node's own prediction."""
+    """True if faulty nodes usually tell each honest node the label that it predicts itself.
+
+    This label then replaces the one in ``usual_lies``.
+    """
     consistent: float
-    """Probability that a lie uses its receiver's label from ``usual_lies``, not a random one."""
+    """Probability that a faulty node sends ``usual_lies[receiver]`` rather than a random label."""
     timers: float
     """Probability that a timer expires early, while other events are still pending."""
     slowness: Mapping[int, float]

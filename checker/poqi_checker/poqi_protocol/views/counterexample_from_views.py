@@ -131,7 +131,10 @@ def _own_event(
     view: int,
     event: Sample | TimeOut | CollectionClosed,
 ) -> Event:
-    """Return a concrete copy of ``event``: ``node``'s prediction, or a timer of ``view``."""
+    """Fill in the details of a prediction or timer event, and return the new event.
+
+    A prediction gets the label that ``node`` predicts for ``sample``.  A timer gets ``view``.
+    """
     if isinstance(event, Sample):
         label = instance.predicted[sample][node]
         assert label is not None
