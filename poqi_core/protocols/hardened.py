@@ -227,7 +227,7 @@ def _propose_if_enough(node: Node) -> bool:
 
 
 def _changes(log: BallotLog) -> list[BallotChange]:
-    """Return the logged ballot changes to the current ballot, including this node's own."""
+    """Return the ``BallotChange`` messages for the current ballot, including this node's own."""
     return [change for change in log.changes if change.ballot == log.ballot]
 
 

@@ -35,7 +35,7 @@ def time_out(config: Config, state: NodeState) -> Event:
 
 
 def round_end(config: Config, state: NodeState) -> RoundEnded | None:
-    """Return the end of the lock-step round; None for protocols that do not count rounds."""
+    """Return the event that ends the lock-step round; None if the protocol counts no rounds."""
     return protocol_of(config).timers(config, state).round_end
 
 

@@ -105,8 +105,8 @@ class Finding(NamedTuple):
     Attributes:
         profile: the name of the profile.
         change: the changed reading, such as ``decide=obey``.
-        cells: for each column, the answers of the checker that change, or "the same".  A cell can
-            also begin with "not asked".
+        cells: the text in each column: how the checker's answers change, or "the same".  A cell
+            begins with "not asked" if the check was skipped, for example because it takes too long.
     """
 
     profile: str

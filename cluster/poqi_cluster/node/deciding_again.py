@@ -15,7 +15,7 @@ def decide_again(requests: RequestPool, name: bytes, inputs: int, *, answered: b
 
     Args:
         requests: the requests that the node knows.
-        name: the name of the request, of which some inputs got no label.
+        name: the name of the request to retry.  Some of its inputs got no label.
         inputs: the number of inputs that the leader has announced for the request.
         answered: True if enough models had an answer for at least one input of the request.
     """

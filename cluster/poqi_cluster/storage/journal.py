@@ -10,15 +10,15 @@ inspection.
 
 A new release may respond to the same events with different messages, so replay no longer shows what
 the node has signed.  For this case the journal also records a ballot in which the node has signed
-nothing (:class:`.UnsignedBallotEntry`), and the node continues there.
+nothing (:class:`.UnsignedBallotEntry`).  After such an upgrade, the node continues in that ballot.
 
 The first entry of a file names its format and the PoQI release (:class:`.WriterEntry`).  Each
 membership change begins a new file.  The formats are:
 
-- 1: PoQI 0.1, without a :class:`.WriterEntry`
-- 2: without the epoch
+- 1: written by PoQI 0.1, without a :class:`.WriterEntry`
+- 2: with a :class:`.WriterEntry` that does not name the epoch
 - 3: the usual format
-- 4: after an upgrade that changed the protocol; PoQI 0.2 cannot read it
+- 4: written after an upgrade that changed the protocol; PoQI 0.2 cannot read it
 """
 
 from collections.abc import Iterator, Sequence
@@ -118,7 +118,7 @@ class Journal:
     def note_writer(self, signs_from: int) -> None:
         """Record in the journal which PoQI release runs the node.
 
-        ``signs_from`` is recorded too: the number of the first input about which the node may sign.
+        ``signs_from`` is recorded too: the node signs nothing about inputs with a lower number.
 
         Raises:
             ClusterError: the disk is full or fails.

@@ -33,9 +33,10 @@ def header_of(stream: IO[bytes]) -> tuple[tuple[int, ...], bool, np.dtype[np.flo
 
 
 def objects_in(stream: IO[bytes], name: str) -> dict[str, AnyArray] | None:
-    """Read a ``.npy`` file of pickled objects as name -> array; return None for a plain array.
+    """Read the pickled objects in a ``.npy`` file into a dict of arrays, keyed by name.
 
-    NumPy uses pickle for pandas text columns, dicts, records with text, and ragged arrays.
+    Return None if the file contains a plain array, which needs no pickle.  NumPy uses pickle for
+    pandas text columns, dicts, records with text, and ragged arrays.
 
     A single array is returned under ``name``.  Dict entries and record fields keep their own names.
 

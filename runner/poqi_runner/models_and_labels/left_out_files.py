@@ -20,7 +20,7 @@ _UNREADABLE = re.compile(
     r"|sav|sas7bdat|db|sqlite|out|prn|data|msgpack|pb|tfrecord|html?)$",
     re.I,
 )
-"""Pattern for suffixes of files that may contain outputs in an unsupported format."""
+"""Pattern for the suffixes of data formats that PoQI cannot read, such as ``.h5``."""
 
 
 HAS_AGREED_LABELS = "it has agreed labels, written by --save-labels"
@@ -28,7 +28,7 @@ HAS_AGREED_LABELS = "it has agreed labels, written by --save-labels"
 
 
 def is_unreadable(path: Path) -> bool:
-    """Return whether a file may contain outputs, but in an unsupported format."""
+    """Return whether a file has the suffix of a data format that PoQI cannot read."""
     return _UNREADABLE.search(path.name) is not None
 
 
@@ -46,7 +46,7 @@ def has_agreed_labels(table: Table) -> bool:
 
 
 def reason_to_leave_out(table: Table, tables: int, *, in_folder: bool) -> str:
-    """Return why a table is not a model, or ``""`` if it can be one.
+    """Return why a table should not be read as model outputs, or ``""`` if there is no reason.
 
     ``tables`` is the total number of tables.  ``in_folder`` is True if the user named the folder
     rather than this file.
@@ -79,10 +79,10 @@ def _is_constant(table: Table) -> bool:
 
 
 def unlike_the_others(models: Sequence[ModelOutputs]) -> dict[str, str]:
-    """Find files in a folder that do not fit in with the others, and so are not models.
+    """Find the files in a folder that only look like the outputs of a model.
 
-    Such a file contains the mean of the other models, or differs in both its classes and its number
-    of rows.
+    A file is left out if its scores are the mean of the scores in all other files.  A file is also
+    left out if both its classes and its number of rows differ from those of most files.
 
     Returns:
         Model name -> reason to leave it out.

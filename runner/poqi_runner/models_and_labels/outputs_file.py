@@ -34,8 +34,8 @@ def open_shipped(plan: OutputsPlan) -> tuple[StoredOutputs, TrueLabels] | None:
     """Open shipped outputs and their true labels by a fast path that skips layout inference.
 
     Returns:
-        ``(outputs, labels)``, or None if ``plan`` has reading options, which require the general
-        path.
+        ``(outputs, labels)``, or None if ``plan`` sets an unsupported option.
+        The fast path supports only a choice of models and a limit on the number of rows.
     """
     plain = OutputsPlan(plan.paths, plan.wanted, plan.unwanted)
     if plan != plain._replace(tables=TableOptions(nrows=plan.tables.nrows)):

@@ -1,8 +1,9 @@
 """Measure the accuracy of PoQI and simpler rules; compute the weights of the weighted average.
 
 Accuracies are fractions of all samples, from 0 to 1.  A sample that a node leaves undecided counts
-as wrong.  The other rules need no protocol: every node computes a label from the outputs that it
-has received.  The weighted average weights each node by its own accuracy on the evaluated samples.
+as wrong.  The simpler rules, such as a majority vote, need no protocol: every node computes a label
+from the outputs that it has received.  In the weighted average, a node's weight is the accuracy of
+that node's network on the evaluated samples.
 """
 
 from collections import Counter
@@ -106,8 +107,8 @@ class Evaluation:
         layouts: descriptions of the tables' layouts, such as ``a column for each class``.
         other_files: the names of files in the same folder that have no data, such as ``README.md``.
         quorum: the number of matching votes needed to decide a label.
-        accuracy: the accuracies.  Without true labels, the majority vote of all networks counts as
-            true.
+        accuracy: the accuracies.  If the true labels are unknown, the majority vote of all networks
+            takes their place.
         differing: for each rule, the fraction of samples for which two honest nodes get different
             labels.
         histories_identical: True if all honest nodes decided the same labels in the same order.
@@ -117,13 +118,14 @@ class Evaluation:
             undecided unless every honest node decided the same label.
         decided_by_node: the same counts for each honest node on its own; None for a faulty node.
         agreed: the label of each sample on which all honest nodes agree.
-        signed: the label that each node has signed for each sample, or -1 if its outputs are all
-            equal; int64, shape (nodes, samples).
+        signed: the label that each node has signed for each sample, or -1 if the node's network
+            gives all classes the same score; int64, shape (nodes, samples).
         interventions: the number of samples that the simulation gave up, because a node would have
             waited forever.
         rewards: the rewards of all nodes at the end, as the first honest node counts them.
         rewards_identical: True if all honest nodes count the same rewards.
-        rewards_by_node: each honest node's final count of all rewards; None for a faulty node.
+        rewards_by_node: the rewards of all nodes at the end, as each honest node counts them; None
+            for a faulty node.
         protocol_seconds: the time spent in the protocol alone.
         seconds: the time of the whole evaluation.
         warnings: messages about files that may have been misread.

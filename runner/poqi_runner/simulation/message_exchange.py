@@ -118,7 +118,7 @@ class MessageExchange:
         return self._numbers.view + view if is_common else None
 
     def evidence(self) -> Mapping[int, Label] | None:
-        """Return node number -> label, from the evidence for the latest sample.
+        """Map each node's number to the label that it signed in the latest sample's evidence.
 
         Return None if an honest node has no evidence, or two honest nodes have different evidence.
         """
@@ -177,7 +177,7 @@ class MessageExchange:
         return result.begins_again
 
     def _clear_caches(self) -> None:
-        """Clear all caches.  No message may be in flight."""
+        """Clear all caches.  Call this only when no message is in flight."""
         self._steps.clear()
         self._sample_cache.clear()
         self._known_renumberings.clear()
@@ -231,7 +231,7 @@ class MessageExchange:
         )
 
     def _is_waiting(self, node: RunningNode) -> bool:
-        """Return whether a node waits for a sample, and has stored no messages or labels."""
+        """Return whether a node is idle between samples, with no stored messages or labels."""
         state = node.cached.state
         # A node that lags behind can have a negative view.
         return state.view >= 0 and node.cached is self._steps.waiting_state(
@@ -305,10 +305,10 @@ class MessageExchange:
                 )
 
     def _undo_first_step(self, sample: int) -> bool:
-        """Undo the nodes' first step in a new view, unless they did more; return True if undone.
+        """Roll all nodes back to the start of a new view; return True if this was possible.
 
-        After the undo, ``sample`` restarts like a new sample, so its result can come from the
-        cache.
+        A rollback is possible only if the nodes have taken just their first step in the view.
+        Afterwards ``sample`` restarts like a new sample, so the cache can supply the result.
         """
         view = self._all[0].cached.state.view
         if view < 0:  # Views are renumbered, and no sample begins in a negative one.

@@ -63,8 +63,8 @@ class UncachedState(NamedTuple):
 class Change(NamedTuple):
     """Decisions that a step makes, and the step's effect on rewards and conflict samples.
 
-    Cached states omit these parts (:class:`UncachedState`), so a cached step stores the difference
-    instead.
+    Cached states omit rewards and conflict samples (:class:`UncachedState`), so a cached step
+    stores only how they change.
     """
 
     decided: tuple[Decided, ...] = ()
@@ -141,8 +141,8 @@ class CachedStep(NamedTuple):
     """Cached state of the node after the step; None if the event has no effect."""
     sent: tuple[SentMessage, ...] = ()
     end_of_sent_labels: int = 0
-    """One past the highest index in :attr:`Renumbering.labels` that the node sends; 0 if it sends
-    no label."""
+    """The highest label that the node sends in this step, plus one; 0 if it sends no label.  Labels
+    are given as indices in :attr:`Renumbering.labels`."""
     change: Change = NO_CHANGE
     rejections: int = 0
     """Number of proposals that are rejected in this step.  If there are any, the step also depends
@@ -267,7 +267,7 @@ class StepCache:
         return len(self._states) > MOST_STATES
 
     def clear(self) -> None:
-        """Clear the cache.  No message may be in flight."""
+        """Clear the cache.  Call this only when no message is in flight."""
         # Steps are keyed by the ``id`` of an event, which Python can reuse once the cache drops the
         # event.
         self._states.clear()

@@ -94,11 +94,12 @@ class _Grid(NamedTuple):
         Args:
             keys: the dictionary-encoded columns by name.
             label: the column that names the class.
-            samples: the columns that name the sample.  An empty name stands for the row order.
+            samples: the columns that name the sample.  If ``""`` is among them, the row order also
+                tells samples apart: the second row for a class belongs to the second sample.
 
         Returns:
-            The mapping, or None if the columns do not fit.  All samples must have the same number
-            of rows, at least two, and no class twice.
+            The mapping, or None if these columns do not divide the rows into valid samples.  Valid
+            samples all have the same number of rows, at least two, and list no class twice.
         """
         classes, columns = keys[label]
         sample_keys = [keys[name] for name in samples if name]
@@ -215,5 +216,5 @@ def _are_distinct(keys: Indices) -> bool:
 
 
 def _is_same_in_sample(indices: Indices, grid: _Grid) -> bool:
-    """Return whether a column has the same text in all rows of a sample."""
+    """Return whether a column's text is constant within each sample."""
     return bool((indices == indices[grid.first][grid.sample_of_row]).all())

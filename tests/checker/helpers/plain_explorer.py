@@ -109,7 +109,10 @@ class PlainExplorer(Generic[State, Event, Message, Shown, Seen]):
                 yield ProcessDelivery(process, event), (*world[:index], after, *world[index + 1 :])
 
     def visible(self) -> dict[Visible, int]:
-        """Map each reachable memory of the observer to the length of the shortest run to it."""
+        """Map each reachable observation to the length of the shortest run that produces it.
+
+        An observation is a tuple of what the observer remembers of each process.
+        """
         least: dict[Visible, int] = {}
         for world, depth in self.depths.items():
             least.setdefault(tuple(local.seen for local in world), depth)

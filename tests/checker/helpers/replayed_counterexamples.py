@@ -9,7 +9,8 @@ from poqi_core.runs.possible_events import Execution
 def assert_replays(answered: QuestionResult) -> None:
     """Replay each counterexample with the protocol's code; its last event must cause the violation.
 
-    If the property is about the end of runs, no honest node may have a step left after the run.
+    Some properties, such as termination, are checked only when a run is stuck.  For those, assert
+    that no honest node can take another step.
     """
     for result in answered.results:
         assert (result.run is not None) == (result.verdict is Verdict.VIOLATED)

@@ -93,7 +93,7 @@ def contains(value: Any, wanted: Any) -> bool:
 
 
 def step(held: dict[str, Any], random: Random) -> None:
-    """Change a random variable in ``held``, which maps the names of variables to values.
+    """Change one variable, chosen at random; ``held`` maps the names of variables to values.
 
     The variable is bound to a new object or to another variable's object, or is mutated in place.
     """

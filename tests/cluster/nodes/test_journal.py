@@ -30,9 +30,9 @@ OUTAGE = Path(__file__).parents[2] / "released" / "d83d1e6" / "outage.zip"
 
 @pytest.fixture
 def outage(tmp_path):
-    """Return a first-release cluster that was stopped in the middle of a sample.
+    """Return the folder of a cluster that was stopped in the middle of a sample.
 
-    Its addresses are changed to free ports.
+    The first release of PoQI wrote the folder.  The nodes' addresses are changed to free ports.
     """
     zipfile.ZipFile(OUTAGE).extractall(tmp_path)
     lab = tmp_path / "lab"

@@ -1,4 +1,4 @@
-"""Tests of the ``poqi cluster`` commands that create, start and query a cluster, or verify."""
+"""Tests of the ``poqi cluster`` commands: create, start and query a cluster; verify proofs."""
 
 import fcntl
 import gzip
@@ -147,7 +147,7 @@ def test_a_text_gets_a_label_with_a_proof(
 def _request(
     lab: Path, path: str, body: bytes | None = None, token: str | None = None, packing: str = ""
 ) -> bytes:
-    """Send an HTTPS request to node 1, check its certificate, and return the answer."""
+    """Send an HTTPS request to node 1, check the node's TLS certificate, and return the answer."""
     head = {"Authorization": f"Bearer {token}", "Content-Encoding": packing or "identity"}
     address = read_cluster(lab).members[1].http
     request = urllib.request.Request(f"https://{address}{path}", body, head)

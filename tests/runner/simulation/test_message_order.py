@@ -40,8 +40,8 @@ def test_timers_turn_a_sample_without_a_quorum_into_a_conflict(network: str) -> 
     When the timers expire, the nodes reject every primary.  So sample 0 is a conflict sample, and
     every reward is halved to 1/2.
 
-    Node 0 then earns 1 with sample 1.  Now nodes 0 to 3 hold 3 of 4.5, which is more than 0.51 of
-    all reward, and their label is decided for sample 0.
+    Node 0 then earns a reward of 1 for sample 1.  The rewards of nodes 0 to 3 now add up to 3, out
+    of a total of 4.5.  Their share exceeds the threshold of 0.51, so sample 0 gets their label.
     """
     labels = [[1, 2]] * 4 + [[0, 2]] * 3
     run = simulate(labels, 2, readings=replace(PAPER, timeout="vote"), network=network)

@@ -43,7 +43,10 @@ class PendingProperties(Generic[Seen]):
     def __init__(
         self, liveness: Mapping[str, LivenessProperty[Seen]], seen: Sequence[Seen]
     ) -> None:
-        """Find the properties that are pending in an initial state, observed as ``seen``."""
+        """Find the liveness properties that a run has yet to satisfy in its initial state.
+
+        ``seen`` contains what is observed of each process in that state.
+        """
         self._liveness = liveness
         self.names = {name: None for name, one in liveness.items() if one.cause is None}
         self.see(seen)
@@ -55,13 +58,19 @@ class PendingProperties(Generic[Seen]):
         return further
 
     def after(self, seen: Sequence[Seen]) -> "PendingProperties[Seen]":
-        """Return the pending properties after a step to ``seen``, without modifying this object."""
+        """Return the properties that are pending after a step, without modifying this object.
+
+        ``seen`` contains what is observed of each process after the step.
+        """
         further = self.copied()
         further.see(seen)
         return further if further.names != self.names else self
 
     def see(self, seen: Sequence[Seen]) -> None:
-        """Update the pending properties in place after a step to the observations ``seen``."""
+        """Update the pending properties in place after a step.
+
+        ``seen`` contains what is observed of each process after the step.
+        """
         for name, (cause, effect, settles) in self._liveness.items():
             if settles or name in self.names or (cause is not None and cause(seen)):
                 self.names[name] = None

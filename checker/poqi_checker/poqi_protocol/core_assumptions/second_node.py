@@ -1,8 +1,8 @@
 """Differential test: a node and its copy must behave alike on slightly different events.
 
-The difference should be irrelevant to the protocol.  For example, the copy's messages quote other
-rewards, or contain label B wherever the node's contain A.  In the latter case, the copy must send
-and decide the same as the node, with B in place of A.
+The difference should be irrelevant to the protocol.  For example, the copy receives messages that
+quote other rewards.  Or the copy receives label B wherever the node receives label A.  Then the
+copy must send and decide the same as the node, with B in place of A.
 """
 
 from collections.abc import Callable, Sequence
