@@ -166,7 +166,7 @@ class Cluster:
         """Ask the nodes whether the members have changed, and save the changes in the folder.
 
         Returns:
-            The cluster after each change, in their order.
+            One description of the cluster for each change, oldest first; empty if nothing changed.
 
         Raises:
             ClusterError: nodes report different changes, which shows that somebody misuses the keys

@@ -24,8 +24,8 @@ _MOST_CRASHES, _MOST_CRASHES_AT_FIRST = 8, 3
 second, lower limit applies until the model has answered once."""
 
 _MOST_FAILURES = 8
-"""Number of failed single-input calls after which bisection gives up, unless the model has answered
-for some input."""
+"""Limit for a model that fails on everything: :func:`answer_in_parts` gives up if this many inputs
+have failed individually and none has succeeded."""
 
 
 def answer_in_parts(
@@ -37,8 +37,8 @@ def answer_in_parts(
     runs in the model's process.
 
     Raises:
-        Exception: the model's first exception, if no input was answered or its server is
-            unavailable.
+        Exception: the model's first exception, if the model answered for none of the inputs, or
+            the model server is unreachable or busy.
     """
     ends, labels = monotonic() + seconds, [ABSTAINS] * len(inputs)
     parts, problems, first, failed, answered = [(0, len(inputs))], list[str](), None, 0, False

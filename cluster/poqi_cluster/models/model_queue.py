@@ -29,17 +29,20 @@ _SOON = 2.0
 deciding the request without waiting for that answer."""
 
 _QUICK = 0.02
-"""Expected model latency, in seconds, above which a new request goes to the model at once.  Quicker
-requests wait to be batched with others."""
+"""Threshold for batching, in seconds.  If the model is expected to take longer for a new request,
+it starts at once.  Otherwise the request waits to be batched with others."""
 
 _LONG, _TIMES_LONGER = 1.0, 4.0
 """Thresholds for a slow model call, which must exceed both: a duration in seconds, and a multiple
 of the usual duration."""
 
 _LEAST_SECONDS, _HANDICAP = 0.0002, 4.0
-"""Minimum assumed model time per input in seconds, and the queueing penalty factor for clients with
-many inputs.  For example, if a client's waiting inputs need 1 s, small requests from other clients
-overtake them for the next 4 s."""
+"""Parameters that let small requests overtake large ones in the queue.
+
+A request is queued as if it had arrived later.  The delay is ``_HANDICAP`` times the time that the
+model needs for all waiting inputs of the same client: 1 s of work gives a delay of 4 s.  Each input
+is assumed to take at least ``_LEAST_SECONDS``.
+"""
 
 _SLOW_FOR = 600.0
 """Seconds for which a client counts as slow after its inputs took long."""
@@ -296,7 +299,8 @@ class ModelQueue:
     def _alike(self, requests: Sequence[Request]) -> list[Request]:
         """Return the first request, plus those that can share a model call with it.
 
-        They must have the same dtype and shape, and fit into an estimated second of model time.
+        Inputs in one call must have the same dtype and shape.  Requests are added only while the
+        call is expected to take at most one second.
         """
         alike: list[Request] = []
         left = min(MOST_INPUTS, _LONG * self._inputs / self._seconds)
@@ -310,10 +314,10 @@ class ModelQueue:
         return alike
 
     async def _takes_long(self, call: _Call) -> bool:
-        """Wait for a call to end and return False, or return True early if it blocks others.
+        """Wait for a model call, and return whether the second model process should take over.
 
-        A call blocks other clients if it takes much longer than usual while they wait.  True also
-        means that the second process is ready to serve them.
+        Return False when the call ends.  Return True before that if the call takes much longer than
+        usual, other clients are waiting, and the second process is ready to serve them.
         """
         patience = self._patience(call)
         while not (await asyncio.wait({call.answer}, timeout=patience))[0]:
@@ -407,7 +411,7 @@ class ModelQueue:
         self._answered()
 
     def _note_failure(self, reason: str) -> None:
-        """Count a model failure and log its reason, with backoff if failures repeat."""
+        """Count a model failure and log its reason; repeated failures are logged less often."""
         self.failures += 1
         self.last_failure = reason
         self._warning.warn("the model gave no label: %s", reason)

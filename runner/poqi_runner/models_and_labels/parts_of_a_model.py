@@ -53,12 +53,12 @@ def _size(path: Path) -> int:
 def join_tables(
     tables: Sequence[Table], outputs: Mapping[int, list[ModelOutputs]]
 ) -> list[ModelOutputs]:
-    """Return the models in the tables of one file or folder.
+    """Combine the tables of one file or folder, and return the outputs of each model.
 
-    Tables with different samples are parts of the same models, and are concatenated.  Workbook
-    sheets with the same samples are separate models.
+    If the tables are sheets of a workbook and cover the same samples, each sheet is one model.
+    Otherwise each model's rows from all tables are concatenated.
 
-    ``outputs`` maps the ``id`` of each table to its models.
+    ``outputs`` maps the ``id`` of each table to the model outputs that were read from that table.
     """
     parts = [outputs[id(table)] for table in tables]
     if len(parts) < 2:
@@ -104,10 +104,10 @@ def join_parts(parts: Sequence[ModelOutputs], names: Sequence[str] = ()) -> Mode
 
 
 def join_files(models: list[ModelOutputs], models_in: str | None) -> list[ModelOutputs]:
-    """Join the files that each contain only part of a model.
+    """Join the files that each contain only part of a model's outputs.
 
-    A part can be some of the samples, a single sample, or a single class.  Files with a whole model
-    stay as they are.
+    A part can be some of the samples, a single sample, or a single class.  A file with all outputs
+    of a model stays as it is.
 
     ``models_in`` is the user's option: ``folder`` joins all files into one model, None detects
     parts automatically, and any other value joins nothing.
@@ -167,7 +167,7 @@ def _are_parts(models: Sequence[ModelOutputs]) -> bool:
 def answer_same_samples(outputs: Sequence[ModelOutputs]) -> bool:
     """Return whether several outputs are the answers of different models to the same samples.
 
-    The test is that they agree row by row.  One model's answers to different samples agree only by
-    chance.
+    The outputs are compared row by row, and must agree significantly more often than by chance.
+    One model's answers to different samples would agree only by chance.
     """
     return agreement_of_models([one.scores for one in outputs]) > SIGNIFICANT

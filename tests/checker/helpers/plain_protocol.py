@@ -35,8 +35,8 @@ class ShortestRun(NamedTuple):
     Attributes:
         steps: the number of steps in the shortest run that violates the property; None if no run
             does.
-        leaves_bounds: whether some run leaves the bounds of the search, so that its verdict is
-            unknown.
+        leaves_bounds: whether some run leaves the bounds of the search.  The search cannot tell
+            whether such a run violates the property.
     """
 
     steps: int | None

@@ -606,7 +606,7 @@ class Late(Process):
 
 
 def test_a_process_that_reads_a_clock_gets_a_note() -> None:
-    """The checker detects that a method reads the clock by inspecting the method's code."""
+    """The checker inspects the code of a method, and finds that the method reads the clock."""
     (note,) = Protocol([Late], never={"late": lambda all: False}).check().notes
     assert re.match(r"Late.looks \(.*, line \d+\) uses time, whose results differ", note)
 

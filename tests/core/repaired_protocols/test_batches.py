@@ -83,7 +83,7 @@ def test_a_node_without_an_answer_costs_its_vote_and_nothing_else() -> None:
 
 
 def test_nodes_that_were_shown_different_inputs_decide_about_one_of_them() -> None:
-    """A client sends node 0, the leader, one input and the other nodes a second input.
+    """A client sends one input to the leader (node 0), and a different input to the other nodes.
 
     The other nodes then classify the leader's input as well, and all decide its label.
     """
@@ -108,7 +108,7 @@ def test_nodes_that_were_shown_different_inputs_decide_about_one_of_them() -> No
 
 
 def test_the_next_leader_can_choose_other_inputs() -> None:
-    """Node 0 leads first, but no other node has its input, so its ballot fails.
+    """The first ballot fails, because only its leader (node 0) has the proposed input.
 
     Node 1 leads next, and proposes the input that nodes 1 to 3 have.
     """

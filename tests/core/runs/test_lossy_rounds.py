@@ -53,7 +53,7 @@ def test_a_partition_keeps_messages_away_while_it_holds() -> None:
 
 
 def test_what_a_node_was_sending_when_it_crashed_can_reach_some() -> None:
-    """If node 0 crashes while it sends its proposal, the proposal may reach only node 1.
+    """Node 0 crashes while it sends its proposal: node 1 gets it, but nodes 2 and 3 do not.
 
     Without a crash the proposal must reach all nodes.
     """

@@ -1,4 +1,4 @@
-"""Outputs of networks with chosen labels, and the results that tests expect from them."""
+"""Network outputs made from given labels, and the results that tests expect from them."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -201,8 +201,9 @@ def specialized(fixed_words: int, fixed_masks: int) -> dict[str, object]:
             occurs: output, set to 1 for each row in ``rows`` whose local state occurs in a new
                 global state.
             out: output, the new global states.
-            to_judge: output, the states in which the caller must check properties: those about the
-                end of runs if the bit :data:`STUCK` is set, else the invariants.
+            to_judge: output, the states in which the caller must check properties.  If a state has
+                the bit :data:`STUCK`, the caller checks the properties about the end of runs.
+                Otherwise it checks the invariants.
             control: counters and settings; see :data:`TAKEN`.
             any_words: the number of 64-bit words in a global state.
             any_masks: the size of a bit mask of messages, in 64-bit words.

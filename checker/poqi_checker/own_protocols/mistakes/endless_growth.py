@@ -15,10 +15,10 @@ from poqi_checker.own_protocols.steps.names_and_values_as_text import message_as
 from poqi_checker.system import LearnedError, ModelError, Outcome
 
 _PARTS, _STEPS = 7, 100
-"""Length of the random run that detects growth: its number of parts, and the steps in the first.
+"""Length of the random run that detects growth.
 
-Part ``k`` has ``k * _STEPS`` steps.  A value that grows from each part to the next counts as
-unbounded.
+The run has ``_PARTS`` parts, and part ``k`` has ``k * _STEPS`` steps.  A value that grows from each
+part to the next counts as unbounded.
 """
 
 

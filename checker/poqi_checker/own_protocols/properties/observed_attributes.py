@@ -40,7 +40,7 @@ class FirstReadError(LearnedError):
 
 
 class AttributeTracker:
-    """A tracker of which attributes processes have, and which of them properties read.
+    """A tracker of the attributes of processes, and of which ones the user's properties read.
 
     Attributes:
         order: class -> names of its attributes, in order of first assignment.
@@ -62,7 +62,7 @@ class AttributeTracker:
         Dictionaries that differ only in key order then count as different values.
         """
         self._blank: dict[int, Process] = {}
-        """Process number -> cached object for properties, used if no attribute is observed."""
+        """Process number -> cached result of :meth:`process` when ``seen`` has no attributes."""
         self._first: dict[tuple[type[Process], str], Hashable] = {}
         self._changes: set[tuple[type[Process], str]] = set()
         """The attributes that have had more than one value, as ``(class, name)`` pairs."""
@@ -78,8 +78,8 @@ class AttributeTracker:
     ) -> Memory:
         """Freeze the attributes of a process into a hashable :data:`Memory`.
 
-        ``before`` is the memory before the step.  It is returned itself if every attribute still
-        refers to the identical frozen value.
+        ``before`` is the memory of the process before the step.  As a shortcut, the method returns
+        ``before`` if the attributes are still the very objects that ``before`` holds.
 
         Raises:
             FirstReadError: a property has already tried to read an attribute that is only now set.
