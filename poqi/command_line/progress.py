@@ -28,8 +28,10 @@ _PAUSE_IN_A_FILE = 30.0
 
 
 _FEW = 100
-"""Step count above which the estimate of the remaining time ignores the first step.  The first step
-includes start-up, which would dominate if the steps are many and short."""
+"""Maximum total number of steps for which the first step is used to estimate the remaining time.
+
+The first step includes start-up, which would distort the estimate for a task with many short steps.
+"""
 
 
 _ENOUGH_SECONDS, _ENOUGH_STEPS = 10.0, 20

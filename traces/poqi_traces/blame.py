@@ -45,8 +45,8 @@ def blame(trace: Trace) -> tuple[Accusation, ...]:
 
     The accusations convince others only if nodes sign their messages.
 
-    In a trace from a PoQI version with other rules, honest nodes may break the current rules.  If
-    honest nodes show a kind of misbehaviour there, nobody is accused of it.
+    A trace from another PoQI version can follow different rules, so that even an honest node seems
+    to misbehave.  In that case, no node is accused of that kind of misbehaviour.
     """
     executed = recorded_steps(trace)
     signed = signed_messages(trace.run, executed.steps)

@@ -70,7 +70,7 @@ def labels_from_numbers(answer: object, inputs: int, decimals: int) -> tuple[Lab
 
 
 def _warn_of_lost_digits(numbers: Numbers, steps: Numbers, decimals: int) -> None:
-    """Warn if rounding turns an answer with non-zero numbers into all zeros."""
+    """Warn if all ``numbers`` are rounded to 0, although some of them are not 0."""
     lost = numbers[(steps == 0) & (numbers != 0)]
     if len(lost) and not np.nan_to_num(steps).any():
         warnings.warn(

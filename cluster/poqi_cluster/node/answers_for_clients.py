@@ -41,7 +41,7 @@ class ClientAnswers:
     def __init__(self, folder: NodeFolder, undecided: Container[bytes]) -> None:
         """Create an empty store.
 
-        ``undecided`` contains the names of the requests that the nodes have not decided yet.
+        ``undecided`` contains the hashes of the requests that the nodes have not decided yet.
         """
         self._cluster = folder.cluster
         self._number = folder.number
@@ -49,7 +49,7 @@ class ClientAnswers:
         self._undecided = undecided
         self._clients: dict[bytes, _WaitingClients] = {}
         self._remembered: dict[bytes, tuple[AnswerFrame, float]] = {}
-        """Answer cache: request name -> (answer, expiry time)."""
+        """Answer cache: request hash -> (answer, expiry time)."""
 
     def sign(
         self,
@@ -85,9 +85,10 @@ class ClientAnswers:
 
         Args:
             answer: the answer to all requests of the batch.
-            final: the names of the requests that the nodes do not decide again.
-            is_whole: True if all models have voted.  Otherwise answers with a missing label expire
-                soon.
+            final: the hashes of the requests to cache.  Requests on which the nodes will vote again
+                must not be included.
+            is_whole: True if all models have voted.  If False, a request's cache entry expires soon
+                unless all its inputs got a label.
         """
         soon = time.monotonic() + _PROVISIONAL
         labels = dict(answer.answers)

@@ -1,4 +1,4 @@
-"""Ask the user to choose if a model's answers contradict its scores."""
+"""If a model's answers contradict its scores, ask which to use."""
 
 from collections.abc import Mapping, Sequence
 

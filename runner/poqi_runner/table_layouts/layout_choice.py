@@ -118,7 +118,10 @@ def _layouts(table: Table, shared: SharedColumns) -> Iterator[TableLayout]:
 
 
 def _with_groupings(tables: Sequence[Table], shared: SharedColumns) -> SharedColumns:
-    """Return ``shared`` with the cell kind of each column and the candidate groupings filled in."""
+    """Find the possible ways to group the columns by model; return ``shared`` with them added.
+
+    The result also says what each column contains, such as text, integers or fractions.
+    """
     columns = [one for one in tables[0].columns if one.cells.ndim == 1]
     cells_by_table = [{one.name: one.cells for one in table.columns} for table in tables]
     cell_kinds = {

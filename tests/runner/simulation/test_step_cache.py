@@ -104,8 +104,8 @@ def test_the_cache_ignores_predictions_that_are_never_sent() -> None:
 def test_a_conflict_that_went_alike_before_costs_no_step() -> None:
     """In a repetitive run, only the first samples cause cache misses.
 
-    Nodes disagree about every second sample, always in the same way.  After a while, the cache
-    itself updates the rewards and decides these samples.
+    Samples alternate: the nodes all disagree on one, and all agree on the next.  After a few
+    repetitions, even the reward updates and the decisions on conflict samples cause no misses.
     """
     period = [[0, 1, 2, 3], [0, 0, 0, 0]] * 4
     assert core_steps(period * 3) == core_steps(period * 20)

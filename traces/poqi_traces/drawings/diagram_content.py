@@ -1,4 +1,4 @@
-"""Text of a drawing for each node and step, such as the predictions on top."""
+"""Text in a sequence diagram: each node's predictions, and each step."""
 
 from collections.abc import Callable, Sequence
 

@@ -476,8 +476,11 @@ class SymmetricStore:
         self._symmetry, self._worker = symmetry, Worker()
         self._visited = Visited(Packing(()))
         self._orbits: list[list[int]] = []
-        """For each array of each level: the orbit size of its states, that is, how many symmetric
-        states each one represents."""
+        """Orbit sizes: how many symmetric states a stored state represents.
+
+        All states in the array ``_visited.levels[depth][i]`` have the orbit size
+        ``_orbits[depth][i]``.
+        """
 
     def begin(self, arrays: StepArrays, levels: Sequence[Words]) -> None:
         """Replace all stored states by ``levels``: one array of states per search depth."""

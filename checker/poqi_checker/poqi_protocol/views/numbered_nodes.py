@@ -33,7 +33,11 @@ tuple is a :class:`.Group` of interchangeable validators, such as those that pre
 """
 
 _Assigned: TypeAlias = tuple[tuple[Options, int], ...]
-"""For each node of a group: ``(its ways to leave the view, its state index)``."""
+"""One pair ``(options, state)`` for each node in a group of interchangeable nodes.
+
+``options`` says which labels the node can decide, and whether it can reject the primary.  ``state``
+is an index into :attr:`.Role.states`.
+"""
 
 
 def group_index_of(node: int, members: Members) -> int:
@@ -47,7 +51,7 @@ class Stage:
 
     Attributes:
         view_index: the position of the view in the run, from 0.
-        members: the numbers of the honest nodes in the view, by group.
+        members: the numbers of the honest nodes; interchangeable nodes share a tuple.
         node_states: node number -> its state after ``moves``, as an index into
             :attr:`.Role.states`.
         moves: the steps, in order.
@@ -64,13 +68,17 @@ class Stage:
 
 @dataclass(frozen=True)
 class NumberedResult:
-    """One possible end of a view, with node numbers assigned to its anonymous nodes.
+    """One possible end of a view, which says by node number who can decide or reject the primary.
+
+    For example, ``result`` only says that two nodes can decide.  This class adds that they are
+    nodes 1 and 3.
 
     Attributes:
         result: the same end without node numbers.
-        members: the numbers of the honest nodes in the view, by group.
+        members: the numbers of the honest nodes in the view; interchangeable nodes share a tuple.
         node_states: node number -> its final state, as an index into :attr:`.Role.states`.
-        options: node number -> its ways to leave the view.
+        options: node number -> how it can leave the view: by deciding a label or by rejecting the
+            primary.
         rejecting: bit mask of the nodes that can reject the primary; bit i stands for node i.
         deciding: pairs of a label and the bit mask of the nodes that can decide it.
     """
@@ -84,9 +92,9 @@ class NumberedResult:
     deciding: tuple[tuple[Label, int], ...]
 
     def leave(self, node: int, label: Label | None) -> Leave:
-        """Return the way for ``node`` to leave the view by deciding ``label``.
+        """Return the entry of ``options[node]`` in which the node decides ``label``.
 
-        A ``label`` of None means that the node rejects the primary.
+        If ``label`` is None, return the entry in which the node rejects the primary.
         """
         return next(
             leave for leave in self.options[node] if leave is not None and leave.label == label
@@ -102,9 +110,10 @@ class NumberedResult:
         return min((len(edge.events) for edge in exits), default=0)
 
     def stage(self, view_index: int, leaving: Iterable[tuple[int, Leave]]) -> Stage:
-        """Return this result as the view at position ``view_index`` of a run.
+        """Build a :class:`Stage` with the steps that lead to this end of the view.
 
-        ``leaving`` lists the nodes that then leave the view, each with how it leaves.
+        ``view_index`` is the position of the view in the run, from 0.  ``leaving`` lists the nodes
+        that leave the view after these steps, each with how it leaves.
         """
         moves = self.explored.moves(self.result)
         return Stage(
@@ -132,7 +141,9 @@ class OneSampleViews:
         return known
 
     def explored(self, view_index: int, entrants: int) -> tuple[ExploredView, Members]:
-        """Return the explored view at ``view_index``, and its honest nodes by group.
+        """Explore the view at position ``view_index`` of a run, or take it from the cache.
+
+        Returns ``(explored view, numbers of its honest nodes)``; see :data:`Members`.
 
         ``entrants`` is a bit mask of the nodes that enter the view.
         """
@@ -147,10 +158,13 @@ class OneSampleViews:
 def explored_view(
     explored_views: ExploredViews, instance: Instance, view_index: int, groups: Mapping[int, Group]
 ) -> tuple[ExploredView, Members]:
-    """Explore a view, or take it from the cache; return it with its honest nodes by group.
+    """Explore the view at position ``view_index`` of a run, or take it from the cache.
 
-    ``view_index`` counts from the view in which runs begin.  ``groups`` maps each honest node that
-    enters the view to its group of interchangeable nodes.
+    The first view of a run has position 0.  ``groups`` maps each honest node that enters the view
+    to its group of interchangeable nodes.
+
+    Returns:
+        ``(explored view, numbers of its honest nodes)``; see :data:`Members`.
     """
     primary = instance.config.primary(instance.start_view + view_index)
     members: dict[Group, list[int]] = {}
@@ -171,9 +185,12 @@ def explored_view(
 
 
 def numbered_results(explored: ExploredView, members: Members) -> tuple[NumberedResult, ...]:
-    """Return the possible ends of a view, for every assignment of node numbers within each group.
+    """Return the possible ends of a view, with every assignment of numbers to its nodes.
 
-    An end is omitted if another end gives every node at least the same ways to leave the view.
+    If one of two interchangeable nodes can decide, there are two ends: one for each node.
+
+    An end is omitted if another end includes all its options, for every node.  For example, "only
+    node 1 can decide A" is omitted in favour of "nodes 1 and 2 can decide A".
     """
     # To make subset tests fast, an end is encoded as a bit mask of pairs (node, way to leave).
     bits: dict[tuple[int, Leave | None], int] = {}
@@ -212,10 +229,10 @@ def numbered_results(explored: ExploredView, members: Members) -> tuple[Numbered
 def _numbered(
     explored: ExploredView, result: ViewResult, members: Members, chosen: Iterable[_Assigned]
 ) -> NumberedResult:
-    """Assign node numbers to the anonymous nodes of ``result``.
+    """Add node numbers to ``result``, which does not tell interchangeable nodes apart.
 
-    ``chosen`` is parallel to ``members``, and gives each node's ways to leave the view and its
-    state.
+    The node with the number ``members[i][j]`` gets the pair ``(options, state)`` at
+    ``chosen[i][j]``.
     """
     options: dict[int, Options] = {}
     node_states: dict[int, int] = {}
@@ -236,10 +253,12 @@ def _numbered(
 
 
 def _assignments(left: _Assigned) -> Iterator[_Assigned]:
-    """Yield the permutations of ``left``, treating entries with equal options as identical.
+    """Yield every way to distribute the ``(options, state)`` pairs in ``left`` among nodes.
+
+    Pairs with equal options count as identical, even if their states differ.
 
     Example: of two interchangeable nodes, one can decide and the other cannot.  There are two
-    permutations, since either node can be the one that decides.
+    ways, since either node can be the one that decides.
     """
     if not left:
         yield ()

@@ -21,7 +21,7 @@ If no replay violates the property, another engine checks it.
 """
 
 _QUIET = 3
-"""The number of consecutive rounds without an event that ends a replay."""
+"""The number of consecutive idle rounds after which a replay stops."""
 
 
 def in_rounds(run: Run, entry: Property) -> Run | None:
