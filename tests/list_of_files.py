@@ -34,7 +34,10 @@ def list_of_files() -> str:
 
 
 def rows(package: Path, files: list[Path]) -> Iterator[str]:
-    """Yield the rows of a package: its own files first, then each folder with its files."""
+    """Yield the rows of the README's table of the files in ``package``.
+
+    The top-level files come first, then each subfolder with its files.
+    """
     folder = package
     folders = {package, *(file.parent for file in files if file.stem == "__init__")}
     inside = [file for file in files if file.is_relative_to(package) and file.parent in folders]

@@ -39,7 +39,7 @@ class RequestPool:
         """
         self._waiting: dict[bytes, Request] = {}
         self._held: dict[bytes, Request] = {}
-        """Requests above 64 KiB, held back from decision until enough peers have received them."""
+        """Requests above 64 KiB that cannot be decided until enough peers have received them."""
         self._kept = kept or KeptForOthers()
         self._bytes = Counter[ClientId | int]()
         """Bytes of waiting requests, totalled per client (key: ``ClientId``) and per source node
@@ -108,10 +108,12 @@ class RequestPool:
         return name in self._held
 
     def arrived(self, name: bytes, peer: int, needed: int) -> bool:
-        """Record that ``peer`` has received a request; release it once ``needed`` peers have.
+        """Record that ``peer`` has received the request ``name``.
+
+        A request above 64 KiB becomes eligible for decision once ``needed`` peers have received it.
 
         Returns:
-            True if the request is long and can be decided now.
+            True if the request is above 64 KiB and can be decided now.
         """
         request = self._held.get(name)
         if request is not None:

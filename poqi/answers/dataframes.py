@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 
 class Cells(Protocol):
-    """Column or row index of a table, such as a pandas ``Series`` or ``Index``."""
+    """A table's column, such as a pandas ``Series``, or its row names, such as an ``Index``."""
 
     def __array__(self) -> NDArray[np.float64]: ...
 

@@ -47,7 +47,7 @@ def decide(config: Config, answers: NodeAnswers, independent: bool | None) -> De
         config: the parameters of a protocol in which nodes agree on signed answers.
         answers: the answers of all models.
         independent: True to start each sample with the initial rewards; False to carry rewards over
-            from sample to sample.  None means True for masks only.
+            from sample to sample.  None means True for masks, and False for other answers.
     """
     if independent is None:
         independent = answers.labels.ndim > 2 and not answers.labels_of_sets

@@ -110,7 +110,11 @@ def compute_outcome(
 def _decide_median(
     config: Config, view: int, sample: int, labels: Sequence[Label]
 ) -> Decided | Undecided:
-    """Decide the median of the numbers in ``labels``, or nothing if it has too little support."""
+    """Decide the median of the numbers in ``labels``.
+
+    The sample stays undecided unless ``config.support`` or more numbers lie on each side of the
+    median.  A number that equals the median counts on both sides.
+    """
     median = median_label(labels, config.support(len(labels)))
     if median is None:
         return Undecided(sample, agreed=True)
@@ -150,7 +154,10 @@ class _Poll(dict[int, type[Fact]]):
 
     @cached_property
     def supported(self) -> dict[Label, list[int]]:
-        """Label -> the nodes that predict it, for labels with enough support, in label order."""
+        """Label -> the nodes that predict it, sorted by label.
+
+        Labels that fewer than ``Config.support`` nodes predict are omitted.
+        """
         return {
             label: [node for node, other in self.labels.items() if other == label]
             for label in sorted(set(self.labels.values()))

@@ -25,7 +25,7 @@ ENGINES = ("full", "reduced", "fast")
 """
 
 _FIRST_TRY = 0.05
-"""Seconds for which the ``reduced`` engine runs before the main search starts."""
+"""Seconds for which the ``reduced`` engine runs before ``full`` or ``fast`` starts."""
 _SECOND_TRY, _LATER_TRIES = 0.6, 4
 """Schedule of the ``reduced`` engine: seconds until its second try, and the backoff factor.
 
@@ -34,9 +34,10 @@ The tries start after about 0.6, 2.4, 9.6, ... seconds.
 _SHARE = 0.15
 """Time limit of each retry of the ``reduced`` engine, as a fraction of the search time so far."""
 _FEW = 20_000
-"""Threshold below which a limit on the number of states counts as low.
+"""State limit below which an unfinished search is repeated with the ``reduced`` engine.
 
-If the main search hits a low limit, the ``reduced`` engine takes over, as it needs fewer states.
+If ``full`` or ``fast`` stops at such a low limit, ``reduced`` may still finish, because it needs
+fewer states.
 """
 
 Found = TypeVar("Found")
@@ -105,7 +106,10 @@ class ReducedSearch(Generic[Found]):
     """
 
     def __init__(self, explore: Callable[[Budget], Found], main: Budget) -> None:
-        """Prepare the search; ``main`` holds the limits and progress of the other engine."""
+        """Prepare a search with the ``reduced`` engine.
+
+        ``main`` holds the limits and progress of the main search, by ``full`` or ``fast``.
+        """
         self._explore, self._main, self._budget = explore, main, replace(main)
         self.answer: tuple[Found, Budget] | None = None
         self._began, self._due = time.thread_time(), _SECOND_TRY
@@ -115,7 +119,8 @@ class ReducedSearch(Generic[Found]):
 
         Args:
             seconds: the normal time limit.
-            if_ahead: the time limit in seconds while this search is deeper than the main search.
+            if_ahead: the time limit in seconds that applies instead while ``reduced`` is at a
+                greater depth than the competing engine, ``full`` or ``fast``.
         """
         start, part, main = time.thread_time(), replace(self._budget), self._main
         part.is_settled = lambda: (

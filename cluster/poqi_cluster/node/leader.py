@@ -42,7 +42,8 @@ class Leadership:
     def absent(self) -> set[int]:
         """Return the disconnected or slow peers, which this node does not wait for.
 
-        The set is empty if there are more than f, since no decision is possible without them.
+        If more than f peers are disconnected or slow, return an empty set: the remaining nodes are
+        too few to decide, so this node has to wait.
         """
         return self._speed.absent(self._connected())
 
@@ -95,7 +96,7 @@ class Leadership:
     def leave_ballot(self) -> bool:
         """Move to the next ballot after a timeout.
 
-        Returns False, and stays in the current ballot, if too few nodes have entered it.
+        If too few nodes have entered the current ballot so far, stay in it and return False.
         """
         # A node that left a ballot before the others entered it would stay ahead of them forever.
         if not has_begun(self._core.config, self._core.state.ballots):

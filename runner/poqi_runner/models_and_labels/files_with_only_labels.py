@@ -25,8 +25,8 @@ def explain_files_with_only_labels(
     recorded in ``files``.
 
     Raises:
-        DataError: a file seems to contain the labels of another model, which cannot vote with the
-            others without class scores.
+        DataError: a label-only table seems to come from an additional model.  That model would need
+            class scores to take part in the vote.
     """
     answers = [best_classes(some_rows(one.values)) for models in outputs.values() for one in models]
     series = {_series(path) for path in files.paths if path not in [one.path for one in tables]}

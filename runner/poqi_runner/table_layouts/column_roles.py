@@ -156,11 +156,11 @@ def has_answers(name: str) -> bool:
 
 
 def true_columns(names: Sequence[str]) -> list[str]:
-    """Return the columns whose names suggest true answers.
+    """Return the columns that seem to contain the true answers, judging by their names.
 
-    A column called ``answer`` counts only if no other column has a clearer name, such as
-    ``solution``.  If all columns qualify, the result is empty, because at least one column must be
-    a model.
+    Clear names, such as ``solution``, are preferred.  Ambiguous names, such as ``answer``, are the
+    fallback.  If every column matches, the result is empty, because at least one column must
+    contain a model's answers.
     """
     for role, words in (
         (ColumnRole.TRUTH, _TRUE_ANSWERS),
@@ -180,7 +180,10 @@ def marks_right_answers(name: str) -> bool:
 
 
 def is_name(name: str) -> bool:
-    """Return whether a column is an unnamed index or called ``name``, and so may contain names."""
+    """Return whether a column's header is "name" or "full name", or marks an unnamed index.
+
+    Such a column may contain the names of samples or models.
+    """
     return re.fullmatch(f"{_UNNAMED}|(full )?name", words_of(name)) is not None
 
 

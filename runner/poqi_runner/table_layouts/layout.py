@@ -38,9 +38,9 @@ class ModelOutputs:
 
     Attributes:
         name: the name of the model; empty if the file has only one.
-        values: the class scores; shape (samples, classes).  A single column contains the score of
-            the second of two classes.  With ``labels_only``, it instead contains each label's index
-            in ``classes``, or -1 for no answer.
+        values: the class scores; shape (samples, classes).  A binary classifier can have just one
+            column, with the score of the second class.  With ``labels_only``, there is one column,
+            with the index of each predicted label in ``classes``, or -1 for no answer.
         classes: the class names; empty if the file has none.
         other_columns: the other columns of the table by name, with a cell for each sample.
         complete: False if only the top-k classes of each sample have scores.

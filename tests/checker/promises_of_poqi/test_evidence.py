@@ -73,8 +73,9 @@ def compare_with_the_whole_search(question: Question, monkeypatch: pytest.Monkey
 def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Checking agreement on evidence first, then the labels, gives the verdicts of a full search.
+    """A check in two stages gives the same verdicts as a full search.
 
+    The first stage checks that nodes agree on evidence, and the second checks the resulting labels.
     The protocol lacks one or two of its parts, such as locks, so some properties are violated.
     """
     random = Random(0)

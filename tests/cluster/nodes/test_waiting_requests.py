@@ -122,7 +122,7 @@ def test_a_node_that_was_away_for_long_is_told_everything(tmp_path):
 
 
 def test_a_peer_that_is_silent_counts_as_away_until_it_is_heard_again(tmp_path, monkeypatch):
-    """Node 0 detects that node 3 is silent, which would take TCP minutes."""
+    """Node 0 soon detects that node 3 is silent.  TCP alone would need minutes to notice."""
     monkeypatch.setattr(connecting, "_CHECK_EVERY", 0.2)
     monkeypatch.setattr(transfer, "_HEARTBEAT_EVERY", 0.05)
     receive, frozen = Incoming.data_received, {3}

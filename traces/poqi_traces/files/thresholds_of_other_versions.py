@@ -60,7 +60,10 @@ class FormerConfig(Config):
 
 
 def with_its_quorum(trace: Trace) -> Trace:
-    """Return ``trace`` with the quorum size inferred from its commits; unchanged if it has none."""
+    """Return ``trace`` with the quorum size inferred from its commits.
+
+    A trace without commits is returned unchanged.
+    """
     counted, config = min(_quorums(trace), default=None), trace.run.config
     if counted in (None, config.quorum):
         return trace

@@ -76,12 +76,18 @@ _READINGS = {
     "agree_on": ("label", "there are no views to compose"),
     "stop_after_decision": ("yes", "a node stays in the view in which it has decided"),
 }
-"""Reading name -> (value that the ``composed`` engine requires, problem with other values)."""
+"""The readings that the ``composed`` engine requires.
+
+Reading name -> (required value, text for the error message if the reading has another value).
+"""
 
 _READINGS_OF_SEVERAL = {
     "reward_when": ("decided", "rewards change before a node leaves a view"),
 }
-"""Reading name -> (required value, problem with other values), if there are several samples."""
+"""Further readings that the ``composed`` engine requires if a question has several samples.
+
+The entries have the same form as in ``_READINGS``.
+"""
 
 
 def _conditions_on_readings(

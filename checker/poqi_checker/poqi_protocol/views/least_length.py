@@ -119,7 +119,7 @@ def _violating(instance: Instance, entry: Property) -> Iterator[tuple[int, int]]
 
 
 def _first_view(instance: Instance) -> Participants:
-    """Return the nodes of the first view, counted by group."""
+    """Return the participants of the first view, as counts of interchangeable nodes."""
     everybody = sum(1 << node for node in instance.honest)
     explored, _ = OneSampleViews(engine_for(instance).explored_views, instance).explored(
         0, everybody
