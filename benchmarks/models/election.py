@@ -1,4 +1,4 @@
-"""An election with 8 voters and 2 candidates, who ask all voters for their votes."""
+"""An election with 8 voters and 2 candidates.  Each candidate asks every voter for a vote."""
 
 from poqi import Process, Protocol, timer
 

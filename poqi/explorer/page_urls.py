@@ -1,4 +1,4 @@
-"""URLs of ``poqi explore``, which encode the run, and their maximum number of steps.
+"""URLs that encode a run in ``poqi explore``, and the limit on a run's length.
 
 For example, ``/?walk=3.0.7`` means the first 3 steps of the trace file, then entry 0 in the list of
 next steps, and then entry 7 in the following list.  So the server is stateless, and the browser's

@@ -35,8 +35,8 @@ class Simulation:
     Attributes:
         predictions: the label of each node's own network, or -1 if all its outputs are equal;
             int64, shape (nodes, samples).
-        signed: the label that honest nodes count for each node, even if it is a lie; int64,
-            shape (nodes, samples).
+        signed: the label that honest nodes accept as each node's prediction, even if it is a lie;
+            int64, shape (nodes, samples).
     """
 
     def __init__(
@@ -153,7 +153,7 @@ class Simulation:
         return self._similar_samples.can_be_used and self._exchange.common_view() is not None
 
     def _are_all_known(self) -> bool:
-        """Return whether one simulated sample per leader stands for all samples.
+        """Return whether it is enough to simulate one sample per leader, and skip all the rest.
 
         If so, also add the message counts of all samples to ``_sent``.  Call this only if no node
         lies.

@@ -66,7 +66,8 @@ def groupings(
         fractional: the columns among ``names`` that contain non-integers.
         rows: a subset of the rows of all tables; shape (rows, columns).
         labels: the number of distinct true labels; 0 if unknown.
-        is_alone: True if there is a single table, so that its columns can be models.
+        is_alone: True if there is only one table, and it has no column of model names.  Each
+            numeric column can then be a separate model.
     """
     groups = _with_common_sums(names, rows)
     if fractional:  # Next to fractional columns, all-integer groups are not outputs.
@@ -117,7 +118,8 @@ def _facts_if_opposite(rows: Rows) -> frozenset[str]:
     """Test whether columns are anticorrelated like classes: if one is high, the others are low.
 
     Returns:
-        This fact as a one-element set for ``Grouping.facts``, or an empty set.
+        Entries for ``Grouping.facts``: ``one column is high where the others are low`` if the
+        columns are anticorrelated, and no entry if they are not.
     """
     # The classes of one model compete with each other, whereas separate models agree.
     against = agreements(np.split(rows, rows.shape[1], axis=1)) if len(rows) >= _MANY_ROWS else [0]
@@ -241,10 +243,11 @@ def _odd_columns(names: Names, rows: Rows) -> NDArray[np.bool_]:
 def _facts_if_computed(names: Names, rows: Rows, odd: NDArray[np.bool_]) -> frozenset[str]:
     """Find columns that are derived from the class scores, such as an entropy.
 
-    ``odd`` is True for each column that is probably not a class.
+    ``odd`` is a mask of the columns to test.  The remaining columns are taken as the class scores.
 
     Returns:
-        A fact such as ``loss is computed from the classes`` for each such column.
+        One entry for ``Grouping.facts`` per derived column, such as
+        ``loss is computed from the classes``.
     """
     best = np.sort(rows[:, ~odd], axis=1)[:, ::-1]
     powers = np.exp(best - best[:, :1])

@@ -30,17 +30,23 @@ from poqi_runner.table_layouts.voters import (
 )
 
 _MOST_MODELS = 100
-"""Maximum number of models in a table.  If both the columns and the distinct labels exceed it, the
-columns count as measurements, such as pixels.  It also limits the detection of one model per
-row."""
+"""Maximum plausible number of models in a table.
+
+A table with more than this many columns and more than this many distinct labels is assumed to hold
+measurements, such as pixels.
+"""
 
 _MANY = 20
-"""Number of rows above which a column of mostly distinct texts counts as sample names rather than
-labels."""
+"""Row threshold for telling sample names from labels.
+
+In a table with more rows than this, a column of mostly distinct texts is read as sample names.
+"""
 
 ONLY_LABELS = "labels without numbers"
-"""Layout description, shown to the user, for tables of labels without scores.  Such tables count as
-outputs only if no other file contains scores."""
+"""The description that the user sees for a table that has labels but no scores.
+
+Such a table is read as the models' outputs only if no other file contains scores.
+"""
 
 
 def can_be_answers(name: str, shared: SharedColumns) -> bool:
@@ -249,6 +255,7 @@ def _in_columns_or_rows(
     ):
         return
     turned = np.stack([one.scores for one in models], axis=1)
+    # Agreement between rows suggests one model per row, unless there are too many rows for that.
     is_likely = len(turned) < _MOST_MODELS and agreement_of_models([*turned]) > SIGNIFICANT
     if not facts and (len(turned) < len(models) or is_likely):
         yield _with_rows_of_models(names, other_columns, shared, facts, hints)

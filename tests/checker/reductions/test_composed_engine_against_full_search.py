@@ -250,10 +250,10 @@ def test_the_search_goes_as_the_example_in_several_samples_says() -> None:
 def test_all_that_two_nodes_can_do_is_found_without_records_of_the_others(
     nodes: int, samples: int, seeds: Sequence[int]
 ) -> None:
-    """The engine finds all behaviours of two watched nodes, even without the others' records.
+    """The engine finds all behaviours of two nodes, even if it tracks only these two in full.
 
-    A full search would take too long here, so the reference is the same engine with all nodes
-    watched.
+    A full search would take too long here.  The reference is therefore the same engine, set to
+    track every honest node in full.
     """
     for seed in seeds:
         random = Random(seed)

@@ -45,7 +45,7 @@ class TransitAndHistoryRules:
 
     @property
     def names(self) -> Sequence[str]:
-        """The names of the protocol's ``history`` properties, followed by that of ``refines``."""
+        """The names of the ``history`` properties, and then of the ``refines`` property, if any."""
         refinement = self.refinement
         refined = [] if refinement is None else [refinement.abstraction.name]
         return [*self.histories.rules, *refined]

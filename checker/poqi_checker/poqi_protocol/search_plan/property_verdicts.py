@@ -115,8 +115,8 @@ class InstanceResult:
         explored: the names of the properties that needed a search over the states of all nodes
             (:mod:`.all_nodes_engine`).
         exhausted: the limit that ended a search early; None if all searches finished.
-        covered: if a search ended early, the length below which all runs were checked; otherwise 0,
-            which is meaningless.
+        covered: if a search ended early, all runs shorter than this length were checked.  If all
+            searches finished, the value is 0 and should be ignored.
     """
 
     instance: Instance

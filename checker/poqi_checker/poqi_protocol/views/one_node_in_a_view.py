@@ -342,8 +342,9 @@ class _Tabulation:
     ) -> Iterator[tuple[ViewEvent, _Counted, _Reaction | None]]:
         """Deliver one more message with ``content``, from a validator or from the primary.
 
-        Yield ``(event, new counts, reaction)`` for each kind of sender that is still available.
-        The reaction is None if the node's state is unchanged.
+        Yield ``(event, new counts, reaction)`` up to twice: for the next validator whose message
+        has not arrived yet, and for the primary if its message has not arrived yet.  The reaction
+        is None if the node's state is unchanged.
         """
         ways = []
         if counted.others < len(self._others):
@@ -439,10 +440,10 @@ def _simulations(
 
 
 def _covers(one: Leave | None, other: Leave | None, *, remembers_proposal: bool) -> bool:
-    """Return whether leaving a view by ``one`` allows everything that leaving by ``other`` does.
+    """Return whether a node can do at least as much after ``one`` as after ``other``.
 
-    None stands for staying in the view.  If the node must remember the proposed label
-    (``remembers_proposal``), only equal values cover each other.
+    Each of the two says how the node leaves the view; None means that the node stays.  If the node
+    must remember the proposed label (``remembers_proposal``), the result is ``one == other``.
     """
     if remembers_proposal or one is None or other is None:
         return one == other
