@@ -20,8 +20,8 @@ ALMOST_ONE = 0.01
 """Tolerance for testing whether the probabilities of a sample sum to 1."""
 
 _NEARLY_ALL = 0.9
-"""Scores count as probabilities if more than this fraction of the samples sum to 1, so a few
-corrupt samples are tolerated."""
+"""Threshold for recognizing probabilities: the scores must sum to 1 in more than this fraction of
+the samples.  The threshold is below 1 to tolerate a few corrupt samples."""
 
 
 def in_order_of_axes(array: LabelledArray, like: LabelledArray | None = None) -> LabelledArray:

@@ -22,8 +22,8 @@ KINDS = ("votes", "probabilities", "logits")
 
 
 _FEW = 100
-"""Number of leading rows to test first, such as for non-integer values.  These rows usually settle
-the test, which saves a scan of the whole array."""
+"""Number of leading rows that are checked before the whole array is scanned.  For example, a 0.3
+in these rows already shows that the array is not all integers, which saves the scan."""
 
 
 _FEWEST_COUNTED = 12

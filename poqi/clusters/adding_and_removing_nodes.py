@@ -82,12 +82,12 @@ def remove(folder: Path, name: str, faults: int | None, *, is_sure: bool) -> Rem
         folder: the folder of the cluster.
         name: the number of the node, or the name of its folder.
         faults: the number of lying nodes to tolerate; None for as many as possible.
-        is_sure: True to skip the check for a number that renumbering has made ambiguous
-            (``--yes``).
+        is_sure: True to accept an ambiguous node number (``--yes``).  Each removal renumbers the
+            later nodes, so ``2`` could mean the current node 2 or a former one.
 
     Raises:
         LeftError: the node has already left.
-        CommandError: an argument is wrong, or the operator may mean another node.
+        CommandError: an argument is wrong, or the node number is ambiguous.
         ClusterError: the nodes refuse the change, or a folder cannot be moved.
     """
     operator = Operator(folder)

@@ -3,8 +3,8 @@
 Pictures are read as a viewer shows them: upright and in real colours.  A picture with transparent
 parts is refused, because its colours depend on the background.
 
-A picture file is refused here, before decoding, if it has more pixels than :data:`.MOST_BYTES`.
-:func:`.inputs_of` then applies the same limit to the decoded bytes.
+A decoded picture is limited to :data:`.MOST_BYTES` bytes, which :func:`.inputs_of` checks.  Each
+pixel needs at least one byte, so a picture with too many pixels is refused here, before decoding.
 """
 
 import json

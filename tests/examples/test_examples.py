@@ -174,11 +174,11 @@ def test_the_levels_and_transitions_are_those_that_tlc_reports() -> None:
 
     Two-phase commit with n resource managers has 4^n + 2^n + 6^n states:
 
-    - 4^n before the decision: each resource manager is working, is prepared before the transaction
-      manager knows it, is prepared and the transaction manager knows it, or has aborted on its own;
+    - 4^n before the decision: each resource manager is (1) working, (2) prepared, (3) prepared and
+      recorded as such by the transaction manager, or (4) aborted on its own;
     - 2^n after a commit: each resource manager is prepared or has committed;
-    - 6^n after an abort: each resource manager is in one of the first four states, or was in one of
-      the two prepared states and has obeyed the abort.
+    - 6^n after an abort: each resource manager is in one of the states (1) to (4), or has obeyed
+      the abort in state (2) or (3).
     """
     assert paxos.model().check("full").depth + 1 == 17
     for managers, generated in ((3, 1_146), (6, 402_306)):

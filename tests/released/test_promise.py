@@ -1,4 +1,4 @@
-"""The code provides everything that ``docs/promise.md`` promises, and all earlier options.
+"""The code provides all that ``docs/promise.md`` promises, and every option ever released.
 
 Commands, fields and routes that are new in the code need not be on the page yet.
 """
@@ -33,7 +33,10 @@ OUTPUTS = str(HERE / "d83d1e6" / "outputs.npz")
 
 
 def rows(heading: str) -> dict[str, list[str]]:
-    """Map the first cell of each table row under ``heading`` to the names in that row."""
+    """Read the table rows under ``heading`` in ``docs/promise.md``.
+
+    The result maps the first cell of each row to the names in backticks in its other cells.
+    """
     section = PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0]
     found = re.findall(r"^\| `?([^|`]+?)`? \| (.*) \|$", section, re.M)
     return {first: re.findall(r"`([^`]+)`", second) for first, second in found}
@@ -116,9 +119,9 @@ def typed(action: argparse.Action) -> list[str]:
 
 
 def orders(parser: Parser) -> Iterator[list[list[str]]]:
-    """Yield, for each option of a command, the same arguments in several orders.
+    """Build a command line for each option of a command, and yield it in several orders.
 
-    The first order has all files before the options; the other orders mix files and options.
+    In the first order, all files come before the options.  The other orders mix files and options.
     """
     draw, actions = Random(0), [one for one in parser._actions if one.dest != "help"]
     files = [typed(action) for action in actions if not action.option_strings]

@@ -113,7 +113,7 @@ class SearchFolder:
             raise ModelError(f"the search in {self._path} is damaged: {error}") from None
 
     def pickled(self, name: str) -> object:
-        """Return the object that is pickled under ``name`` in the current generation."""
+        """Load an object from the current checkpoint; ``name`` is its pickle file's base name."""
         path = self._path / f"{name}-{self.generation}.pickle"
         return self.read(lambda: pickle.loads(path.read_bytes()))
 

@@ -129,7 +129,7 @@ class AwaitedFrame(Struct, array_like=True, frozen=True, tag=8):
     """
 
     ready: tuple[bytes, ...]
-    """Requests that can be decided.  A node that lacks their inputs asks for them."""
+    """Requests that are ready to be decided.  The recipient asks for any inputs that it lacks."""
     coming: tuple[bytes, ...]
     """Requests whose inputs the sender is still sending."""
 
@@ -161,10 +161,10 @@ class SignedStatement(Struct, array_like=True, frozen=True):
 
 
 class KnownSignaturesFrame(Struct, array_like=True, frozen=True, tag=11):
-    """The recipient's own latest signatures, as seen by the sender.
+    """Message that tells a node which of its own signatures the sender has received last.
 
-    If one is missing from the recipient's journal, that journal is an old copy.  Peers older than
-    :data:`.THIRD_FORMAT` do not understand this frame.
+    If the node's journal lacks one of these signatures, the journal is an old copy.  Peers older
+    than :data:`.THIRD_FORMAT` do not understand this frame.
     """
 
     statements: tuple[SignedStatement, ...]

@@ -107,10 +107,10 @@ def read_columns(
 
 
 def _can_repeat_samples(source: _Source) -> bool:
-    """Return whether several rows may belong to one sample.
+    """Guess whether the file has several rows for one sample.
 
-    The sign is a duplicate in the first rows of a text or integer column, such as a repeated sample
-    name.
+    The guess is True if a value, such as a sample name, occurs twice in the first rows of a text or
+    integer column.
     """
     from pyarrow import types
 

@@ -1,4 +1,4 @@
-"""Find the true labels: their column, and each label's sample and class.
+"""Find the column of true labels, and match them to samples and classes.
 
 The label column, the sample of each row and the class of each label can all be ambiguous.  PoQI
 tries every combination, and picks the one under which the models are most accurate.
@@ -143,7 +143,7 @@ def labels_in_outputs(outputs: StoredOutputs) -> TrueLabels | None:
 
 
 def _column_beside_answers(outputs: StoredOutputs, columns: Collection[str]) -> str | None:
-    """Find which of ``columns`` contains the true labels, in files of label-only models.
+    """Find which of ``columns`` has the true labels, when the models give labels but no scores.
 
     The column's values must overlap with the models' classes.  It must also have a name such as
     ``truth``, or be identical in all files.
@@ -340,7 +340,7 @@ def _unknown_order_error(table: Table, outputs: StoredOutputs) -> DataError:
 
 
 def _candidates(table: Table, column: str | None) -> dict[str, AnyArray]:
-    """Return the columns that could contain the true labels, as name -> text cells.
+    """Find the columns that could hold the true labels, and map each name to its cells as text.
 
     One-hot columns, such as ``cat`` and ``dog`` with 0 and 1, are decoded into a single column of
     labels.

@@ -34,8 +34,8 @@ from poqi_runner.table_layouts.only_labels import can_be_answers
 from poqi_runner.table_layouts.top_k_answers import outputs_of_best_classes
 
 _FEW = 15
-"""Number of rows up to which a pattern may be a coincidence.  For example, all ``yes`` rows may
-happen to have higher numbers than all ``no`` rows."""
+"""Maximum number of rows in a table that is too small to infer its layout from its numbers.  In
+such a table, all ``yes`` rows could have higher numbers than all ``no`` rows just by chance."""
 
 
 def layouts_with_number_in_each_row(
@@ -92,9 +92,9 @@ def layouts_with_number_in_each_row(
 
 
 def _is_one_word(labels: Sequence[str]) -> bool:
-    """Return whether a column's distinct ``labels`` are a single word, such as ``spam``.
+    """Return whether a column has the same word in every row, such as ``spam``.
 
-    A single number does not count.
+    ``labels`` are the column's distinct values.  The result is False for a number, such as ``1``.
     """
     return len(labels) == 1 and not labels[0].isdigit()
 
@@ -155,7 +155,7 @@ def _best_answers(
 
 
 def _have_two_sides(labels: AnyArray, rows: Rows) -> bool:
-    """Return whether a threshold on the scores separates exactly two labels.
+    """Return whether the rows above a score threshold all have one label, and the rest another.
 
     The threshold is 0.5 for probabilities, and 0 for logits.
     """

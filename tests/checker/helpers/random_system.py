@@ -120,9 +120,9 @@ class RandomSystem(System[int, Occurrence, Word, str]):
         return random.choice((None, frozenset(needed), frozenset((0, 1))))
 
     def _has_effect_in_stage(self, process: int, state: int, event: Occurrence) -> bool:
-        """Return whether ``event`` can have an effect in ``state`` or later in that stage.
+        """Return whether ``event`` can have an effect in ``state`` or a later state of its stage.
 
-        See :meth:`stage` for the stage of a state.
+        Each state has a random *stage* (:meth:`stage`), which is like a view in a real protocol.
         """
         reached = [state]
         for here in reached:
@@ -206,10 +206,10 @@ class Condition(NamedTuple):
 
 
 class ForgetfulObserver:
-    """An observer that remembers some of the letters (x, y, z) that random processes show it.
+    """An observer that keeps only a summary of what each process has shown.
 
-    ``memory`` says which letters the observer remembers of each process: ``all``, the ``last`` one,
-    or the ``first two``.
+    A step of a random process can show a letter: x, y or z.  ``memory`` selects which of a
+    process's letters are kept: ``all``, the ``last`` one, or the ``first two``.
     """
 
     def __init__(self, memory: str, conditions: Sequence[Condition]) -> None:

@@ -60,7 +60,7 @@ def test_no_honest_node_is_convicted_in_any_run(asked: Question) -> None:
 
 
 def careless(name: str) -> Property:
-    """Return a wrong version of the property ``blame-soundness``, which convicts honest nodes.
+    """Return the property ``blame-soundness`` with a deliberate bug that convicts honest nodes.
 
     The misbehaviour ``name``, such as ``double-decision``, counts as proof of a fault even under
     readings that allow it.

@@ -30,7 +30,7 @@ def drawn(attack: RandomOutputs, nodes: int, samples: int) -> NDArray[np.float64
 
 
 def told_by(shown: NDArray[np.float64]) -> list[list[int]]:
-    """Return the label that each faulty node shows to each receiver with the vectors ``shown``."""
+    """Convert output vectors to labels (their argmax), one per faulty node and receiver."""
     rows: list[list[int]] = shown.argmax(axis=-1).tolist()
     return rows
 
@@ -93,10 +93,10 @@ def test_experts_are_model_nodes_until_they_are_trusted_and_there_is_a_conflict(
 
 
 def test_a_faulty_node_with_the_highest_reward_decides_conflict_samples() -> None:
-    """A faulty node earns the highest reward, as it is right about the first 150 samples.
+    """A faulty node earns the highest reward by giving the right label to the first 150 samples.
 
-    Later it claims a wrong label for samples about which the honest nodes are divided.  Its high
-    reward can then decide the label.
+    Later it claims a wrong label for samples on which the honest nodes disagree.  Because of its
+    high reward, this wrong label can win.
     """
     generator = np.random.default_rng(0)
     columns = []
