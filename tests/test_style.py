@@ -17,13 +17,13 @@ NO_SUBJECT = re.compile(
     r"(The same|As many|As much|So many|So much|Those|These|That|This|They|It|Its|Who|Whoever"
     r"|Whatever|What it|Else|And)\b"
 )
-"""First words of docstrings that leave open what the docstring is about."""
+"""Vague words that must not begin a docstring, such as "It" or "The same"."""
 
 NO_VERB = re.compile(
     r"(The|A|An|Whether|What|How|Why|Which|Where|When|All|Every|Each|Everything|Something|Nothing"
     r"|Some|Any|One|For|If|In)\b"
 )
-"""First words of docstrings that say what a function returns, and not what it does."""
+"""Words such as "The" that must not begin a function's docstring, which needs a verb first."""
 
 IS_NO = re.compile(
     r"(?<!there )\b(is|are|was|were) no "
@@ -38,7 +38,7 @@ TERMS = {
     r"changes? of members": "membership change",
     r"for ever": "forever",
 }
-"""Pattern for a paraphrase -> the term that the project uses instead."""
+"""Regular expression for a forbidden paraphrase -> the term to write instead."""
 
 PARAPHRASE = re.compile(rf"\b({'|'.join(TERMS)})\b", re.IGNORECASE)
 """Pattern that matches any paraphrase in :data:`TERMS`."""

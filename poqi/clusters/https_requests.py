@@ -1,4 +1,4 @@
-"""Send a client's requests to nodes: when to try another one, and errors if nodes fail."""
+"""Send a client's requests, try another node when needed, and report node failures."""
 
 import asyncio
 import math

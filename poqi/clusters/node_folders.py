@@ -25,9 +25,9 @@ _STOPPING = 5.0
 
 
 def node_folders(folder: Path, cluster: ClusterDescription) -> dict[int, NodeFolder]:
-    """Return node number -> folder for the members on this machine, except damaged ones.
+    """Map the number of each member on this machine to its node folder.
 
-    ``folder`` is the cluster's folder.
+    ``folder`` is the cluster's folder.  Damaged node folders are skipped.
     """
     found = {}
     for file in sorted(folder.glob(f"*/{NODE_FILE}")):
@@ -40,9 +40,9 @@ def node_folders(folder: Path, cluster: ClusterDescription) -> dict[int, NodeFol
 
 
 def new_node_folders(folder: Path, cluster: ClusterDescription) -> dict[Path, NewNode]:
-    """Return folder -> node for the nodes on this machine that have never been members.
+    """Find the nodes on this machine that have never been members.
 
-    ``folder`` is the cluster's folder.
+    ``folder`` is the cluster's folder.  The result maps the path of each node's folder to the node.
     """
     found = {}
     for file in sorted(folder.glob(f"*/{NODE_FILE}")):

@@ -3,7 +3,7 @@
 Examples:
   poqi cluster status lab
 
-Exit status: 0 enough nodes answer to decide, 4 too few do.
+Exit status: 0 enough nodes for a decision are reachable, 4 too few are.
 """
 
 import argparse

@@ -25,7 +25,9 @@ _SHOWN = 10
 
 
 class Medians(NamedTuple):
-    """Median of each sample, with its range under f liars; NaN where too few models answer.
+    """The median for each sample, and the range in which it stays if f models lie.
+
+    All three values are NaN for a sample that too few models answer.
 
     Attributes:
         medians: the median for each sample.

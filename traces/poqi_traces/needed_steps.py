@@ -71,8 +71,8 @@ def steps_behind_violation(trace: Trace, executed_steps: Sequence[ExecutedStep])
     For example, if nodes 1 and 3 decided different labels, the result contains their two deciding
     steps and, transitively, all causes of those.
 
-    For a stuck run, every step that changed a node is returned, since the run might continue
-    without any one of them.  All steps are returned if the trace has no violation, or has settings
+    For a stuck run, every step that changed a node is returned, since each such step may have
+    helped to block the run.  All steps are returned if the trace has no violation, or has settings
     unknown to this version of PoQI.
     """
     if trace.breach is None or trace.unknown_settings:

@@ -204,7 +204,10 @@ class Connections:
             pause = min(2 * pause, _LONGEST_PAUSE)
 
     def _has_same_epoch(self, link: Outgoing) -> bool:
-        """Return whether the peer is in this node's epoch; if it is behind, send it the proofs."""
+        """Return whether the peer is in this node's epoch.
+
+        A peer in an earlier epoch is sent proofs of the membership changes that it has missed.
+        """
         greeting = link.greeted.result()
         if greeting.epoch < self._epoch and greeting.newest >= THIRD_FORMAT:
             link.send(self._missed_changes(greeting.epoch))

@@ -195,11 +195,12 @@ class CoreAndJournal:
         return False
 
     def _continue_in(self, ballot: UnsignedBallotEntry, found: Iterable[JournalEntry]) -> None:
-        """Continue in a fresh ``ballot``, because the replay diverged after an upgrade.
+        """Move to a fresh ``ballot`` after an upgrade has changed how the journal is replayed.
 
-        The node may have signed messages that this release would not send.  It cannot contradict
-        them in a ballot in which it has signed nothing.  ``found`` contains the latest journal
-        entries.
+        Before the upgrade, the node may have signed messages that this release would not send.  The
+        node has signed nothing in ``ballot``, so it cannot contradict itself there.
+
+        :attr:`batches` and :attr:`answers` are restored from ``found``, the latest journal entries.
         """
         self._change_ballot(ballot)
         for entry in found:

@@ -18,14 +18,16 @@ ABOVE_ALL_LABELS = 1 << 20
 # Renumbering preserves behaviour, because the protocol compares labels only with labels, and
 # samples only with samples.  It uses views only to determine the primary.
 class Renumbering:
-    """Mapping between real samples, views and labels and the small numbers that the caches use.
+    """Translation of real samples, views and labels to small numbers, and back.
+
+    The simulation's caches store only the small numbers, so that one entry serves many samples.
 
     Attributes:
         sample: the real sample that is numbered 0 in the caches.
         view: the real view that is numbered 0.  Node 0 is its primary.
-        labels: the real labels that are numbered 0, 1 and so on.
-        end_of_sent_labels: one past the highest index in ``labels`` that any node has sent;
-            :data:`ABOVE_ALL_LABELS` until this is known.
+        labels: the real labels.  The caches store each label as its index in this list.
+        end_of_sent_labels: the index in ``labels`` just after the last label that any node has
+            sent; :data:`ABOVE_ALL_LABELS` until this is known.
     """
 
     def __init__(self) -> None:
@@ -39,7 +41,7 @@ class Renumbering:
         return label if label == ABSTAINS else self.labels.index(label)
 
     def label(self, index: int, own: Label) -> Label:
-        """Translate an index in a node's cached state back to the real label.
+        """Return the real label that ``index`` stands for in a node's cached state.
 
         Args:
             index: the index, as :meth:`index_in_state` returns it.
@@ -53,9 +55,10 @@ class Renumbering:
         return self.labels[index] if index < self.end_of_sent_labels else own
 
     def index_in_state(self, label: Label, own: Label, own_index: int) -> int:
-        """Translate a real label to its index in a node's cached state.
+        """Return the index that stands for the real ``label`` in a node's cached state.
 
-        ``own`` is the node's own prediction, and ``own_index`` the index of that prediction.
+        ``own`` is the label that the node's own network gives.  ``own_index`` is the index that
+        stands for ``own``.
         """
         if label == own:
             return own_index

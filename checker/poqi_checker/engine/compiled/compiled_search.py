@@ -206,7 +206,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         )
 
     def _save(self, levels: int, transitions: int) -> None:
-        """Checkpoint the first ``levels`` levels, if there is a saver.
+        """Save the first ``levels`` levels as a checkpoint, if checkpointing is enabled.
 
         ``transitions`` counts the transitions from all of these levels but the last.
         """

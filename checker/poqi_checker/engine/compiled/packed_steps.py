@@ -121,8 +121,8 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         ``occurs`` contains a flag for each row of :attr:`StepArrays.rows`.  Returns False if the
         budget is exhausted.
 
-        If a process outgrows its field, :attr:`packing` changes, and the caller must convert all
-        packed global states.
+        A process can gain more local states than fit into its bits of a packed global state.  Then
+        :attr:`packing` changes, and the caller must repack all global states.
         """
         changed, finished = self._catch_up(occurs, budget)
         counts = [len(automaton.locals) for automaton in self._automata]

@@ -37,10 +37,10 @@ timer rarely expires, and in others a certain kind of message is always late.  T
 _TRIES = 10
 """Maximum number of draws for one step of a run; the last draw is always accepted."""
 _COMPARED = 4
-"""Number of groups of stored states that are sampled to choose a run's starting point.
+"""Number of candidate groups that are compared to choose a run's starting state.
 
-A group contains states that look the same to the properties.  The run starts in the sampled group
-that was used least often.
+States from earlier runs are grouped by the values that the properties observe.  This many groups
+are drawn at random, and the run starts in the one in which the fewest runs have started.
 """
 _MOST_ALIKE = 50
 """Maximum number of starting points stored per group of states with the same observed values."""
@@ -134,9 +134,10 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
     def _next_step(
         self, world: Vector, random: Random, acceptance: dict[str, float]
     ) -> tuple[Move | None, bool]:
-        """Draw a weighted random step, and return ``(step, whether fairness requires any step)``.
+        """Draw a weighted random step, and return ``(step, whether the run must continue)``.
 
-        The step is None if no step changes the state.
+        The step is None if no step changes the state.  A run must continue as long as a weakly fair
+        step is enabled.
 
         ``acceptance`` maps each timer and kind of message to the probability of accepting its
         steps; rejected steps are redrawn.  Missing entries are added.
@@ -156,10 +157,10 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
         return move, goes_on
 
     def _random_step(self, world: Vector, random: Random) -> tuple[Move | None, bool]:
-        """Draw a uniform random step, and return ``(step, whether fairness requires any step)``.
+        """Draw a uniform random step, and return ``(step, whether the run must continue)``.
 
-        Only steps that change the state are drawn; the step is None if there is none.  If fairness
-        requires no step, the run can end here.
+        Only steps that change the state are drawn; the step is None if there is none.  A run must
+        continue as long as a weakly fair step is enabled.
         """
         states = self._states
         if not isinstance(states, Processes):

@@ -25,7 +25,10 @@ def ignores_quotes(config: Config) -> bool:
 
 
 def requoted(event: Event, random: Random) -> Event:
-    """Return ``event`` with a random quoted reward and, in a commit, a random sender prediction."""
+    """Return ``event`` with the reward in its message replaced by a random one.
+
+    In a commit, the sender's own prediction is also replaced by a random label.
+    """
     if not isinstance(event, Received):
         return event
     message = event.message

@@ -75,7 +75,11 @@ class _CopyInView0:
         self._config = within_a_view(config, remembers_proposal=not config.is_last(self._sample))
         self._state = initial(self._config, copy)
         self._waiting: dict[MessageContent, list[Event]] = {}
-        """Content -> messages that the node has merely counted, and the copy has yet to receive."""
+        """Messages withheld from the copy, grouped by content.
+
+        A message is withheld if its only effect on the node was to add to a tally, such as the
+        number of commits.
+        """
 
     def begins_alike(self, outputs: Iterable[Output]) -> bool:
         """Return whether the copy and the node do the same on entering their views.
@@ -153,7 +157,7 @@ def _view_in(event: Event, current: int) -> int:
 def _said(outputs: Iterable[Output], view: int, sample: int) -> Counter[object]:
     """Return the multiset of messages, decisions and rejections in ``outputs`` for ``view``.
 
-    Decisions count only for ``sample``.
+    Decisions about samples other than ``sample`` are left out.
     """
     said = Counter[object]()
     for output in outputs:

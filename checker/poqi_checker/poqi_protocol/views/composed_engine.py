@@ -114,9 +114,10 @@ class ComposedEngine:
     ) -> SearchResult:
         """Search ``instance`` for a counterexample to each property, not always a shortest one.
 
-        The search is always asynchronous.  If ``network`` is lock-step rounds, a property without a
-        counterexample holds there too, and counterexamples are replayed in rounds.  If no replay
-        violates the property, it is omitted from the result and another engine must check it.
+        The search always explores asynchronous runs, even if ``network`` is lock-step rounds.  A
+        property that holds asynchronously also holds in rounds.  A counterexample, however, must be
+        confirmed by replaying it in rounds.  A property with only unconfirmed counterexamples is
+        omitted from the result, and another engine must check it.
         """
         if len(instance.predicted) > 1:
             return self._explore_several(instance, properties, budget, network)
@@ -189,8 +190,8 @@ class ComposedEngine:
     ) -> SearchResult:
         """Search an instance with several samples for a counterexample to each property.
 
-        Properties that depend on every view get a separate search.  The others depend only on
-        decisions, so their search has fewer states.
+        Properties about rewards or the results of single views are checked in one search.
+        Properties that depend only on decisions are checked in another, which has fewer states.
         """
         parts = [
             self._several(instance, group, budget, network)
@@ -261,7 +262,10 @@ class ComposedEngine:
     def judge(
         self, instance: Instance, search: OneSampleSearch, pair: EndingPair, entry: Property
     ) -> Judged:
-        """Check a property on one or two nodes that finish the sample as described by ``pair``."""
+        """Check the property ``entry`` on the records of one or two nodes.
+
+        ``pair`` describes how these nodes finish the sample.
+        """
         labels = frozenset(instance.predicted_by_honest[0].values())
         key = instance.start_view, pair.first, pair.second, labels, entry.name
         known = self._judged.get(key)
