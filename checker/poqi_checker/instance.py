@@ -24,12 +24,12 @@ class Instance:
         views: the maximum number of views per sample.
         start_view: the view in which every node begins.
         ballots: the maximum number of ballots per sample.
-        adversary_labels: how many labels faulty nodes can use, beginning with label 0; None for one
-            more than honest nodes use, or two more if labels are numbers.
+        adversary_labels: how many labels faulty nodes can use, beginning with label 0.  With None,
+            they can go one above the highest honest label, or two above with ``outcome=median``.
         adversary_evidence: how many pieces of evidence faulty nodes can use; None for all.
         fault: what faulty nodes can do.
         losses: how many messages the network ``lossy`` may lose.
-        partition: the groups of nodes between which no message arrives; None for no partition.
+        partition: the groups of nodes that are cut off from each other; None for no partition.
         chosen_evidence: the pieces of evidence that faulty nodes can use; None for the first
             ``adversary_evidence`` pieces.
     """

@@ -1,7 +1,7 @@
 """Extract the answer from free text when the user lists no possible answers.
 
-The other models' texts supply the candidates.  If one model writes just "Paris", then "The capital
-is Paris." also counts as "paris".
+One model's short answer helps to read another model's longer text.  If one model writes just
+"Paris" and another writes "The capital is Paris.", both answers are read as "paris".
 """
 
 import re

@@ -78,7 +78,7 @@ class Operator:
         return self._client.description
 
     def answering(self) -> list[int]:
-        """Return the numbers of the nodes that answer."""
+        """Ask all nodes for their status, and return the numbers of the nodes that reply."""
         found = enumerate(self._client.status())
         return [number for number, status in found if not isinstance(status, str)]
 
@@ -96,11 +96,11 @@ class Operator:
         return members[number]
 
     def nodes(self) -> dict[int, NodeFolder]:
-        """Return node number -> folder for the members on this machine, except damaged ones."""
+        """Map the number of each member on this machine to its folder; skip damaged folders."""
         return node_folders(self.folder, self.cluster)
 
     def new_nodes(self) -> dict[Path, NewNode]:
-        """Return folder -> node for the nodes on this machine that have never been members."""
+        """Return the nodes on this machine that have never been members, keyed by their folders."""
         return new_node_folders(self.folder, self.cluster)
 
     def number_of(self, name: str) -> int:
@@ -134,8 +134,8 @@ class Operator:
 
         Raises:
             CommandError: there would be too few members to tolerate so many lying nodes.
-            ClusterError: the nodes refuse the change; or too few are running to decide it, or to
-                decide anything afterwards.
+            ClusterError: the nodes refuse the change, too few nodes are running to agree on the
+                change, or too few would be running after the change.
         """
         try:
             change = propose_change(self.cluster, members, faults)
@@ -167,8 +167,8 @@ class Operator:
     def finish_joining(self, path: Path) -> Path:
         """Write the current members into the folder of a new node that the cluster has accepted.
 
-        If the node replaces another one, the old folder is moved away, and the new one gets its
-        name.
+        If the new node replaces an old node, the old node's folder is moved away, and the new
+        node's folder is renamed to take its place.
 
         Returns:
             The path of the new node's folder.

@@ -32,8 +32,8 @@ class Rules(NamedTuple):
         profile: the name of the protocol, such as ``hardened``.
         seed: the seed of random lies.
         min_support: the minimum number of models that must support the agreed answer.
-        independent: True to decide each sample as if it were the first; None to do so only for the
-            pixels of masks.
+        independent: True to start each sample with the initial rewards; False to carry rewards over
+            from sample to sample.  None means True for masks only.
     """
 
     faulty: tuple[int, ...] = ()

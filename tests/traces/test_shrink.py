@@ -1,4 +1,4 @@
-"""Shrinking removes the events from a trace that its violation does not need."""
+"""Shrinking a trace removes the events that the violation does not need."""
 
 from dataclasses import replace
 from importlib import import_module

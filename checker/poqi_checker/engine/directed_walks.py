@@ -4,9 +4,9 @@ Uniformly random walks rarely find a violation.  Nodes usually time out before e
 arrive, and once one node has decided, the others usually decide the same.  Therefore:
 
 - A walk starts where an earlier walk found something new, such as a first decision.
-- Within a walk, most messages arrive first, timeouts follow, and decisions come last.
-- In every state, the walk tests whether one more step, or one each at two nodes, would violate a
-  property.
+- A walk usually delivers messages before it lets timers expire, and puts off decisions until last.
+- In every state, the walk looks ahead for a violation.  It tries single steps, and pairs of steps
+  at two different nodes.
 
 Every run found is a real counterexample, but usually not a shortest one.
 """
@@ -30,10 +30,11 @@ from poqi_checker.system import (
 )
 
 _DELAY_OF_LATE_EVENTS, _DELAY_OF_DECISIONS = 15.0, 20.0
-"""Extra delays for events picked to arrive late, and for steps that properties observe (decisions).
+"""The extra delays of late events and of decisions.
 
 A walk always takes the enabled step with the shortest delay.  Each step's delay is a random number
-between 0 and 1, plus its extra delays.
+between 0 and 1, plus its extra delays.  Late events are picked at random.  Any step that shows the
+:class:`.Observer` something new is delayed like a decision.
 """
 _DELAYS_OF_TIMEOUTS = 0.3, 10.0, 10.0
 """The possible extra delays of timeouts; each walk draws one.
@@ -46,8 +47,11 @@ _SHARES_OF_LATE_EVENTS = 0.0, 0.1, 0.3
 _STARTING_POINTS_DRAWN = 4
 """The number of candidate starting points drawn per walk; the least used one is chosen."""
 _STARTING_POINTS_STORED = 50
-"""The maximum number of starting points stored per discovery (a combination of newly sent messages
-and observations, such as decisions)."""
+"""The maximum number of states that are stored per discovery, as starting points for later walks.
+
+A discovery is what a step has achieved: the new messages that it sent, together with all results
+observed so far, such as decisions.
+"""
 
 
 _Step: TypeAlias = tuple[int, Edge]
@@ -72,8 +76,11 @@ class DirectedWalks(Generic[State, Event, Message, Shown, Seen]):
         self._system, self._random = tables.system, random
         self._processes = Processes(tables, observer)
         self._starting_points: dict[Hashable, list[_WalkState]] = {}
-        """States from which later walks can start, by discovery.  A discovery is a pair: the newly
-        sent messages, and the observations of all processes."""
+        """The states from which later walks can start, grouped by discovery.
+
+        A discovery is what the step into a state has achieved: the new messages that it sent,
+        together with all results observed so far, such as decisions.
+        """
         self._discoveries: list[Hashable] = []
         self._times_used: Counter[Hashable] = Counter()
         self._kinds: dict[tuple[int, int, int], int] = {}
@@ -164,7 +171,8 @@ class DirectedWalks(Generic[State, Event, Message, Shown, Seen]):
     def _violated(self, state: _WalkState, steps: Sequence[_Step]) -> ViolatingRun[Event] | None:
         """Return a counterexample that ends at ``state`` or just after it; None if there is none.
 
-        The lookahead tries the enabled ``steps`` singly, and in pairs at different processes.
+        ``steps`` are the steps enabled in ``state``.  The counterexample may end with one of these
+        steps, or with two that belong to different processes.
         """
         showing: dict[tuple[int, int], _Step] = {}
         for process, edge in steps:

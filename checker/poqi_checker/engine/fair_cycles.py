@@ -15,8 +15,8 @@ class GraphEdge(NamedTuple, Generic[Vertex]):
 
     Attributes:
         event: the number of the event; edges from other vertices can have the same event.
-        occurrence: a number that the event shares with the other outcomes of the same random
-            choice, such as heads and tails of a coin.
+        occurrence: the number of the choice that this event is an outcome of.  For example, heads
+            and tails of one coin toss are two events with the same ``occurrence``.
         progress: whether weak fairness applies: if events with this ``occurrence`` stay enabled
             forever, one of them must happen.
         target: the vertex to which the edge leads.
@@ -70,10 +70,10 @@ def strong_components(
 
 
 def demanded_choices(moves: Iterable[GraphEdge[Vertex]]) -> frozenset[int]:
-    """Return the occurrences (:class:`GraphEdge`) in ``moves`` to which weak fairness applies.
+    """Return the choices in ``moves`` that a fair run must make if they stay enabled forever.
 
-    An occurrence identifies a random choice, such as a coin toss; an ordinary event is a choice
-    with one outcome.  A fair run must make each returned choice if it stays enabled forever.
+    A coin toss is a choice with two outcomes, and an ordinary event is a choice with one outcome.
+    Each choice is returned as its number, :attr:`GraphEdge.occurrence`.
     """
     return frozenset(move.occurrence for move in moves if move.progress)
 

@@ -65,8 +65,9 @@ def listen_for_nodes(folder: NodeFolder) -> list[socket.socket]:
 def listen_for_clients(folder: NodeFolder) -> list[socket.socket]:
     """Open the port at which a node listens for clients.
 
-    The setting ``listen_http`` gives the port.  The default is the port in ``listen`` plus 1, or
-    else the client port in ``cluster.toml``.
+    The setting ``listen_http`` gives the port.  Without that setting, the node uses the port in
+    ``listen`` plus 1.  If ``listen`` names no port either, the node uses its client port in
+    ``cluster.toml``.
 
     Raises:
         ClusterError: the port cannot be opened.

@@ -29,7 +29,10 @@ def upgraded(document: _Object, schema: int) -> _Object:
 
 
 def _to_3(document: _Object) -> _Object:
-    """Convert format 2 to 3: tag bare labels in predictions, and add three settings."""
+    """Convert format 2 to 3: wrap each predicted label in an object with the tag ``Label``.
+
+    The header also gets defaults for the settings ``fault``, ``losses`` and ``partition``.
+    """
     header = {"fault": "byzantine", "losses": 0, "partition": [], **_header(document)}
     return _with_header({name: _each(document[name], _tag_labels) for name in document}, header)
 

@@ -53,7 +53,7 @@ class ProcessEvent(NamedTuple):
         return not self.lie and not self.happens_finitely
 
     def follows(self, other: "ProcessEvent") -> bool:
-        """Return whether this event is a later :attr:`branch` of the same event as ``other``."""
+        """Return whether this event equals ``other``, except for a higher :attr:`branch`."""
         return (
             self.packet is other.packet
             and (self.timer, self.lie, self.lost) == (other.timer, other.lie, other.lost)

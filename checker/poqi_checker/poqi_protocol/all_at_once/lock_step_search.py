@@ -45,7 +45,7 @@ class Moment(NamedTuple):
     """What properties need to know about one node at some point in a round.
 
     Attributes:
-        seen: the number of the node's record of what it has done so far.
+        seen: a number that identifies the node's record (what the node has done so far).
         lost: the number of messages to the node lost so far in this round.
     """
 
@@ -193,7 +193,10 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         self._snapshots: Numbering[ObservedNode] = Numbering()
         self._local_rounds: dict[tuple[int, int, int], LocalRound] = {}
         self._ahead: dict[StateBeforeRound, dict[int, list[StateBeforeRound]]] = {}
-        """Global state -> number of events in the round -> successors not yet handed out."""
+        """For each global state, the next states that :meth:`successors` has not returned yet.
+
+        The next states are grouped by the number of events in the round that leads to them.
+        """
         self._beyond = False
 
     @property
@@ -247,7 +250,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         """Return the global state at the beginning of round ``number``.
 
         ``ended`` contains the nodes at the end of the previous round.  ``signed`` is a bit mask of
-        the statements that honest nodes had signed before that round.
+        the statements that honest nodes had signed when the previous round began.
         """
         for end in ended:
             for packet in end.node.sent:
@@ -323,8 +326,8 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     def _is_beyond(self, global_state: StateBeforeRound) -> bool:
         """Return whether an honest node has left the bounds of the question.
 
-        A node that has used up its ballots counts as within the bounds: the protocol promises a
-        decision within these ballots, so an undecided node violates termination.
+        Running out of ballots does not put a node out of bounds.  The protocol promises a decision
+        before the ballots run out, so a node that is still undecided then violates termination.
         """
         rules, used_up = self._rules, self._tables.instance.used_up
         return any(
@@ -419,11 +422,11 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     def _without_dominated(
         self, ends: dict[ObservedNode, EventPath], signed: int
     ) -> dict[ObservedNode, EventPath]:
-        """Drop from ``ends`` each dominated state: one that another end can reach next round.
+        """Return ``ends`` without the dominated states, which the search can reach later anyway.
 
-        For example, suppose that the node can end this round in state A or B, and that messages of
-        faulty nodes can turn A into B in the next round.  B is dropped if the path via A is at most
-        as long as the direct one.
+        ``ends`` contains the states in which one node can end this round.  Suppose that A and B are
+        two of them, and that messages of faulty nodes can turn A into B in the next round.  Then B
+        is dominated if the path to B via A is no longer than the direct path.
 
         ``signed`` is a bit mask of the statements that honest nodes have signed so far.
         """
@@ -439,7 +442,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         return kept
 
     def _silently_reached(self, end: NodeInRound, signed: int) -> dict[int, int]:
-        """Return the states reachable from ``end`` by lies alone: state -> number of lies needed.
+        """Map each state reachable from ``end`` by lies alone to the number of lies needed.
 
         Only silent steps count, in which the node sends nothing and properties observe nothing.
         """

@@ -49,7 +49,7 @@ LEFT = _relation("left", NODE, BALLOT)
 CHANGED = _relation("changed", NODE, BALLOT)
 """CHANGED(n, b): honest node n has signed a ballot change to ballot b."""
 REPORTED = _relation("reported", NODE, BALLOT, BALLOT)
-"""REPORTED(n, b, c): honest node n's change to ballot b reports a lock from ballot c or later."""
+"""REPORTED(n, b, c): on entering ballot b, honest node n reported a lock from ballot c or later."""
 DECIDED = _relation("decided", NODE, BALLOT, VALUE)
 """DECIDED(n, b, v): honest node n has decided evidence v, which a quorum committed in ballot b."""
 

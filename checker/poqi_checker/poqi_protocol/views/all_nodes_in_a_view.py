@@ -1,8 +1,8 @@
-"""Explore one view with all its nodes, using symmetry among equal predictions.
+"""Explore one view with all its nodes, using symmetry reduction.
 
 Honest nodes that predict the same label are interchangeable within a view, and form a *group*.  The
 search stores only how many nodes of each group are in each state (symmetry reduction).  Three more
-rules keep it small:
+rules reduce the number of states:
 
 - A step that rules out no other step is taken immediately.
 - A step that leaves the view is deferred to the end, unless another node reacts to it.
@@ -69,11 +69,13 @@ Options: TypeAlias = frozenset[Leave | None]
 """The ways in which one node can leave a view; None stands for staying in the view forever."""
 
 State: TypeAlias = tuple[tuple[int, ...], ...]
-"""The state of a view: one tuple of node states for the primary, and one for each group.
+"""The state of a view: the states of its honest nodes, as a tuple of tuples.
 
-Example: in ``((4,), (2, 2, 7))`` the primary is in state 4.  Of the three validators, which all
-predict the same label, two are in state 2 and one is in state 7.  The first tuple is empty if no
-honest primary takes part.
+The first tuple holds the primary's state, and is empty if no honest primary takes part.  Each
+further tuple is for one :class:`Group` of validators, which predict the same label.
+
+Example: in ``((4,), (2, 2, 7))`` the primary is in state 4, two validators are in state 2, and one
+validator is in state 7.
 """
 
 
@@ -122,8 +124,8 @@ class _GuardedMove(NamedTuple):
 
     Attributes:
         sent: the number of the required message; None if the step needs no message.
-        at_least: the minimum number of validators that must have sent the message, including the
-            node itself if it has.
+        at_least: the minimum number of validators that must have sent the message.  The node's own
+            message counts towards this number.
         forged: True if faulty nodes can send the message.
         from_primary: True if the primary must have sent the message too.
     """
@@ -154,8 +156,8 @@ class ExploredView:
     def __init__(self, participants: Participants, roles: tuple[Role | None, ...]) -> None:
         """Explore a view.
 
-        ``roles`` contains the automaton of the primary (None if no honest primary takes part), then
-        one for each group of validators.
+        ``roles`` contains the nodes' automata.  The first is the primary's, or None if no honest
+        primary takes part.  Then comes one for each group of validators in ``participants.groups``.
         """
         self.participants = participants
         self._roles = roles
@@ -449,8 +451,9 @@ class ExploredViews:
         return self._roles[key]
 
     def _tabulated(self, *, is_primary: bool, remembers_proposal: bool) -> Role:
-        """Compute the automaton for prediction 0, from which those for other labels are derived.
+        """Compute the automaton of a node that predicts label 0.
 
+        :meth:`role` relabels this automaton for nodes that predict another label.
         ``remembers_proposal`` is True if the node must remember the primary's proposed label.
         """
         role = tabulate(
