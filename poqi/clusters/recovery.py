@@ -48,13 +48,14 @@ class Recovered(NamedTuple):
 
 
 def recover(folder: Path, model: str | None, without: Collection[int]) -> Recovered:
-    """Make a new cluster from the remaining nodes, if the old cluster has lost too many to decide.
+    """Make a new cluster from the remaining nodes, if they are too few for a quorum.
 
     If this function is interrupted, it can be called again.
 
     Args:
         folder: the folder of the cluster, which contains the folders of the remaining nodes.
-        model: the model of nodes that replace lost ones; None for that of the other nodes.
+        model: the model to run on the nodes that replace lost ones.  If None, the model is inferred
+            from the remaining nodes.
         without: the numbers of lost nodes that are not replaced.
 
     Raises:

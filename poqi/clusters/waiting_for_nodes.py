@@ -1,4 +1,4 @@
-"""How long commands wait for nodes to load models, or to be reachable for a membership change."""
+"""Waiting until nodes have loaded models, or until enough are up for a membership change."""
 
 from collections import Counter
 from collections.abc import Callable, Sequence

@@ -7,7 +7,7 @@ Examples:
 Steps are left out as long as the run still breaks the same property.  For a run of your own
 protocol, this executes the protocol's Python file.
 
-Exit status: 0 done, 1 the run has another result today, 2 it breaks no property.
+Exit status: 0 done, 1 the run no longer replays as recorded, 2 it breaks no property.
 """
 
 import argparse

@@ -99,10 +99,11 @@ class OwnPages:
         raise max(departures, key=lambda error: error.step)
 
     def _with(self, faults: str, work: Callable[[OwnSetup], Result]) -> Result:
-        """Call ``work`` with the run setup for the choice of ``faults``, and return its result.
+        """Set up the protocol with the given faults, and return ``work(setup)``.
 
-        The call is retried with a fresh setup after each :class:`.LearnedError`, for example when a
-        property first reads an attribute.
+        ``faults`` is a description such as "voter 0 can crash".  The setup becomes outdated if the
+        checker learns something new, for example that a property reads another attribute.  A
+        :class:`.LearnedError` signals this, and ``work`` is called again with a fresh setup.
         """
         while True:
             try:

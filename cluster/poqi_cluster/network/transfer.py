@@ -28,8 +28,8 @@ _IS_PIECE, _HAS_MORE = 1 << 31, 1 << 30
 means that more pieces follow."""
 
 _KERNEL_BUFFER = 1 << 18
-"""Size in bytes of the socket's send buffer.  New frames queue behind its content, which takes 0.2
-s at 10 Mbit/s."""
+"""Size in bytes of the socket's send buffer.  A new frame waits until the data in this buffer is
+sent.  At 10 Mbit/s, sending a full buffer takes 0.2 s."""
 
 _MOST_WAITING = 1 << 26
 """Maximum backlog of unsent frames in bytes; beyond it, the peer is disconnected as too slow."""
@@ -65,7 +65,7 @@ class _PeerConnection(asyncio.Protocol):
     greets = False
     """True if the other node begins with a :class:`.Greeting`; False for PoQI 0.1 nodes."""
     idle = 0
-    """Number of checks since data last arrived from the other node."""
+    """Time since the other node last sent data, in calls of ``check_alive`` (one per second)."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)

@@ -24,8 +24,9 @@ class TableOptions(NamedTuple):
         index_col: the column with the sample names.
         label_col: the column with the true labels.
         usecols: the columns with outputs.
-        models_in: where the models are: ``files``, ``columns``, ``rows``, ``folder`` if all files
-            belong to one model, or the column that names the model of each row.
+        models_in: how the models are told apart.  ``files``, ``columns`` or ``rows`` means that
+            each model has its own files, columns or rows.  ``folder`` means that all files belong
+            to one model.  Any other value is the name of a column that contains the models' names.
         nrows: the number of leading samples that the user needs; None for all.
         labels_only: True if models give labels instead of class scores, so that numbers in the
             table are labels too.

@@ -51,8 +51,9 @@ class OutputsPlan(NamedTuple):
     Attributes:
         paths: a folder, a file, or files in the order of the nodes.
         wanted: names or patterns of the models that take part, in order; None for all.
-        unwanted: names or patterns of models to leave out; None for the default.
-        true: the file with the true labels; None to look for one.
+        unwanted: names or patterns of models to leave out.  If both ``wanted`` and ``unwanted`` are
+            None, models with ``crossval`` in their name are left out.
+        true: the file with the true labels; None to look for it among the files in ``paths``.
         classes: the class names in order; empty to take the names in the files.
         samples: the sample names in order; empty to take the names in the files.
         kind: ``probabilities`` or ``logits`` if the user specified it.  Applies only to ambiguous
@@ -215,7 +216,10 @@ class StoredOutputs:
 
     @cached_property
     def answers(self) -> Indices:
-        """Predicted classes for the samples in :attr:`compared`; shape (models, samples)."""
+        """The class that each model predicts for each sample; shape (models, samples).
+
+        At most 2,000 evenly spaced samples are included.  :attr:`compared` lists their indices.
+        """
         found = []
         for number, one in enumerate(self.models):
             if one.labels_only:
@@ -365,8 +369,9 @@ def _opened(plan: OutputsPlan, progress: ReadProgress) -> tuple[StoredOutputs, s
     """Read the files of ``plan``, or only their first rows if the user needs no more.
 
     Returns:
-        ``(outputs, unread)``.  ``unread`` is the set of the tables' unread row counts: {0, 50} if
-        some were read completely, and others have 50 rows left.
+        ``(outputs, unread)``.  The set ``unread`` says how many rows of each table were not read.
+        For example, it is {0, 50} if some tables were read to the end, and the others have 50 more
+        rows.
     """
     given = files_in(plan.paths, plan.true, plan.tables, progress)
     models, layouts = read_models(given, plan.tables)
@@ -390,8 +395,8 @@ def aligned(
 ) -> StoredOutputs:
     """Align the classes and samples of all models in one common order.
 
-    ``given`` is None if there are no files.  ``layouts`` contains descriptions such as
-    ``a column for each model``.
+    ``given`` describes the files from which the models were read; None if they do not come from
+    files.  ``layouts`` describes how the tables are arranged, such as ``a column for each model``.
 
     Raises:
         DataError: the models have different samples or classes.

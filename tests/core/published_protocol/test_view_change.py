@@ -78,10 +78,10 @@ def test_a_penalty_rounds_down_after_many_rejections() -> None:
 
 @pytest.mark.parametrize(("value", "after_prepare"), [("decided", 1), ("not_rejected", 2)])
 def test_reading_reward_when(value: str, after_prepare: int) -> None:
-    """Nodes reward the primary when they decide, or with ``not_rejected`` when they prepare.
+    """With ``reward_when=decided``, a node rewards the primary when it decides the label.
 
-    Node 3 votes against the primary, and does not prepare.  Like the other nodes, node 3 rewards
-    the primary when the label is decided.
+    With ``not_rejected``, a node gives the reward earlier, when it prepares.  Node 3 votes against
+    the primary and never prepares, so in both cases it gives the reward when it decides.
     """
     nodes = start_nodes("?AAB", reward_when=value)
     nodes.tell(0, PrePrepare(0, A, 0, ONE))

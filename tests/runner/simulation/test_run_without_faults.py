@@ -49,7 +49,8 @@ def test_delays_do_not_change_what_consensus_decides(
 ) -> None:
     """Message delays can change the result only for conflict samples.
 
-    Their decision depends on the labels of rejected primaries, which may arrive too late.
+    A conflict sample is decided from the labels that the rejected primaries proposed.  These
+    proposals can arrive too late.
     """
     faults, rows = data
     expected, rewards = expected_without_faults(rows, faults)
@@ -90,7 +91,7 @@ def test_unanimous_nodes_send_n_minus_1_times_2n_plus_2_messages_for_a_decision(
 
 
 def test_the_dead_zone_is_got_past_by_an_intervention() -> None:
-    """In the dead zone, too few nodes support the primary for a quorum, and too few reject it.
+    """In the dead zone, there are too few votes to accept the primary, and too few to reject it.
 
     Here four of seven nodes agree with the primary, but a quorum needs five.  Three nodes object,
     but it takes four to reject the primary.  All nodes would wait forever, so the simulation

@@ -63,7 +63,10 @@ class ConditionObserver(Generic[Kind]):
         return None
 
     def observe(self, seen: Seen | None, shown: Seen) -> Seen | None:
-        """Return the new observation of a process: ``shown`` without its recorded events."""
+        """Return what the observer remembers of a process after a step: only its attributes.
+
+        ``shown`` contains the attributes, and the events that the process recorded in this step.
+        """
         return shown._replace(recorded=()) if shown.recorded else shown
 
     def broken(self, seen: Sequence[Seen | None], *, stuck: bool) -> Sequence[str]:

@@ -50,8 +50,9 @@ def _settled(
 ) -> tuple[object, ...]:
     """Return what the protocol decides if the nodes predict the labels ``said``.
 
-    With evidence, ``view`` is the sample's first view, and the result also tells how each view
-    ended.  Without evidence, the sample is resolved as a conflict sample in ``view``.
+    A repaired protocol computes the outcome from these labels, beginning in ``view``.  The result
+    then also tells how each view ended.  The published protocol treats the sample as a conflict
+    sample, and resolves it in ``view``.
     """
     if config.uses_evidence:
         evidence = tuple(SignedPrediction(node, 0, label) for node, label in enumerate(said))

@@ -16,8 +16,9 @@ Trial = Callable[[Config], bool]
 
 
 def cached_on_disk(trial: Trial) -> Trial:
-    """Decorate ``trial`` to cache its passes on disk until the source code changes.
+    """Decorate a test of the protocol's code, so that it is skipped if it has passed before.
 
+    The configurations for which the test passed are stored on disk until the source code changes.
     If the user's cache folder is not writable, the test runs again in every process.
     """
 

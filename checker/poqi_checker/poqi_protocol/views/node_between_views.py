@@ -1,10 +1,13 @@
 """What a node carries into the next view, and which states are merged.
 
-A node carries its current sample, its rewards, the labels proposed to it, and its conflict samples
-(those for which it rejected every primary).  Its peers can observe only the current sample, so
-states that differ in the rest are merged into one :class:`Situation`.  They are split again when
-the node does something that only some of them allow, as in the subset construction for automata.  A
-situation is pruned if another one *covers* it, that is, lets the node do at least as much.
+A node carries four things: its current sample, its rewards, the labels that primaries proposed, and
+its conflict samples (those for which it rejected every primary).  Its peers can observe only the
+current sample.  States that look the same to the peers are merged into one :class:`Situation`.  If
+the node later behaves differently in these states, the situation is split again, as in the subset
+construction for automata.
+
+Situation X *covers* situation Y if a node in X can do everything that it can do in Y.  The search
+then prunes Y.
 
 Example: node 0, the faulty primary of view 0, proposes B or C to node 1, which predicts A and
 rejects either label.  Node 1 is then in one of two states, which differ only in the label proposed.
@@ -35,24 +38,28 @@ from poqi_core.node.step_outputs import Output
 from poqi_core.step import step
 
 _PROGRESS_WEIGHT = 1000
-"""The weight of a node's progress in :attr:`Situation.rank`."""
+"""The weight of a node's progress in the sort key :attr:`Situation.rank`.
+
+Progress is higher if the node began its sample in a later view, or has already classified the
+sample.  The weight is large so that progress outweighs the number of conflict samples.
+"""
 
 
 @dataclass(frozen=True, eq=False)
 class Situation:
-    """A node between two views: the set of states that it may be in, and its record.
+    """A node between two views: the set of its possible states, and its record.
 
     Situations are interned, so they compare by identity.
 
     Attributes:
-        states: the numbers of the possible states; empty if the node has stopped.
+        states: the IDs of the possible states; empty if the node has stopped.
         record: the parts of the node's record that the properties need.
         watched: True if the properties are checked on this node.  Otherwise ``record`` contains
             only the conflict samples.
         group: the node's group of interchangeable nodes in the next view; None if it has stopped.
-        shown: the number of ``record``; equal records have the same number.
-        rank: a sort key.  A situation that allows everything another one does ranks at least as
-            high.
+        shown: the ID of ``record``; equal records have the same ID.
+        rank: a sort key.  If a node can do everything in situation X that it can do in Y, then X
+            ranks at least as high as Y.
     """
 
     states: frozenset[int]
@@ -104,9 +111,11 @@ class SituationTable:
         return self._situation((self._states.number(state),), Record(), watched)
 
     def after_view(self, situation: Situation, options: Options) -> tuple[Situation, ...]:
-        """Return the successors of ``situation``, given the node's ``options`` to leave the view.
+        """Return the situations that a node can reach from ``situation`` in one view.
 
-        For a node that is not watched, a successor is omitted if another one :meth:`covers` it.
+        ``options`` lists how the view can end for the node, such as by deciding label A.  If no
+        property is checked on the node, situations that another successor :meth:`covers` are
+        omitted.
         """
         key = situation, options
         if key not in self._next:
@@ -120,13 +129,14 @@ class SituationTable:
 
         Args:
             before: the node's situation before the view.
-            options: its ways to leave the view.
+            options: how the view can end for the node, such as by deciding label A.
             after: its situation after the view.
-            state: the number of its actual state in ``after``; None if it has stopped.
+            state: the ID of the node's state after the view, one of ``after.states``; None if the
+                node has stopped.
 
         Returns:
-            ``(entered, leave)``: the number of the state in which the node entered the view, and
-            how it left (None if it never did).
+            ``(entered, leave)``: the ID of the state in which the node entered the view, and the
+            option by which it left the view.  ``leave`` is None if the node never left.
         """
         for entered, leave, left in self._ways_through(before, options):
             if left.state == state and self._record_after(before, left) == after.record:
@@ -134,9 +144,10 @@ class SituationTable:
         return min(before.states), None
 
     def covers(self, one: Situation, other: Situation) -> bool:
-        """Return whether ``one`` allows all that ``other`` does, so that ``other`` can be pruned.
+        """Return whether a node can do everything in situation ``one`` that it can do in ``other``.
 
-        Both must be situations of a node that is not watched.
+        If so, the search can prune ``other``.  Use this method only for nodes on which no property
+        is checked.
         """
         key = one, other
         if key not in self._covered:
@@ -144,7 +155,10 @@ class SituationTable:
         return self._covered[key]
 
     def _can_do_as_much(self, one: Situation, other: Situation) -> bool:
-        """Return whether situation ``one`` allows everything that ``other`` does (not cached)."""
+        """Return whether a node can do everything in situation ``one`` that it can do in ``other``.
+
+        :meth:`covers` caches the result.
+        """
         if not set(one.record.conflicts) <= set(other.record.conflicts):
             return False
         if not one.states or not other.states:
@@ -203,7 +217,11 @@ class SituationTable:
     def _ways_through(
         self, situation: Situation, options: Options
     ) -> Iterator[tuple[int, Leave, _WayOut]]:
-        """Yield ``(start state number, how it leaves, path)`` for each way through a view."""
+        """Yield the paths that a node in ``situation`` can take through the next view.
+
+        Each result is ``(state, leave, path)``.  ``state`` is the ID of the node's state at the
+        start.  ``leave`` says whether the node finally decides a label or rejects the primary.
+        """
         group = situation.group
         assert group is not None
         leaves = [leave for leave in options if leave is not None]
@@ -219,9 +237,10 @@ class SituationTable:
             yield state, leave, self._leaving(state, group, leave)
 
     def _leaving(self, number: int, group: Group, leave: Leave) -> _WayOut:
-        """Run the protocol's code until a node has left a view as described by ``leave``.
+        """Run the protocol's code for one node through one view, and return the node's path.
 
-        ``number`` is the number of the state in which the node enters the view.
+        ``number`` is the ID of the state in which the node enters the view.  ``leave`` says how the
+        view must end: the node decides a certain label, or rejects the primary.
         """
         key = number, group, leave
         if key not in self._ways_out:
@@ -237,7 +256,11 @@ class SituationTable:
         return self._ways_out[key]
 
     def _events_out(self, state: NodeState, group: Group, leave: Leave) -> Iterator[Event]:
-        """Yield concrete events that make a node in ``state`` leave its view as in ``leave``."""
+        """Yield concrete events that take a node from ``state`` to the end of its view.
+
+        ``leave`` says how the view must end: the node decides a certain label, or rejects the
+        primary.
+        """
         config, node, view = self._instance.config, state.node, state.view
         primary = config.primary(view)
         role = self._explored_views.role(group, is_primary=primary == node)
@@ -263,9 +286,10 @@ class SituationTable:
 
 
 def _events_to_leave(role: Role, start: int, leave: Leave) -> tuple[ViewEvent, ...]:
-    """Find events that make the automaton ``role`` leave the view as described by ``leave``.
+    """Find events that take a node from the state ``start`` to the end of its view.
 
-    The path begins in state ``start``.  Guards are ignored: every message is assumed to be
+    ``role`` is the node's automaton.  ``leave`` says how the view must end: the node decides a
+    certain label, or rejects the primary.  Guards are ignored: every message is assumed to be
     available.
     """
     paths: dict[int, tuple[ViewEvent, ...]] = {start: ()}
@@ -291,11 +315,12 @@ def uncovered(
     indices: Sequence[int],
     covers: Callable[[Situation, Situation], bool],
 ) -> list[Situations]:
-    """Return the search states that no other state covers.
+    """Prune redundant search states, and return the rest.
 
-    A search state contains one situation per honest node.  It covers another state if its
-    situations at ``indices`` cover the other's, and all remaining situations are identical.
-    ``covers(one, other)`` tells whether situation ``one`` allows everything that ``other`` does.
+    A search state contains one situation per honest node.  State X makes state Y redundant if
+    ``covers(X[i], Y[i])`` is true for each ``i`` in ``indices``, and all other situations are
+    identical.  ``covers`` tells whether a node can do everything in ``X[i]`` that it can do in
+    ``Y[i]``.
     """
     alike: dict[Situations, list[tuple[int, Situations, Situations]]] = defaultdict(list)
     for state in states:
