@@ -55,10 +55,13 @@ def join_tables(
 ) -> list[ModelOutputs]:
     """Combine the tables of one file or folder, and return the outputs of each model.
 
-    If the tables are sheets of a workbook and cover the same samples, each sheet is one model.
-    Otherwise each model's rows from all tables are concatenated.
+    If the tables are sheets of a workbook and cover the same samples, each sheet contributes its
+    own models.  Otherwise each model's rows from all tables are concatenated.
 
     ``outputs`` maps the ``id`` of each table to the model outputs that were read from that table.
+
+    Raises:
+        DataError: sheets contain several models each, and it is unclear how to combine them.
     """
     parts = [outputs[id(table)] for table in tables]
     if len(parts) < 2:
@@ -66,7 +69,22 @@ def join_tables(
     if all(table.sheet for table in tables):
         models = [replace(part[0], name=t.sheet) for part, t in zip(parts, tables, strict=True)]
         names = [{*next(iter(possible_sample_names(one)), [])} for one in models]
-        if all(one == names[0] for one in names) or answer_same_samples(models):
+        same_samples = all(one == names[0] for one in names) or answer_same_samples(models)
+        if max(map(len, parts)) > 1:
+            every = [
+                one if len(part) > 1 else only
+                for part, only in zip(parts, models, strict=True)
+                for one in part
+            ]
+            if len({one.name for one in every}) == len(every):
+                return every
+            if same_samples or len({tuple(one.name for one in part) for part in parts}) > 1:
+                raise DataError(
+                    f"{tables[0].path} has models with the same name in several sheets; if these "
+                    "are different models, rename their columns, and if the sheets contain "
+                    "different samples, put all rows into one sheet"
+                )
+        elif same_samples:
             return models
     stems = [table.path.stem for table in tables]
     return [join_parts(one, stems) for one in zip(*parts, strict=True)]

@@ -5,12 +5,14 @@ from collections.abc import Callable
 from pathlib import Path
 from zipfile import ZipFile
 
+import numpy as np
 import pandas as pd
 import pytest
 from openpyxl import Workbook
 
 from poqi_runner.data_errors import DataError
 from poqi_runner.file_formats.workbooks import sheets_in
+from poqi_runner.models_and_labels.outputs import OutputsPlan, open_outputs
 
 ROWS = [["image", "cat", "dog"], ["a.png", 0.25, 0.75], ["b.png", 1, 0]]
 SHOWN = [["image", "cat", "dog"], ["a.png", "0.25", "0.75"], ["b.png", "1", "0"]]
@@ -78,3 +80,35 @@ def test_only_outputs_must_have_their_values_stored(
         return
     with pytest.raises(DataError, match=f"a formula in {fault} without a value"):
         rows_in(tmp_path / "m.xlsx")
+
+
+def two_sheets(path: Path, first: str, second: str, *, begin: int = 0) -> OutputsPlan:
+    """Write two sheets with two models each; the second sheet's samples count from ``begin``."""
+    random = np.random.default_rng(0)
+    truth = random.integers(3, size=60)
+    with pd.ExcelWriter(path) as book:
+        for sheet, (models, start) in enumerate([(first, 0), (second, begin)]):
+            columns = {"image": [f"{sample}.png" for sample in range(start, start + 30)]}
+            for model in models.split():
+                scores = np.exp(3 * np.eye(3)[truth[start:][:30]] + random.normal(size=(30, 3)))
+                scores /= scores.sum(axis=1, keepdims=True)
+                names = [f"{model}_{name}" for name in ("cat", "dog", "fox")]
+                columns |= dict(zip(names, scores.T, strict=True))
+            pd.DataFrame(columns).to_excel(book, sheet_name=f"s{sheet}", index=False)
+    return OutputsPlan((path,))
+
+
+def test_every_model_of_every_sheet_takes_part(tmp_path: Path) -> None:
+    outputs = open_outputs(two_sheets(tmp_path / "a.xlsx", "vgg res", "vit mob"))
+    assert ([one.name for one in outputs.models], outputs.total) == (
+        ["vgg", "res", "vit", "mob"],
+        30,
+    )
+    outputs = open_outputs(two_sheets(tmp_path / "b.xlsx", "vgg res", "vgg res", begin=30))
+    assert ([one.name for one in outputs.models], outputs.total) == (["vgg", "res"], 60)
+
+
+@pytest.mark.parametrize(("second", "begin"), [("vgg res", 0), ("vgg vit", 30), ("res vgg", 30)])
+def test_sheets_that_repeat_models_are_asked_about(second, begin, tmp_path: Path) -> None:
+    with pytest.raises(DataError, match="models with the same name in several sheets"):
+        open_outputs(two_sheets(tmp_path / "a.xlsx", "vgg res", second, begin=begin))
