@@ -52,7 +52,9 @@ def list_of_steps(
             yield f"<li>{link(address((*chosen, step.number), steps + 1), html)}</li>"
         yield "</ul>"
     yield "</div>"
-    if not shown:
+    if search and not shown:
+        yield "<p>No step matches the filter.</p>"
+    elif not shown:
         yield "<p>Nothing can happen that would change a state.</p>"
     elif next(found, None) is not None:
         yield f"<p>Only the first {MOST_LISTED} are shown; use the filter to find others.</p>"

@@ -36,7 +36,7 @@ def explain_files_with_only_labels(
         own = repeat_answers(thinned(np.array(cells)).tolist(), answers)
         if _series(table.path) in series - {None} or (cells != first and not own):
             raise DataError(
-                f"{table.path} is named like the outputs, but has only labels: a node needs a "
+                f"{table.path} seems to come from a model, but has only labels: a node needs a "
                 "number for each class; leave the file out, or name it with --labels if these "
                 "are the true labels"
             )

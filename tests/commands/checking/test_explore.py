@@ -163,6 +163,7 @@ def test_links_lead_on_and_back(server: ExplorerServer) -> None:
     assert status == 200
     assert "After 11 steps" in page
     assert 'href="/?walk=3#step-3"' in page
+    assert "No step matches the filter" in get(server, "/?walk=3&only=nonsense")[1]
     _, earlier = get(server, "/?walk=3&only=CLASSIFIES")
     (choice,) = re.findall(r'<li><a href="(/\?walk=3\.[^"#]*)', earlier)
     _, further = get(server, unescape(choice))

@@ -162,7 +162,7 @@ def test_a_models_own_answer_is_never_the_truth(
 def test_a_file_of_answers_among_the_outputs_is_no_truth(tmp_path: Path) -> None:
     tables(tmp_path, NAMES, lambda node, sample: [], LOGITS)
     save(tmp_path / "m4.csv", ["label"], [[NAMES[answer]] for answer in ANSWERS[0]])
-    with pytest.raises(DataError, match=r"m4\.csv is named like the outputs, but has only labels"):
+    with pytest.raises(DataError, match=r"m4\.csv seems to come from a model, but has only labels"):
         open_outputs(tmp_path)
     outputs = open_outputs(OutputsPlan((tmp_path,), true=tmp_path / "m4.csv"))
     assert load_labels(tmp_path / "m4.csv", outputs).values.tolist() == ANSWERS[0].tolist()
