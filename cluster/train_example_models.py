@@ -3,8 +3,8 @@
     pip install scikit-learn && python cluster/train_example_models.py
 
 The images are the handwritten digits of E. Alpaydin and C. Kaynak (UCI Machine Learning Repository,
-1998, CC BY 4.0), which come with scikit-learn.  Seventy per cent are used for training, and 20 of
-the others are saved with the models.
+1998, CC BY 4.0), which come with scikit-learn.  The models are trained on 70 % of the images.
+Twenty of the remaining images are saved with the models.
 """
 
 from pathlib import Path

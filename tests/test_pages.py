@@ -87,8 +87,8 @@ def test_files_and_headings_that_a_page_links_to_exist(page: str) -> None:
 def test_the_description_of_the_package_leads_to_no_file_that_it_lacks() -> None:
     """The README in the package has only links that also work without the other files.
 
-    A package index shows the README alone.  So links to files of the repository lead to its web
-    address, or are left out if the address is not known.
+    A package index shows the README alone.  So links to files must use the repository's web
+    address.  If that address is not known, these links are left out.
     """
     described = runpy.run_path(str(ROOT / "setup.py"))["described"]
     target = re.compile(r"(?:\]\(|src=\")([^)\s\"]+)")
@@ -117,7 +117,10 @@ def test_the_readme_lists_every_file_with_its_first_sentence() -> None:
 
 
 def test_files_and_names_of_the_code_on_pages_exist() -> None:
-    """A page may name a file by the end of its path, and a function or field without its module."""
+    """The files, functions and fields that the pages mention exist in the code.
+
+    A page may omit the leading folders of a path, and the module of a function or field.
+    """
     paths = [path for path in ROOT.rglob("*") if path.suffix in (".py", ".tla", ".txt")]
     files = {path.relative_to(ROOT).as_posix(): path for path in paths if ".venv" not in path.parts}
     source = "\n".join(path.read_text(encoding="utf-8") for path in files.values())

@@ -87,8 +87,8 @@ class ClientAnswers:
             answer: the answer to all requests of the batch.
             final: the hashes of the requests to cache.  Requests on which the nodes will vote again
                 must not be included.
-            is_whole: True if all models have voted.  If False, a request's cache entry expires soon
-                unless all its inputs got a label.
+            is_whole: True if all models have voted.  If False, requests that have an input without
+                a label are cached only briefly.
         """
         soon = time.monotonic() + _PROVISIONAL
         labels = dict(answer.answers)
@@ -125,7 +125,10 @@ class ClientAnswers:
         return waiting.certificate
 
     def take_over(self, request: bytes, before: "ClientAnswers") -> None:
-        """Take over the clients waiting for ``request`` from ``before``, the last epoch's store."""
+        """Take over the clients that still wait for an answer to ``request``.
+
+        ``before`` is the store that held these clients in the previous epoch.
+        """
         self._clients[request] = before._clients[request]._replace(signatures={})
 
     def give_up(self, certificate: asyncio.Future[Certificate]) -> bool:

@@ -313,7 +313,7 @@ class ClusterNode:
         self._wake()
 
     def _change(self, name: bytes, data: bytes, source: int) -> Request:
-        """Return a request to decide a membership change, with the vote of this node."""
+        """Build the request for a membership change, and attach this node's vote on the change."""
         frame = inputs_frame(data)
         labels = self._changes.vote(name, frame.data)
         return Request(data, read_inputs(frame), source, labels=labels, needs_no_model=True)

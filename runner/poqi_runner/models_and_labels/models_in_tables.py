@@ -186,7 +186,7 @@ def _is_like(table: Table, others: Sequence[Table]) -> bool:
 
 
 def _check_one_place(names: Sequence[Sequence[str]], first: Path) -> None:
-    """Check that it is unambiguous whether the files or their columns are the models.
+    """Refuse ambiguous files, where a model could be either a whole file or one column.
 
     ``names`` contains the names of the models in each file.
 

@@ -50,7 +50,7 @@ class Candidate(Process):
 
 @pytest.fixture
 def held(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """Enable symmetry reduction even in small searches, and return a log of the stored states.
+    """Enable symmetry reduction even in small searches, and return a list of state counts.
 
     The breadth-first search appends the number of stored states to this list after each level.
     """

@@ -67,7 +67,11 @@ class TimedNodes:
         self._plan(node, before, after, event)
 
     def _plan(self, node: int, before: NodeState, after: NodeState, event: Event) -> None:
-        """Schedule a node's next sample if it needs one, or else the timers that it starts."""
+        """Schedule the events that follow from a node's step.
+
+        A node that has moved on to a new sample gets its prediction for that sample.  For a node
+        that already has a prediction, schedule the expiry of each timer that the step has started.
+        """
         if finished(self.config, after):
             return
         if after.prediction is None:

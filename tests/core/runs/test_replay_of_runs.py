@@ -150,9 +150,10 @@ def test_in_rounds_a_far_round_is_as_near_as_the_next() -> None:
 
 
 def test_in_rounds_a_message_of_a_later_step_is_held() -> None:
-    """Node 1 proposes a label in view 1, and its proposal arrives in round 1.
+    """In lock-step rounds, a message for a later view is kept until the receiver enters that view.
 
-    Node 3 enters view 1 only in round 3, and can still handle the proposal then.
+    Node 1's proposal for view 1 reaches node 3 in round 1.  Node 3 enters view 1 only in round 3,
+    and can still handle the proposal then.
     """
     made = execution("?A?A", network="rounds")
     classify(made)

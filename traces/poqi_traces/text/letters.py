@@ -21,7 +21,11 @@ from poqi_core.messages.prediction import (
 from poqi_traces.text.lists_in_words import briefly
 
 _ITEM = re.compile(r"\?|_|[A-Z]|\((?:\+0|[+-]?[1-9][0-9]{0,17}|0)\)")
-"""A regular expression for one node in a pattern: a letter, ``(26)``, ``_`` or ``?``."""
+"""A regular expression for one node's entry in a pattern such as ``?AAB``.
+
+An entry is a letter, a number in parentheses for a label without a letter, ``_`` if the node
+abstains, or ``?`` if the node is faulty.
+"""
 
 _MOST_LETTERS = 8
 """The maximum number of labels shown for one batch."""

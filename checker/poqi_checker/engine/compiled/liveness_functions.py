@@ -127,11 +127,12 @@ def write_edges(
         fields: the position of each process's local state in a state.
         rows: a table with a row for each local state of each process; see :mod:`.array_format`.
         edges: the steps from each local state.
-        edge_labels: for each of these steps, its event ID and two flags.
+        edge_labels: for each of these steps, its label, in the format of ``labels``.
         slots: the hash table that :func:`fill_table` fills.
         first: output; for each state, the index of its first edge in ``targets`` and ``labels``.
         targets: output; the state to which each edge leads.
-        labels: output; for each edge, its event ID and two flags.
+        labels: output; for each edge, its event ID and the flags :data:`PROGRESS` and
+            :data:`REPEATABLE`.
         in_scope: output; for each state, whether it is within the bounds of the search.
         begin: the number of the first state.
         end: the number of the last state, plus one.
@@ -263,7 +264,7 @@ def _is_fair(
     Args:
         first: for each state, the index of its first edge.
         targets: the state to which each edge leads.
-        labels: for each edge, its event ID and two flags.
+        labels: for each edge, its event ID and the flags :data:`PROGRESS` and :data:`REPEATABLE`.
         members: the states of the component.
         component: for each state, the number of its component.
         events: scratch space of shape (4, events), zeroed before the first call and left unchanged
@@ -320,7 +321,7 @@ def shortest_path(
     Args:
         first: for each state, the index of its first edge.
         targets: the state to which each edge leads.
-        labels: for each edge, its event ID and two flags.
+        labels: for each edge, its event ID and the flags :data:`PROGRESS` and :data:`REPEATABLE`.
         component: for each state, the number of its component.
         by: output; the edge into each visited state, for tracing the path backwards.
         order: scratch space with one entry per state.
@@ -381,10 +382,9 @@ def find_end(
 ) -> bool:
     """Find the first state in ``order`` at which a run can end, or begin an endless cycle.
 
-    Each call takes up to ``steps`` steps, and returns whether the search has finished.  After the
-    last call, ``control[ROOT]`` is the index of the state in ``order``, or the length of ``order``
-    if there is no such state.  Events that can happen only finitely often, such as crashes, are not
-    followed.
+    Call this function repeatedly until it returns True.  Then ``control[ROOT]`` is the index of the
+    state in ``order``, or the length of ``order`` if there is no such state.  The search ignores
+    the edges of events that can happen only finitely often, such as crashes.
 
     ``work``, ``component``, ``lasts``, ``events`` and ``control`` must be zeroed before the first
     call, and left unchanged between calls.
@@ -394,7 +394,7 @@ def find_end(
     Args:
         first: for each state, the index of its first edge.
         targets: the state to which each edge leads.
-        labels: for each edge, its event ID and two flags.
+        labels: for each edge, its event ID and the flags :data:`PROGRESS` and :data:`REPEATABLE`.
         before: each state's predecessor; states marked :data:`UNREACHED` are excluded.
         order: the states to try.
         in_scope: for each state, whether it is within the bounds of the search.
@@ -404,7 +404,7 @@ def find_end(
         lasts: output; for each component, whether a run can stay in it forever.
         events: scratch space of shape (4, events).
         control: the saved progress; see :data:`ROOT`.
-        steps: the maximum number of steps in this call.
+        steps: the maximum number of loop iterations in this call.
     """
     path, taken, stack, numbers, lowest = work[0], work[1], work[2], work[3], work[4]
     found, depth, waiting = control[FOUND], control[DEPTH], control[WAITING]

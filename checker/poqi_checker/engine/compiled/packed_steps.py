@@ -116,7 +116,7 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         )
 
     def fill(self, occurs: Flags, budget: Budget) -> bool:
-        """Add the missing steps from the local states that ``occurs`` marks.
+        """Add the missing steps from each local state whose flag in ``occurs`` is set.
 
         ``occurs`` contains a flag for each row of :attr:`StepArrays.rows`.  Returns False if the
         budget is exhausted.
@@ -136,7 +136,7 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         return finished
 
     def _catch_up(self, occurs: Flags, budget: Budget) -> tuple[list[tuple[int, int]], bool]:
-        """Compute the missing steps from the local states that ``occurs`` marks.
+        """Compute the missing steps from each local state whose flag in ``occurs`` is set.
 
         Returns ``(changed, finished)``: the ``(process index, local state)`` pairs that have new
         steps, and whether the budget sufficed.
@@ -234,9 +234,9 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         return labels
 
     def beyond(self, occurs: Flags) -> bool:
-        """Return whether a local state that ``occurs`` marks is outside the bounds of the search.
+        """Return whether any flagged local state is outside the bounds of the search.
 
-        ``occurs`` contains a flag for each row of :attr:`StepArrays.rows`.
+        ``occurs`` contains a flag for each local state, in the order of :attr:`StepArrays.rows`.
         """
         first_words = self._rows[:: SENT + self.masks]
         return bool(np.any((occurs != 0) & (first_words < IN_SCOPE)))

@@ -1,10 +1,10 @@
 """Reverse the iteration order of sets, to detect steps that depend on it.
 
-A step must not depend on the order of a set, which can differ between Python processes.  A step is
-allowed to depend on the insertion order of a dictionary.  But tracking that order multiplies the
-states, so the checker tracks it only after finding a step that depends on it.
+The checker repeats steps with sets and dictionaries reversed, and compares the results.
 
-To detect either dependence, the checker repeats steps with sets and dictionaries reversed.
+- A step must not depend on the order of a set, which can differ between Python processes.
+- A step is allowed to depend on the insertion order of a dictionary.  The checker tracks insertion
+  order only after it has found such a step, because tracking multiplies the number of states.
 """
 
 from collections.abc import Iterator

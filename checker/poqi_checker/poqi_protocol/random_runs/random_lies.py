@@ -67,9 +67,9 @@ class Forger:
         self._listed: dict[int, list[Evidence]] = {}
 
     def draw(self, state: NodeState) -> Received | None:
-        """Draw a message from a faulty node to the node in ``state``.
+        """Return a random message that a faulty node sends to the node whose state is ``state``.
 
-        Return None if no faulty node can send the drawn type of message.  The message may quote
+        Return None if no faulty node can send the chosen type of message.  The message may quote
         signatures that honest nodes never made, in which case the caller must drop it.
         """
         (kind,) = self._random.choices(self._kinds, self._weights)
@@ -106,7 +106,7 @@ class Forger:
         return own if 0 <= own < self._instance.labels else None
 
     def _of_view(self, kind: type[Message], sender: int, state: NodeState) -> Message:
-        """Draw a message of the published protocol."""
+        """Return a random message of type ``kind``, for the published protocol."""
         assert issubclass(kind, LABEL_MESSAGES)
         random, instance = self._random, self._instance
         first, last = instance.start_view, instance.last_view
@@ -122,7 +122,7 @@ class Forger:
         return message_of(content, primary if is_from_primary(kind) else sender, primary, view)
 
     def _of_ballot(self, kind: type[Message], sender: int, state: NodeState) -> Message | None:
-        """Draw a message of the protocol with ballots."""
+        """Return a random message of type ``kind``, for the protocol that uses ballots."""
         random, last = self._random, self._instance.ballots - 1
         sample = self._sample(state)
         if kind is SignedPrediction:
@@ -149,9 +149,10 @@ class Forger:
         return min(state.sample, len(self._instance.predicted) - 1)
 
     def _lock(self, sample: int, below: int) -> PreparedCertificate | None:
-        """Draw a lock: a proof that a quorum prepared evidence in a ballot before ``below``.
+        """Return a random lock: a proof that a quorum prepared some evidence in a ballot.
 
-        Return None half of the time, and always if ``below`` is 0 or the drawn evidence is invalid.
+        The number of that ballot is less than ``below``.  Return None half of the time, and always
+        if ``below`` is 0 or the randomly chosen evidence is invalid.
         """
         evidence = self._evidence(sample) if below and self._random.random() < WITH_LOCK else None
         if evidence is None:
@@ -187,7 +188,7 @@ class Forger:
         return self._byzantine | sum(1 << node for node in chosen)
 
     def _evidence(self, sample: int) -> Evidence | None:
-        """Draw evidence for a faulty node's message; return None if the evidence is not valid."""
+        """Return random evidence for a faulty node's message; None if that evidence is invalid."""
         random, most = self._random, self._instance.adversary_evidence
         if most is not None:
             if sample not in self._listed:
@@ -215,7 +216,7 @@ class Forger:
         return evidence if is_valid_evidence(self._config, sample, evidence) else None
 
     def _relay(self, state: NodeState) -> Relay:
-        """Draw a prediction relayed by a faulty node.
+        """Return a random message in which a faulty node relays a prediction.
 
         The message is signed by all faulty nodes, and by some of the honest nodes that have already
         signed the prediction in this run.

@@ -46,12 +46,12 @@ from poqi_core.history import EVERY_FACET, Facet, Record
 
 
 class _MergedResults(NamedTuple):
-    """Several possible ends of a view, merged into one to save time.
+    """Several possible results of one view, merged into one to save time.
 
     Attributes:
-        results: the ends that were merged.
-        options: for each node, what it can do in any of these ends: decide a label, reject the
-            primary, or stay in the view forever.
+        results: the results that were merged.
+        options: for each node, what it can do in at least one of these results: decide a label,
+            reject the primary, or stay in the view forever.
     """
 
     results: tuple[NumberedResult, ...]
@@ -64,7 +64,7 @@ class _Parent(NamedTuple):
     Attributes:
         view_index: the index of the view that led to the state.
         before: the state before that view.
-        merged: the ends of that view that lead to the state.
+        merged: the results of that view that lead to the state.
     """
 
     view_index: int
@@ -86,7 +86,7 @@ class SeveralSamplesViews:
         self.states = 0
         """The number of search states visited, each of which lies between two views."""
         self.transitions = 0
-        """The number of transitions tried, each of which is one way to end a view."""
+        """The number of transitions tried, each from a search state through one view."""
 
     def searches(self) -> Iterator["SeveralSamplesSearch"]:
         """Yield a search for each pair of honest nodes, as a property concerns at most two nodes.
@@ -101,7 +101,10 @@ class SeveralSamplesViews:
         return SeveralSamplesSearch(self, self._instance, self._table, nodes)
 
     def results(self, view_index: int, before: Situations) -> tuple[_MergedResults, ...]:
-        """Return the possible ends of a view that the nodes enter in the situations ``before``."""
+        """Return the possible results of a view, such as which nodes decide which labels.
+
+        ``before`` contains the :class:`.Situation` of each honest node at the start of the view.
+        """
         # Views with the same primary behave identically, so cache by the view index modulo N.
         turn = view_index % self._instance.config.nodes
         key = turn, tuple(situation.group for situation in before)
@@ -112,10 +115,10 @@ class SeveralSamplesViews:
     def _explore_view(
         self, view_index: int, entering: tuple[Group | None, ...]
     ) -> tuple[_MergedResults, ...]:
-        """Explore a view and return its possible ends.
+        """Explore a view and return its possible results, such as which nodes decide which labels.
 
-        ``entering`` has an entry for each honest node: a :class:`.Group` with traits such as the
-        node's predicted label, or None if the node does not enter the view.
+        ``entering`` describes how each honest node enters the view, for example with which
+        predicted label.  The entry is None for a node that does not enter the view.
         """
         by_node = zip(self._instance.honest, entering, strict=True)
         groups = {node: group for node, group in by_node if group is not None}
@@ -154,8 +157,8 @@ class SeveralSamplesSearch:
     def reached(self) -> Iterator[Situations]:
         """Yield each reachable search state: what the honest nodes carry into the next view.
 
-        A state is skipped if another state before the same view subsumes it: there, every node can
-        do at least as much.
+        Subsumed states are skipped.  A state is subsumed if every node can do at least as much in
+        another state at the start of the same view.
         """
         first = tuple(
             self._table.first(node, watched=node in self.watched) for node in self._instance.honest
@@ -184,7 +187,8 @@ class SeveralSamplesSearch:
     def records(self, reached: Situations) -> tuple[Record, ...]:
         """Return the record of each honest node in the state ``reached``.
 
-        The record of a node that is not watched contains only its conflict samples.
+        Only the nodes in :attr:`watched` have complete records.  The record of any other node
+        contains only its conflict samples.
         """
         return tuple(situation.record for situation in reached)
 
@@ -230,10 +234,10 @@ class SeveralSamplesSearch:
 
 
 def _merged(results: Sequence[NumberedResult], nodes: Sequence[int]) -> tuple[_MergedResults, ...]:
-    """Merge possible ends of a view if they differ in the options of only one node.
+    """Merge possible results of a view that differ only in what a single node can do.
 
-    A node's options are what it can do at the end, such as deciding a label or rejecting the
-    primary.  ``nodes`` are the honest nodes in the view.
+    A result lists each node's options for leaving the view, such as deciding a label or rejecting
+    the primary.  ``nodes`` are the honest nodes in the view.
     """
     # Merging along one node at a time neither adds nor loses a combination of the nodes' options.
     merged = [_MergedResults((result,), result.options) for result in results]
