@@ -15,8 +15,8 @@ from poqi_cluster.node.kept_for_others import KeptForOthers
 from poqi_core.messages.prediction import ABSTAINS
 
 _MOST_BYTES, _LEAST_BYTES = 1 << 26, 1 << 13
-"""Maximum total size in bytes of the waiting requests from one node's clients, and the minimum size
-charged per request."""
+"""Size limits in bytes.  The waiting requests from one node's clients total at most
+``_MOST_BYTES``.  Each request adds at least ``_LEAST_BYTES`` to this total, however small it is."""
 
 
 class BusyError(Exception):
@@ -53,7 +53,7 @@ class RequestPool:
 
     @property
     def inputs(self) -> int:
-        """The number of inputs that can be decided now."""
+        """The total number of inputs in the requests that are ready to go into a batch."""
         return sum(len(request.inputs) for request in self._waiting.values())
 
     @property
@@ -170,8 +170,10 @@ class RequestPool:
     def labels(self, parts: Sequence[BatchPart], *, must_vote: bool) -> Labels | None:
         """Return the model's labels for a batch, or None if the node should wait for the model.
 
-        With ``must_vote``, the result is never None: unanswered inputs get -1 (abstain).  So do all
-        inputs of a request for which the leader has announced the wrong number of inputs.
+        With ``must_vote``, the result is never None: unanswered inputs get -1 (abstain).
+
+        If the leader has announced the wrong number of inputs for a request, all inputs of that
+        request get -1.
         """
         found: Labels = ()
         for part in parts:
@@ -192,7 +194,8 @@ class RequestPool:
     def decide(self, name: bytes, inputs: int) -> bool:
         """Mark a request as decided; return False if it must be decided again.
 
-        That happens if ``inputs``, the number of inputs that the leader announced, is wrong.
+        ``inputs`` is the number of inputs that the leader announced for the request.  If this
+        number is wrong, the request keeps waiting for another decision.
         """
         request = self._waiting.get(name)
         if request is None:

@@ -59,7 +59,10 @@ def _network(question: Question) -> str:
 
 
 def _extent(answer: QuestionResult) -> str:
-    """Describe how much of the search was finished, such as "every run of"."""
+    """Return the opening words of the ``Scope`` sentence, which say how far the search got.
+
+    For a complete search, the words are "every run of".
+    """
     if answer.exhausted is None:
         return "every run of"
     reached = f", every run of fewer than {answer.covered} steps was checked"

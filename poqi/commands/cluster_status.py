@@ -3,7 +3,7 @@
 Examples:
   poqi cluster status lab
 
-Exit status: 0 enough nodes for a decision are reachable, 4 too few are.
+Exit status: 0 if enough nodes are reachable to make a decision, 4 if not.
 """
 
 import argparse

@@ -13,7 +13,8 @@ from poqi_core.protocols.published import reward_primary
 
 # This bounds the time that a step can take.
 _MOST_SAMPLES = 1 << 16
-"""The maximum number of samples skipped in one step, in runs without a last sample."""
+"""The maximum number of samples that one ``NextSample`` event can make a node give up.  The limit
+applies only if the number of samples is unbounded."""
 
 
 def on_next_sample(node: Node, event: NextSample) -> Reason | None:

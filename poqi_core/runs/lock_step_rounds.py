@@ -78,7 +78,10 @@ class Effect(NamedTuple):
 
 
 def waits(outputs: Sequence[Output]) -> bool:
-    """Return whether a node ignored an event that can have an effect if it is repeated later."""
+    """Return whether the ``outputs`` of a step say that its event came too early.
+
+    The node has ignored such an event for now, but may act on it if it is repeated later.
+    """
     return isinstance(outputs[0], IgnoredEvent) and outputs[0].reason.waits
 
 
@@ -179,7 +182,8 @@ class RoundRules:
         """Return the numbers of the events that the node must still handle in this round.
 
         ``RoundEnded``, if present, comes last.  ``losses`` is how many more messages the network
-        can lose.  If it can lose all of the node's remaining messages, they are not listed.
+        can lose.  If at most ``losses`` messages remain for the node, the result omits them,
+        because they could all be lost.
         """
         pending = self.effective(here, here.due)
         messages = [event for event in pending if self._is_message(event)]
@@ -276,9 +280,10 @@ class RoundRules:
     def _with_repetitions(
         self, begun: Sequence[NodeInRound], number: int
     ) -> tuple[NodeInRound, ...]:
-        """Schedule retransmissions for nodes whose messages would change a peer or get an answer.
+        """Schedule retransmissions in the idle round ``number``, and return the updated nodes.
 
-        ``begun`` contains the nodes at the start of round ``number``, which is otherwise idle.
+        A node resends its messages only if a recipient would change its state or reply.
+        ``begun`` contains the nodes at the start of the round.
         """
         config = self._run.config
         found = []
@@ -303,7 +308,11 @@ class RoundRules:
         return partition is not None and partition.first is not None and number < partition.last
 
     def are_busy(self, nodes: Iterable[NodeInRound]) -> bool:
-        """Return whether any due or uncertain event would change a node or trigger a message."""
+        """Return whether any node can still change its state or send a message in this round.
+
+        The check covers all due events, and also messages that may never arrive because their
+        sender crashed.
+        """
         return any(self.effective(here, here.due | here.uncertain) for here in nodes)
 
     def _events_without_message(self, here: NodeInRound) -> Iterator[int]:

@@ -34,12 +34,12 @@ class NodeFile(Struct, frozen=True, omit_defaults=True):
             as lost, and the node must not start.  PoQI 0.1 created folders without a journal.
         listen: the host, the port, or both, at which the node listens for other nodes.  By default,
             the node listens at its address in ``cluster.toml`` (:mod:`.listening_address`).
-        listen_http: the host, the port, or both, at which the node listens for clients.  The
-            default port is the one in ``listen`` plus 1, or else the client port in
-            ``cluster.toml``.
-        address: the host and port at which other nodes will reach a new node.  The address of a
-            member is in ``cluster.toml``.
-        http: the host and port at which clients will reach a new node.
+        listen_http: the host, the port, or both, at which the node listens for clients.  By
+            default, the port is one higher than the port in ``listen``.  If ``listen`` names no
+            port, the default is the node's client port in ``cluster.toml``.
+        address: the host and port at which other nodes will reach this node.  Only for a node that
+            is not a member yet; a member's address is in ``cluster.toml``.
+        http: like ``address``, but for clients.
     """
 
     number: int

@@ -20,8 +20,8 @@ _PARTS, _SHARE = 32, 0.1
 the usual timeout that each part gets."""
 
 _MOST_CRASHES, _MOST_CRASHES_AT_FIRST = 8, 3
-"""Maximum number of hangs or crashes before the remaining inputs are left without labels.  The
-second, lower limit applies until the model has answered once."""
+"""Number of times that the model can hang or crash before :func:`answer_despite_crashes` gives up.
+The second, lower limit applies as long as none of the inputs has got a label."""
 
 _MOST_FAILURES = 8
 """Limit for a model that fails on everything: :func:`answer_in_parts` gives up if this many inputs
@@ -37,8 +37,8 @@ def answer_in_parts(
     runs in the model's process.
 
     Raises:
-        Exception: the model's first exception, if the model answered for none of the inputs, or
-            the model server is unreachable or busy.
+        Exception: the model answered for none of the inputs, or the model server is unreachable or
+            busy.  In both cases, the model's first exception is raised again.
     """
     ends, labels = monotonic() + seconds, [ABSTAINS] * len(inputs)
     parts, problems, first, failed, answered = [(0, len(inputs))], list[str](), None, 0, False

@@ -3,10 +3,10 @@
 A client sends its request to one node, which forwards the inputs to its peers.  Periodically
 (:mod:`.timeouts`), the node also sends a list of the requests that its clients still wait for.  For
 each listed request, a peer sends the answer if it has one, or fetches the inputs if it lacks them.
-The peer drops all other requests that came from this node.
+The peer drops any request that came from the list's sender but is not on the list.
 
-A long request is kept out of batches until enough peers have received its inputs, so that the
-transfer does not delay short requests.
+A *long* request, one above 64 KiB, is kept out of batches until enough peers have received its
+inputs, so that the transfer does not delay short requests.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator
@@ -30,7 +30,7 @@ class InputSender:
     """Forwarder of clients' inputs from one node to its peers.
 
     Attributes:
-        unsent: short requests that clients have just sent.  They are soon passed on together.
+        unsent: new requests of up to 64 KiB, which :meth:`send_short` will forward together.
         relayed: names of the requests in the current batch, if this node chose the batch itself
             because the leader was late.  The node announces these requests, as peers may lack them.
         must_update: True if a client has given up, so the peers need a new list of waiting
@@ -48,8 +48,8 @@ class InputSender:
     ) -> None:
         """Create a sender that has nothing to send yet.
 
-        ``needed`` is the number of other nodes that must receive a long request before it can be
-        decided.  ``wake`` is called as soon as they have received it.
+        A request above 64 KiB can be decided only after ``needed`` peers have received it.
+        ``wake`` is called whenever such a request has reached enough peers.
         """
         self._peers, self._needed = peers, needed
         self._connections, self._requests, self._answers = connections, requests, answers
@@ -65,8 +65,9 @@ class InputSender:
     def send_request(self, name: bytes, forwarded: ForwardedFrame, is_new: bool) -> None:
         """Forward a client's request to the peers.
 
-        A short request is queued for :meth:`send_short`.  A long one is announced at once, and its
-        inputs are sent only if it ``is_new``.
+        A request of up to 64 KiB is queued for :meth:`send_short`.  A larger request is announced
+        at once.  Its inputs are sent only if ``is_new`` is True, meaning that the request was not
+        already waiting or answered at this node.
         """
         if len(forwarded.inputs) <= PIECE:
             self.unsent.append(forwarded)
@@ -76,7 +77,7 @@ class InputSender:
         self.announce()
 
     def send_short(self) -> None:
-        """Send all new requests of up to 64 KiB from this node's clients to the other nodes."""
+        """Forward the queued short requests (up to 64 KiB each) to all peers."""
         for forwarded in self.unsent:
             data = packed(forwarded)
             for peer in self._peers:
@@ -119,7 +120,11 @@ class InputSender:
                 self._connections.send_long(peer, name, self._inputs(name, peer))
 
     def _inputs(self, name: bytes, peer: int) -> Iterator[bytes]:
-        """Yield the frame with a request's inputs, if known; then record that ``peer`` has it."""
+        """Yield the frame that carries the inputs of the request ``name`` to ``peer``.
+
+        An unknown request yields nothing.  When the iterator is exhausted, the request is marked as
+        received by ``peer``.
+        """
         for forwarded in self._requests.frames([name]):
             knows = self._connections.understands(peer, THIRD_FORMAT)
             yield packed(forwarded) if knows else forwarded.inputs

@@ -1,6 +1,6 @@
-"""Detect copies: a duplicated model, or labels that repeat a model's answers.
+"""Detect duplicated models, and label columns that copy a model's answers.
 
-For example, a browser saves ``a (1).csv`` beside ``a.csv``.
+For example, a model is duplicated if a browser saves ``a (1).csv`` beside ``a.csv``.
 """
 
 import re
@@ -45,9 +45,9 @@ def warnings_about_copies(names: Sequence[str], outputs: Sequence[AnyArray]) -> 
 
 
 def repeat_answers(labels: Sequence[str], answers: Sequence[Indices]) -> bool:
-    """Return whether labels are a copy of a model's answers.
+    """Return whether the column ``labels`` is a copy, or nearly so, of any model's answers.
 
-    ``answers`` contains the classes that each model gives for the same samples.
+    ``answers`` has one array per model, with the class that the model predicts for each sample.
     """
     classes = np.unique(labels, return_inverse=True)[1]
     return any(len(one) == len(labels) and (one == classes).mean() > SAME_LABELS for one in answers)

@@ -31,7 +31,10 @@ class ChangeOfNodes(NamedTuple):
 
 
 class CachedSample(NamedTuple):
-    """What the nodes did for a sample, until it ended or restarted in the next view."""
+    """A cache entry with everything that the nodes did for one sample.
+
+    If the sample restarted in the next view, the entry covers only the part before the restart.
+    """
 
     changes: tuple[ChangeOfNodes, ...]
     after: tuple[CachedState, ...]

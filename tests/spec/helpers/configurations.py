@@ -114,8 +114,9 @@ class Configuration:
 
 
 def model_of(instance: Instance, network: str, inputs: int = 0) -> Model:
-    """Return a model of ``instance`` for TLC, which prints the violated properties of each state.
+    """Return the TLC model of ``instance``.
 
+    The model makes TLC print the properties that each state violates.
     ``inputs`` is the number of inputs in a batch, or 0 if inputs are not batched.
     """
     statements = ["INIT Init", "NEXT Next", "INVARIANT Reported"]

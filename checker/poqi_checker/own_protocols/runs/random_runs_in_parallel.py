@@ -61,7 +61,8 @@ class RandomRunSettings(NamedTuple, Generic[State, Event, Message, Shown, Seen])
         runs: the maximum number of runs.
         steps: the maximum number of steps per run.
         deadline: the ``time.monotonic`` value after which no further run starts.
-        guard: returns a context manager that wraps the runs, such as a timeout for methods.
+        guard: a factory for the context manager in which the runs execute.  For example,
+            ``method_timeout`` interrupts a method of the user's protocol that hangs.
     """
 
     setups: Sequence[Callable[[], RunSetup[State, Event, Message, Shown, Seen]]]

@@ -56,7 +56,7 @@ def observed_outputs(
 class PropertyObserver(Observer[Facts, Seen], Protocol[Seen]):
     """An observer that checks properties, and detects those that hold only vacuously.
 
-    For example, ``agreement`` holds only vacuously unless two nodes decide in some run.
+    For example, ``agreement`` holds vacuously if there is no run in which two honest nodes decide.
     """
 
     @property

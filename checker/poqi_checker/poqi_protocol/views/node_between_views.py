@@ -40,8 +40,9 @@ from poqi_core.step import step
 _PROGRESS_WEIGHT = 1000
 """The weight of a node's progress in the sort key :attr:`Situation.rank`.
 
-Progress is higher if the node began its sample in a later view, or has already classified the
-sample.  The weight is large so that progress outweighs the number of conflict samples.
+The rank is this weight times the progress, minus the number of conflict samples.  The weight is
+large so that conflict samples only break ties.  Progress is higher if the node began its sample in
+a later view, or has already classified the sample.
 """
 
 
@@ -114,8 +115,8 @@ class SituationTable:
         """Return the situations that a node can reach from ``situation`` in one view.
 
         ``options`` lists how the view can end for the node, such as by deciding label A.  If no
-        property is checked on the node, situations that another successor :meth:`covers` are
-        omitted.
+        property is checked on the node, redundant results are omitted.  A situation is redundant if
+        the node can do at least as much in another of the results (:meth:`covers`).
         """
         key = situation, options
         if key not in self._next:
@@ -289,13 +290,13 @@ def _events_to_leave(role: Role, start: int, leave: Leave) -> tuple[ViewEvent, .
     """Find events that take a node from the state ``start`` to the end of its view.
 
     ``role`` is the node's automaton.  ``leave`` says how the view must end: the node decides a
-    certain label, or rejects the primary.  Guards are ignored: every message is assumed to be
-    available.
+    given label, or rejects the primary.  The search assumes that the node can receive any message,
+    whether or not a peer has sent it.
     """
     paths: dict[int, tuple[ViewEvent, ...]] = {start: ()}
     queue = [start]
     for here in queue:
-        for edge in role.edges[here]:
+        for edge in role.edges[here]:  # The guards of the edges are ignored.
             path = (*paths[here], *edge.events)
             if edge.leave == leave:
                 return path
