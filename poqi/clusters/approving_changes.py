@@ -38,7 +38,7 @@ class ProposedChange:
 
     Attributes:
         before: the cluster with its current members.
-        after: the cluster with the members after the change; None if the change has taken effect.
+        after: the cluster as it will be after the change; None if the change is already in effect.
     """
 
     def __init__(self, file: Path, folder: Path) -> None:

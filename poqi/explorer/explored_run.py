@@ -72,7 +72,7 @@ class Scenario:
 
     @cached_property
     def system(self) -> PoqiSystem:
-        """The transition system of the honest nodes, with every message that they can receive."""
+        """The honest nodes as a transition system, which lists the messages they can receive."""
         return PoqiSystem(self.instance)
 
     def run(self, deliveries: tuple[Delivery, ...]) -> Run:
@@ -193,8 +193,8 @@ class ExploredRun:
     def _beyond_bounds(self) -> bool:
         """Return whether a node has stopped only because it has used up its views or ballots.
 
-        Running out of ballots does not count in lock-step rounds: there the protocol promises a
-        decision within the ballots, so an undecided node is a real violation.
+        The result is always False for ballots in lock-step rounds.  There the protocol promises a
+        decision before the ballots run out, so an undecided node is a real violation.
         """
         execution = self.execution
         if execution.rounds is not None and self.scenario.instance.config.has_ballots:

@@ -100,7 +100,7 @@ def alternatives(entry: Reading, taken: str) -> Iterator[str]:
 
 
 class Finding(NamedTuple):
-    """A row of a table in ``spec/README.md``: one changed reading, and the answers that it changes.
+    """A row of a table in ``spec/README.md``: how changing one reading affects the verdicts.
 
     Attributes:
         profile: the name of the profile.

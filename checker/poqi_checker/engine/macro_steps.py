@@ -293,11 +293,11 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
                 yield name, total
 
     def _cost_to_end(self, vector: Vector, cost: int, bound: int | None) -> int | None:
-        """Return the length of a shortest run through ``vector`` that ends with invisible events.
+        """Return ``cost`` plus the fewest invisible events from ``vector`` to an end state.
 
-        The length is ``cost`` (the events that lead to ``vector``) plus the invisible events that
-        bring every process to a state where it can stay forever.  Returns None if there is no such
-        run, or if its length is ``bound`` or more.
+        ``cost`` is the number of events that lead to ``vector``.  In an end state, every process
+        can stay forever.  Returns None if invisible events lead to no end state, or if the sum is
+        ``bound`` or more.
         """
         available = self.processes.sent(vector)
         for macros, local in zip(self._macros, vector, strict=True):
@@ -339,7 +339,10 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
     def endless_events(
         self, vectors: Sequence[Vector], violated: str
     ) -> Sequence[ProcessDelivery[Event]]:
-        """Return the cycle of events that repeats forever after :meth:`run`; empty if none does."""
+        """Return the events that repeat forever at the end of a counterexample; empty if none do.
+
+        This cycle follows the events that :meth:`run` returns for the same arguments.
+        """
         if violated in self.processes.broken(vectors[-1]).always:
             return ()
         ends = list(vectors[-1])

@@ -71,8 +71,8 @@ class ReliableBroadcast(System[Local, Reception, Echo, str]):
     """A broadcast among ``processes`` processes, of which those in ``faulty`` are Byzantine.
 
     ``first`` lists the possible initial states of a correct process: V0 without the initial
-    message, V1 with it.  With the mistake ``credulous``, a process needs one echo too few before it
-    sends its own.
+    message, V1 with it.  With the mistake ``credulous``, a process sends its own echo too early:
+    after receiving one echo fewer than the protocol requires.
     """
 
     def __init__(

@@ -23,14 +23,14 @@ class Packet(NamedTuple):
 
 
 class Turn:
-    """The context of one call of a process's method, which collects the effects of the call.
+    """One call of a process's method, with its effects, such as the messages that it sends.
 
     Attributes:
         me: the number of the process.
         chosen: ``(index of the returned option, number of options)`` for each call of
             :meth:`Process.choose`.
         options: the option returned by each call of :meth:`Process.choose`.
-        in_order: whether frozen dictionaries preserve the order of their keys.
+        in_order: whether dictionaries in sent messages and recorded events keep their key order.
     """
 
     def __init__(
@@ -79,9 +79,10 @@ class Process:
         """Set the initial attributes, and optionally send messages."""
 
     def restart(self) -> None:
-        """Recover from a crash.
+        """Recover from a crash; override this method to add your own recovery steps.
 
-        Before this call, ``start`` runs again and the attributes in ``keeps`` are restored.
+        After a crash, the checker runs ``start`` again and restores the attributes in ``keeps``.
+        Then it calls this method.
         """
 
     @property

@@ -77,7 +77,8 @@ class Client:
     def seconds_to_wait(self, inputs: int) -> float:
         """Apply the rate limit to a request with this many ``inputs``; return the seconds to wait.
 
-        A result of 0 admits the request, and charges its inputs to the client.
+        If the request is within the limit, the result is 0, and the inputs are charged to the
+        client.
         """
         if self.rate < math.inf:
             now = monotonic()

@@ -130,7 +130,8 @@ def write_next_keys(folder: Path, node: NewNode) -> None:
 def use_next_keys(folder: Path) -> None:
     """Switch a node to its pending keys, if the cluster has accepted them.
 
-    The old keys are deleted.  The node's other settings, apart from its number, stay unchanged.
+    The old keys are deleted.  The node also takes the node number that was saved with the pending
+    keys.  Its other settings stay unchanged.
 
     Raises:
         ClusterError: a file is invalid, or the folder cannot be written.

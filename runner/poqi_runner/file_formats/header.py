@@ -1,4 +1,4 @@
-"""Find column names in one or more header rows, or default to ``column 2``."""
+"""Find column names in one or more header rows, or make up default names."""
 
 import re
 from collections import Counter
@@ -125,15 +125,16 @@ def names_and_rows(
 def _joined(titles: Sequence[Sequence[str]]) -> list[str]:
     """Flatten a multi-row header into one name per column.
 
-    The lowest row whose cells are all filled and distinct supplies the names.  Failing that, the
-    last row does, and its missing or repeated names are prefixed with the cells above them:
-    ``resnet cat``, ``vgg cat``.  Upper rows are forward-filled, because Excel saves a merged cell
-    as one value followed by empty cells.
+    The names come from the lowest header row that has no empty or repeated cells.
+
+    If there is no such row, the names come from the bottom row.  Each empty or repeated name then
+    gets the cells above it as a prefix: ``resnet cat``, ``vgg cat``.
     """
     for row in reversed(titles):
         if len({*row} - {""}) == len(row):
             return [*row]
     *upper, last = titles
+    # Forward-fill, because Excel saves a merged cell as one value followed by empty cells.
     above = [[*_carried(row)] for row in upper]
     names = []
     for *titles_of_one, name in zip(*above, last, strict=True):

@@ -34,8 +34,10 @@ from poqi_runner.table_layouts.only_labels import can_be_answers
 from poqi_runner.table_layouts.top_k_answers import outputs_of_best_classes
 
 _FEW = 15
-"""Maximum number of rows in a table that is too small to infer its layout from its numbers.  In
-such a table, all ``yes`` rows could have higher numbers than all ``no`` rows just by chance."""
+"""The number of rows up to which a table's scores are not trusted to reveal its layout.
+
+With so few rows, all ``yes`` rows could have higher scores than all ``no`` rows just by chance.
+"""
 
 
 def layouts_with_number_in_each_row(

@@ -110,7 +110,7 @@ def test_after_kill_9_the_same_command_continues(
 def test_the_published_figures_fit_each_other() -> None:
     """The paper's Table II has one figure per honest node, and is consistent with Table I.
 
-    Its rows without faulty nodes have the same figures as Table I for CIFAR-10.
+    Where no node is faulty, Table II repeats the CIFAR-10 figures of Table I.
     """
     cifar10 = list(DATA_SETS).index("cifar10")
     for (_, faulty), block in TABLE_II.items():

@@ -176,7 +176,7 @@ def _asynchronous(system: PoqiSystem, most: int) -> Explored | None:
 
 
 class _Steps(PlainRounds):
-    """A plain search in lock-step rounds that stores all states, and can list their steps."""
+    """A plain lock-step search that stores every state, and can list the steps from each state."""
 
     def __init__(self, instance: Instance, most: int) -> None:
         self.reached: dict[Rounds, None] = {}

@@ -47,8 +47,9 @@ class Found(NamedTuple):
 def forged_final() -> Run:
     """Return a run in which node 2 decides C, which nobody predicted.
 
-    With the reading ``check_final=no``, nodes accept any final decision of the faulty primary.  The
-    violation does not depend on step 10, in which node 3 classifies the sample.
+    With the reading ``check_final=no``, nodes accept whatever final label the faulty primary puts
+    in its prepare.  The violation does not depend on step 10, in which node 3 classifies the
+    sample.
     """
     config = Config(4, 1, replace(PAPER, check_final="no"), samples=1)
     propose, prepare = PrePrepare(0, 0, 0, NOTHING), Prepare(0, 0, 2, 0, NOTHING)

@@ -125,7 +125,10 @@ def constant_attributes(tracker: AttributeTracker) -> Iterator[str]:
 def holds_at_first(
     system: System[State, Event, Message, Shown], holds: Callable[[Sequence[Shown | None]], bool]
 ) -> bool:
-    """Return whether ``holds`` is true in all initial states, testing at most ``_BEGINNINGS``."""
+    """Return whether ``holds`` is true in all initial states.
+
+    Only the first ``_BEGINNINGS`` initial states are tested.
+    """
     beginnings = product(
         *(
             [system.shown_at_first(one, state) for state in system.initial(one)]

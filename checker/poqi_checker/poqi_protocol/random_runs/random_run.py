@@ -1,4 +1,4 @@
-"""Draw one random run: event order, when timers expire, and when it ends.
+"""Draw one random run: its event order, its timeouts, and its end.
 
 Messages arrive after random delays, interleaved with messages of faulty nodes.  In the asynchronous
 network, every message arrives eventually, and timers expire when no message is in transit, or
@@ -34,9 +34,10 @@ from poqi_core.runs.run import Delivery, Run
 _LAST = 1_000.0
 """Delay that makes a message arrive after all others."""
 _DRAWS = 8
-"""The number of tries that faulty nodes get, on average, to draw a message that has an effect.
+"""The number of random draws that faulty nodes get for each message that they are allowed to send.
 
-For example, if they are allowed 5 such messages in a run, they get ``5 * _DRAWS`` tries in total.
+A drawn message counts as sent only if it has an effect.  The draws are pooled: with 5 allowed
+messages in a run, faulty nodes get ``5 * _DRAWS`` draws in total.
 """
 _QUIET_ROUNDS = 3
 """The number of empty rounds in a row after which a run ends.
@@ -139,7 +140,10 @@ class _Schedule(ABC):
         """Schedule the events that follow from a step, such as the arrival of its messages."""
 
     def _deliver_scheduled(self, node: int, event: Event) -> None:
-        """Deliver ``event``, perhaps after some messages of faulty nodes and a timer."""
+        """Deliver ``event`` to ``node``.
+
+        With some probability, the node first gets a timeout, messages from faulty nodes, or both.
+        """
         while self.can_forge and self.random.random() < self.chances.byzantine:
             self.forge(node)
         if self.config.has_timers and self.random.random() < self.chances.timers:
@@ -206,11 +210,9 @@ class _Schedule(ABC):
     def check_end(self) -> Delivery | None:
         """Record violations of properties about the end of runs, such as termination.
 
-        A violation is recorded only if no honest node can take another step.
-
-        Returns:
-            A step that an honest node can still take, if ending the run now would violate a
-            property.  None if there is no such step or no violation.
+        The properties are checked as if the run ended now.  If one fails while an honest node can
+        still take a step, nothing is recorded, and that step is returned.  In all other cases the
+        result is None.
         """
         suspects = [
             entry

@@ -20,11 +20,17 @@ from poqi_core.messages.prediction import Label
 from poqi_core.properties import Property
 
 Leaving: TypeAlias = tuple[Label | None, ...]
-"""How up to two nodes leave a view: their decided labels, sorted; None for a rejection."""
+"""The results with which up to two nodes leave a view, sorted.
+
+Each entry is the label that a node has decided, or None if the node has rejected the primary.
+"""
 
 
 def can_be_bounded(question: Question) -> bool:
-    """Return whether lower bounds apply: ``question`` must be asynchronous and have one sample."""
+    """Return whether :func:`least_length` can bound the length of counterexamples to ``question``.
+
+    This requires an asynchronous network and a single sample.
+    """
     return question.network == "asynchronous" and question.samples == 1
 
 
@@ -38,9 +44,10 @@ def _ordered(labels: tuple[Label | None, ...]) -> Leaving:
 
 
 def _least(explored: ExploredView) -> Mapping[Leaving, int]:
-    """Return the minimum number of events for each way in which one or two nodes leave a view.
+    """Map each reachable result of a view to the minimum number of events that lead to it.
 
-    Larger sets of nodes are not needed, since properties compare at most two.
+    A result (:data:`Leaving`) is, for example, that one node decides A and another rejects the
+    primary.  It covers at most two nodes, since no property compares more.
     """
     found: dict[Leaving, int] = {(): 0}
     costs = {explored.start: 0}
@@ -63,7 +70,10 @@ def _least(explored: ExploredView) -> Mapping[Leaving, int]:
 
 
 def _left(explored: ExploredView, state: State) -> list[Label | None]:
-    """Return the decided label of each node that has left the view, or None for a rejection."""
+    """List the results of the nodes that have left the view.
+
+    Each entry is the label that a node has decided, or None if the node has rejected the primary.
+    """
     return [
         leave.label
         for group_index, node_states in enumerate(state)
@@ -80,7 +90,7 @@ class _LeastLengths:
         self._least: dict[ExploredView, Mapping[Leaving, int]] = {}
 
     def until(self, instance: Instance, pair: EndingPair) -> int:
-        """Return a lower bound on the events needed for the nodes in ``pair`` to finish."""
+        """Return a lower bound on the events until nodes finish the sample as in ``pair``."""
         views = OneSampleViews(self._explored_views, instance)
         everybody = sum(1 << node for node in instance.honest)
         endings = [ending for ending in (pair.first, pair.second) if ending is not None]
@@ -119,7 +129,7 @@ def _violating(instance: Instance, entry: Property) -> Iterator[tuple[int, int]]
 
 
 def _first_view(instance: Instance) -> Participants:
-    """Return the participants of the first view, as counts of interchangeable nodes."""
+    """Count the nodes in the first view by group, such as the validators that predict A."""
     everybody = sum(1 << node for node in instance.honest)
     explored, _ = OneSampleViews(engine_for(instance).explored_views, instance).explored(
         0, everybody
@@ -137,9 +147,10 @@ def least_length(instances: Iterable[Instance], entry: Property) -> int:
 
 
 def with_shortest_runs(instances: Iterable[Instance], entry: Property, most: int) -> list[Instance]:
-    """Return the instances that may violate ``entry`` within ``most`` events.
+    """Select instances that might have a counterexample to ``entry`` of at most ``most`` events.
 
-    An instance can be omitted if an earlier one has the same counterexamples up to renaming nodes.
+    Some duplicates are omitted: instances that have the same counterexamples as an earlier
+    instance, up to renaming of nodes.
     """
     found: list[Instance] = []
     first_views: set[Participants] = set()
