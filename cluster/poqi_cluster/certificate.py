@@ -1,7 +1,7 @@
-"""Certificates of answers: which bytes nodes sign, and how many signatures prove the labels.
+"""Certificates of answers: which bytes nodes sign, and how many signatures are needed.
 
 Each node signs the labels of several requests together, as a batch.  A certificate contains the
-labels of one request, and only hashes of the others in the batch.
+labels of one request.  For the other requests in the batch, it contains only hashes.
 """
 
 import json
@@ -23,7 +23,7 @@ from poqi_cluster.storage.file_formats import FORMAT, check_format
 from poqi_core.version import __version__
 
 TIES = hashed(b"ties")
-"""Placeholder for the hash of a request, used to sign which votes in a batch were tied.
+"""A dummy request hash, under which nodes sign the list of tied votes in a batch.
 
 Nodes sign ``result_hash(request, labels)`` for each request in a batch.  They sign the list of ties
 as if it were one more request: ``result_hash(TIES, ties)``.
@@ -69,15 +69,15 @@ class Certificate:
     """Labels for the inputs of one request, with the signatures that prove them.
 
     Attributes:
-        labels: the label of each input; None if the nodes have decided that it gets none.
+        labels: the label of each input, or None for an input that the nodes decided not to label.
         sample: the number of the first input of the batch.  The nodes number all inputs from 0.
         place: the position of this request in ``results``.
         results: the :func:`result_hash` of each request in the batch, in hex.
         signatures: node number -> signature in hex.
         format: the format number of this document (:data:`.FORMAT`).
         epoch: the number of membership changes before the decision.
-        ties: for each input, True if the vote was tied, so the same models could give another label
-            next time; None if the nodes run a release that does not report ties.
+        ties: for each input, whether the vote was tied.  After a tie, the same models could give
+            another label next time.  ``ties`` is None if the nodes' release does not report ties.
         ties_in_batch: all ties in the batch, as signed: a flat list of pairs (position of the
             request in the batch, position of the input in the request).
     """

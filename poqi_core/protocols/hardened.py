@@ -128,7 +128,7 @@ def _leader(node: Node) -> int:
 
 
 def _misplaced(node: Node, ballot: int) -> Reason | None:
-    """Return why the node ignores a message of ``ballot``; None if this is its current ballot."""
+    """Return why the node ignores a message for ``ballot``; None if the node is in that ballot."""
     current = node.state.ballots.ballot
     if ballot == current:
         return None
@@ -154,7 +154,7 @@ def _own_label(node: Node) -> LabelOrBatch:
 def _collect(node: Node, signed: SignedPrediction) -> None:
     """Store a signed prediction at the leader, to be proposed as part of the evidence.
 
-    Previously stored predictions about other inputs are discarded.
+    Stored predictions are discarded unless they are about the same inputs as ``signed``.
     """
     log = node.state.ballots
     others = [known for known in log.collected if same_inputs(known.label, signed.label)]
@@ -164,7 +164,7 @@ def _collect(node: Node, signed: SignedPrediction) -> None:
 
 
 def _on_signed_prediction(node: Node, message: SignedPrediction) -> Reason | None:
-    """Collect another node's signed prediction as leader, or return the reason to ignore it."""
+    """Let the leader store a peer's signed prediction, or return the reason to ignore it."""
     log = node.state.ballots
     if _leader(node) != node.state.node:
         return Reason.EARLY  # The sender may be in a later ballot, which this node leads.
@@ -267,8 +267,10 @@ def _is_lock(node: Node, lock: PreparedCertificate, ballot: int) -> bool:
 def _respects_locks(node: Node, ballot: int) -> bool:
     """Return whether the locks reported in ballot changes allow the node to prepare a proposal.
 
-    ``ballot`` is the ballot of the proposal's lock, or -1 if it has none.  The proposal is allowed
-    if a quorum has entered the current ballot with no lock newer than ``ballot``.
+    Each node reports its lock on entering the current ballot.  The proposal is allowed if a quorum
+    of these reports contains no lock that is newer than the proposal's own lock.
+
+    ``ballot`` is the ballot in which the proposal's lock was signed; -1 if there is no such lock.
     """
     changes = _changes(node.state.ballots)
     within = [change for change in changes if _ballot_of(change.lock) <= ballot]
@@ -291,7 +293,10 @@ def _prepare(node: Node, evidence: Evidence) -> None:
 
 
 def _prepared(node: Node, message: EvidencePrepare | EvidenceCommit) -> Candidate | Reason:
-    """Return the prepared candidate that ``message`` refers to, or why the message is ignored."""
+    """Return the evidence that the node has prepared, with its votes, if ``message`` is about it.
+
+    Otherwise, return the reason to ignore the message.
+    """
     misplaced = _misplaced(node, message.ballot)
     if misplaced is not None:
         return misplaced
@@ -396,7 +401,7 @@ def _send_missed_proofs(node: Node, message: BallotChange) -> Reason | None:
 
 
 def _misplaced_timer(node: Node, sample: int, ballot: int) -> Reason | None:
-    """Return why the node ignores a timer; None if it belongs to the current ballot."""
+    """Return why the node ignores a timer; None if the timer is for the current ballot."""
     state = node.state
     if sample != state.sample:
         return Reason.EARLY if sample > state.sample else Reason.STALE

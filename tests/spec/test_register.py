@@ -206,10 +206,10 @@ def test_the_tests_named_for_a_rule_apply_that_rule() -> None:
 
 @pytest.mark.long
 def test_the_state_graphs_that_are_compared_exercise_every_clause() -> None:
-    """Nodes apply every rule of the protocol in the configurations that tests compare with TLC.
+    """The comparison with TLC covers every rule of the protocol, except those in ``NOT_IN_GRAPHS``.
 
-    The rules in ``NOT_IN_GRAPHS`` are exceptions.  The shortest violations that the checker finds
-    must have as many steps as in ``spec/configurations.txt``.
+    The test runs the checker on the configurations in ``spec/configurations.txt``, and notes which
+    rules the nodes apply.  Each shortest violation must have as many steps as that file says.
     """
     applied, applies = set[str](), Node.applies
 

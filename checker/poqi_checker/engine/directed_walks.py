@@ -30,11 +30,11 @@ from poqi_checker.system import (
 )
 
 _DELAY_OF_LATE_EVENTS, _DELAY_OF_DECISIONS = 15.0, 20.0
-"""The extra delays of late events and of decisions.
+"""The extra delays with which a walk postpones randomly chosen ("late") events, and decisions.
 
 A walk always takes the enabled step with the shortest delay.  Each step's delay is a random number
-between 0 and 1, plus its extra delays.  Late events are picked at random.  Any step that shows the
-:class:`.Observer` something new is delayed like a decision.
+between 0 and 1, plus its extra delays.  A step counts as a decision if it changes any result that
+the :class:`.Observer` tracks.
 """
 _DELAYS_OF_TIMEOUTS = 0.3, 10.0, 10.0
 """The possible extra delays of timeouts; each walk draws one.
@@ -43,14 +43,14 @@ A walk always takes the enabled step with the shortest delay.  The base delay of
 between 0 and 1.
 """
 _SHARES_OF_LATE_EVENTS = 0.0, 0.1, 0.3
-"""The possible probabilities that an event arrives late; each walk draws one."""
+"""The probability that an event is postponed; each walk draws one of these values."""
 _STARTING_POINTS_DRAWN = 4
 """The number of candidate starting points drawn per walk; the least used one is chosen."""
 _STARTING_POINTS_STORED = 50
-"""The maximum number of states that are stored per discovery, as starting points for later walks.
+"""The maximum number of states in each group of starting points for later walks.
 
-A discovery is what a step has achieved: the new messages that it sent, together with all results
-observed so far, such as decisions.
+Two states are in the same group if their last steps sent the same new messages, and the results
+observed so far, such as decisions, are equal.
 """
 
 
@@ -76,10 +76,10 @@ class DirectedWalks(Generic[State, Event, Message, Shown, Seen]):
         self._system, self._random = tables.system, random
         self._processes = Processes(tables, observer)
         self._starting_points: dict[Hashable, list[_WalkState]] = {}
-        """The states from which later walks can start, grouped by discovery.
+        """The states from which later walks can start, in groups of similar states.
 
-        A discovery is what the step into a state has achieved: the new messages that it sent,
-        together with all results observed so far, such as decisions.
+        The key of a group is called a *discovery*.  It is the pair (new messages that the last step
+        sent, results observed so far).  Decisions are an example of such results.
         """
         self._discoveries: list[Hashable] = []
         self._times_used: Counter[Hashable] = Counter()

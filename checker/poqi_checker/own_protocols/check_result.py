@@ -72,9 +72,9 @@ class Findings:
         transitions: the number of steps from these states.
         depth: the maximum distance of a state from an initial state, in steps.
         complete: whether the search finished, so that the verdicts are final.
-        covered: all runs with fewer steps than this were checked, even in an incomplete search.
+        covered: a number of steps.  All shorter runs were checked, even in an incomplete search.
         exhausted: the resource that ran out before the search could finish; None if none did.
-        notes: warnings that the verdicts may mean less than they seem to.
+        notes: caveats about the verdicts, such as that some run leaves the bounds.
         instances: the number of choices of faulty processes, each of which is searched separately.
         finished: the number of instances whose search finished.
         scope: a sentence that describes the runs covered by the verdicts.

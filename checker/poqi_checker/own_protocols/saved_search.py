@@ -98,7 +98,7 @@ class SearchFolder:
             self.generation = cast("int", self.about["generation"])
 
     def read(self, work: Callable[[], Result]) -> Result:
-        """Return the result of ``work``, which reads from the folder, and translate its errors.
+        """Call ``work``, a function that reads from the folder, and return its result.
 
         Raises:
             ModelError: a file cannot be read.
@@ -120,7 +120,8 @@ class SearchFolder:
     def level(self, number: int) -> Numbers:
         """Return the saved states at depth ``number`` of the breadth-first search.
 
-        Each row is a state, and holds the number of every process's local state.
+        The array has a row per state and a column per process.  Each entry is the ID of that
+        process's local state.
         """
         path = self._path / f"level-{self.generation}-{number}.npy"
         return cast("Numbers", self.read(lambda: np.load(path)))
@@ -131,7 +132,7 @@ class SearchFolder:
         objects: Mapping[str, object],
         levels: Mapping[int, Numbers],
     ) -> None:
-        """Write a checkpoint, and delete the files of other generations.
+        """Write a checkpoint, and delete obsolete files (those with another generation number).
 
         Args:
             about: metadata for ``search.json``, such as the counts of the search.

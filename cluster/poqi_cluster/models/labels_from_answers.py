@@ -35,11 +35,11 @@ def read_answer(answer: object, inputs: int, classes: Sequence[str] = ()) -> Mod
     - the number of a class, or a name in ``classes``;
     - None, to abstain.
 
-    An input also gets no label (-1) for an unknown name, or for a row that contains NaN or +inf, or
-    whose scores are all equal.
+    These answers also count as abstaining (label -1): an unknown name, a row that contains NaN or
+    +inf, and a row of equal scores.
 
     Raises:
-        ValueError: the answer has neither scores nor classes, or not one for each input.
+        ValueError: the model gave neither scores nor classes, or the wrong number of answers.
     """
     given = np.asarray(answer)
     outputs = given[:, 0] if given.ndim == 2 and given.shape[1] == 1 else given

@@ -34,8 +34,8 @@ class Service:
     def __init__(self, folder: Path, model: ModelProcess, listen: str = "") -> None:
         """Prepare a node; :meth:`run` starts it.
 
-        ``model`` need not run yet.  ``listen`` is the address at which the node listens; "" for the
-        address in ``node.toml``.
+        The process of ``model`` does not have to be running yet.  ``listen`` is the address at
+        which the node listens; "" for the address in ``node.toml``.
 
         Raises:
             ClusterError: the folder cannot be used, or the node is already running.
@@ -53,7 +53,7 @@ class Service:
         return structs.replace(folder, listen=self._listen) if self._listen else folder
 
     def begin(self, folder: NodeFolder) -> ClusterNode:
-        """Create the object that runs the node until the members of the cluster change."""
+        """Create the :class:`.ClusterNode` for one epoch.  A membership change needs a new one."""
         return ClusterNode(folder, self._model)
 
     def status(self) -> NodeStatus:
@@ -140,7 +140,7 @@ class Service:
                 LOG.warning("%s", line)
 
     async def _learn(self) -> None:
-        """Poll the peers for missed membership changes whenever too few of them are connected."""
+        """Poll the peers for missed membership changes while too few peers are connected."""
         while True:
             await asyncio.sleep(ASK_EVERY)
             if self.node.connections.taking_part < self.node.config.nodes_needed:
@@ -149,11 +149,11 @@ class Service:
                     self.node.end_epoch(links)
 
     def _keep_address(self, before: NodeFolder) -> None:
-        """Move a locally edited listening address from the old ``cluster.toml`` to ``node.toml``.
+        """Preserve the node's listening address across a membership change.
 
-        With earlier releases, operators set this address in the node's copy of ``cluster.toml``,
-        which every membership change overwrites.  ``before`` is the folder as read before the
-        change.
+        With earlier releases, operators set this address by editing the node's copy of
+        ``cluster.toml``.  Every membership change overwrites that file, so an edited address is
+        saved in ``node.toml``.  ``before`` is the node's folder as read before the change.
 
         Raises:
             ClusterError: a file is invalid, or cannot be written.

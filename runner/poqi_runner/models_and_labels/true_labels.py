@@ -1,4 +1,4 @@
-"""Find the column of true labels, and match them to samples and classes.
+"""Find the true-label column; match its labels to samples and classes.
 
 The label column, the sample of each row and the class of each label can all be ambiguous.  PoQI
 tries every combination, and picks the one under which the models are most accurate.
@@ -69,7 +69,7 @@ class TrueLabels(NamedTuple):
 class _Interpretation(NamedTuple):
     """One way to interpret a table of true labels.
 
-    Messages join the attributes into a phrase such as ``label by id, counted from 1``.
+    In error messages, the attributes form one phrase, such as ``label by id, counted from 1``.
 
     Attributes:
         column: the column with the labels.
@@ -85,11 +85,10 @@ class _Interpretation(NamedTuple):
 
 
 _BY_ALPHABET = ", classes in the order of the alphabet"
-"""Phrase in messages for the guess that classes are numbered in the alphabetical order of the
-labels."""
+"""The guess that class numbers follow the labels' alphabetical order, as worded in errors."""
 
 _BY_ROW = " in the order of the rows"
-"""Phrase in messages for the guess that the true labels are in sample order."""
+"""The guess that row i of the table has the true label of sample i, as worded in errors."""
 
 
 def load_labels(path: Path, outputs: StoredOutputs | None = None) -> TrueLabels:
@@ -453,8 +452,8 @@ def _best(
     The winner must lead by a clear margin.
 
     Raises:
-        DataError: the best interpretations are nearly tied, or all are guesses that do no better
-            than chance.
+        DataError: the two best interpretations are nearly tied.  Or every interpretation merely
+            guesses the order of the rows or classes, and the models do no better than chance.
     """
     interpretations = [*found]
     is_open = len({labels.tobytes() for labels in found.values()}) > 1

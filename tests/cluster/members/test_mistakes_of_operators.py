@@ -109,10 +109,10 @@ def test_nothing_is_put_aside_if_too_few_are_there_to_decide(tmp_path, capsys):
 
 
 def test_new_keys_that_others_approve_are_not_written_over(tmp_path, capsys):
-    """An operator runs ``rotate`` twice to create new keys for node 1 and a ``change.json``.
+    """Running ``rotate`` twice for node 1 keeps the new keys from the first run.
 
-    The operators of the other nodes approve the file from the first run.  So the second run must
-    keep the keys of the first.
+    The first run also writes a ``change.json``, which the operators of the other nodes approve.
+    Node 1 therefore needs the keys that belong to this file.
     """
 
     async def scenario(operators):

@@ -321,7 +321,7 @@ def _evidence_used(instance: Instance) -> Value:
 
 
 def losing(instance: Instance) -> dict[str, str]:
-    """Return the constants of the TLA+ module Rounds for lost messages and the partition."""
+    """Return the values of ``Losses`` and ``Partition``, constants of the TLA+ module Rounds."""
     partition = instance.partition or Partition(())
     groups = frozenset(frozenset(group) for group in partition.groups)
     holds = record(

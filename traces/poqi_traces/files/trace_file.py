@@ -237,7 +237,10 @@ def from_text(text: str) -> Trace:
 
 
 def _check(snapshot: Snapshot, first: Snapshot, nodes: int, place: str) -> None:
-    """Check that ``snapshot`` has the same nodes as ``first``, and complete per-node lists."""
+    """Check that ``snapshot`` has the same nodes as the initial snapshot ``first``.
+
+    Also check that each per-node list, such as the rewards, has exactly ``nodes`` entries.
+    """
     delivery, states, records = snapshot
     if states.keys() != first.nodes.keys() or records.keys() != first.records.keys():
         raise TraceError(f"{place}: its nodes differ from those of the initial state")

@@ -10,7 +10,10 @@ from poqi_checker.system import ModelError
 
 
 def global_values(kinds: Collection[type[Process]]) -> dict[str, Hashable]:
-    """Return a frozen snapshot of the class attributes and globals that methods use, by name."""
+    """Take a snapshot of the processes' class attributes and of the globals that they use.
+
+    The result maps each variable's name to a frozen copy of its value.
+    """
     functions, found = list[FunctionType](), dict[str, object]()
     for kind in kinds:
         for base in kind.__mro__[: kind.__mro__.index(Process)]:

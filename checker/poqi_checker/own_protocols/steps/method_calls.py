@@ -172,7 +172,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return self._processes
 
     def alike(self) -> Alike[Packet] | None:
-        """Return the candidates for symmetry reduction; None if there are none."""
+        """Group processes that may be interchangeable (symmetry reduction); None if none are."""
         return interchangeable_processes(self._kinds, self._crashing, self._network.lying)
 
     @property
@@ -524,7 +524,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return sent_as_text(message, range(len(self._kinds)), self.name)
 
     def tell_shown(self, shown: Seen) -> None:
-        """Return None, because printed steps already list every changed attribute."""
+        """Omit ``shown`` from printed steps, which already list every changed attribute."""
 
     def tell_recorded(self, shown: Seen) -> Sequence[str]:
         """Return a text for each event that a step has recorded."""

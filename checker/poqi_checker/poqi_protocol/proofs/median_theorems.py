@@ -31,7 +31,10 @@ z3's integer division rounds down.
 """
 MEDIAN = (LOW + HIGH) / 2
 IS_SUPPORTED = ASCENDING(SUPPORT - 1) <= ASCENDING(COUNT - SUPPORT)
-"""The condition for a decision: the SUPPORT-th lowest number is at most the SUPPORT-th highest."""
+"""The condition that the median has enough support to be decided.
+
+With k = :data:`SUPPORT`, the k-th lowest prediction must not exceed the k-th highest.
+"""
 
 _PLACES = (
     SUPPORT - 1,
