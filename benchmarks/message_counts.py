@@ -4,11 +4,12 @@
     POQI_DATA=DIR python benchmarks/message_counts.py
 
 Messages are counted for small N, and computed by formula up to N = 1,000.  With ``POQI_DATA`` they
-are also counted on the networks' outputs in DIR/logits.
+are also counted in runs of ``poqi evaluate`` on the neural networks' outputs in DIR/logits.
 
-Both protocols get a sample on which all nodes agree, so that the first view accepts the label.  The
-published protocol also gets a sample for which every primary is rejected.  A message to k
-recipients counts as k messages.  A delay is the time that a message takes.
+Both protocols are measured on a sample on which all nodes agree, so that the first view accepts the
+label.  The published protocol is also measured on a sample for which every primary is rejected.
+
+A message to k recipients counts as k messages.  A delay is the time that one message takes.
 """
 
 import json
@@ -82,7 +83,8 @@ def count(readings: Readings, labels: Sequence[int]) -> tuple[int, int | None]:
 def repaired(nodes: int) -> int:
     """Return the number of messages of the repaired protocol if the first ballot decides.
 
-    These are predictions and the proposal, prepares, commits, and proofs of the decision.
+    The leader receives N - 1 predictions and sends N - 1 copies of its proposal.  Then each node
+    sends a prepare, a commit and a proof of the decision to every other node.
     """
     return 2 * (nodes - 1) + 3 * nodes * (nodes - 1)
 
@@ -90,8 +92,9 @@ def repaired(nodes: int) -> int:
 def published(nodes: int) -> int:
     """Return the number of messages of the published protocol if the first view decides.
 
-    These are the pre-prepares, the predictions for the primary, its prepares, the same prepares
-    passed on by the validators, and the commits.
+    The primary sends a pre-prepare to each validator, receives a prediction from each, and sends a
+    prepare to each.  Each validator passes the prepare on to every other node.  Then each node
+    sends a commit to every other node.
     """
     return 3 * (nodes - 1) + (nodes - 1) ** 2 + nodes * (nodes - 1)
 

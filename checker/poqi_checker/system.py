@@ -126,9 +126,9 @@ class System(ABC, Generic[State, Event, Message, Shown]):
     """
 
     needs_one_message = False
-    """True if every event needs at most one message.
+    """True if :meth:`needs` never returns more than one message.
 
-    This makes the search faster, because it then calls :meth:`events` with only the new messages.
+    The search is then faster, because it passes only the new messages to :meth:`events`.
     """
 
     @property
@@ -155,8 +155,8 @@ class System(ABC, Generic[State, Event, Message, Shown]):
     def needs(self, event: Event) -> Collection[Message]:
         """Return the messages that must have been sent before ``event`` can happen.
 
-        Only messages of other processes count.  A timeout needs no message.  A lie of a faulty
-        process needs none either, as it can be told at any time.
+        Leave out messages that the receiving process sent itself.  A timeout needs no message.  The
+        arrival of a lie needs none either, since a faulty process can lie at any time.
         """
 
     @abstractmethod
@@ -386,13 +386,13 @@ process."""
 
 
 class EverShown(Generic[Shown]):
-    """An observer that remembers everything that each process has shown, such as all its decisions.
+    """An observer that keeps, for each process, the set of all values that its steps have shown.
 
-    Each property is a function that gets one set for each process, and returns whether the property
-    holds.
+    A step shows a value, such as a decision, in :attr:`Outcome.shown`.  Each property is a function
+    that gets the sets of all processes, and returns whether the property holds.
 
-    Let steps show only what the properties need.  The search distinguishes states by these sets, so
-    each further element can double the number of states.
+    Show only values that the properties need.  The sets are part of the search state, so each
+    further value can double the number of states.
     """
 
     def __init__(
@@ -503,8 +503,8 @@ class Exploration(NamedTuple, Generic[Event]):
         counterexamples: name of a violated property -> a shortest run that violates it.
         complete: whether the search finished; False if it was stopped early, for example by a time
             limit.
-        covered: all runs with fewer events than this number were checked, even if the search was
-            stopped early.
+        covered: how far the search got, in events.  Every run with fewer than ``covered`` events
+            was checked, even if the search was stopped early.
         beyond: whether some run leaves the bounds of the search, so that its continuation is not
             checked.
     """

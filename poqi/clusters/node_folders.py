@@ -81,9 +81,9 @@ def check_number(number: int, nodes: Mapping[int, NodeFolder]) -> None:
 
 
 def folders_to_start(folder: Path) -> list[Path]:
-    """Return the folders of all nodes that can be started in the folder of a cluster.
+    """Return the folders of the nodes to start, given the cluster's ``folder``.
 
-    A new node that is going to replace an old one is left out, since both use the same ports.
+    A replacement node is left out while the old node is still there, since both use the same ports.
     """
     paths = {file.parent for file in folder.glob(f"*/{NODE_FILE}")}
     waiting = {path.with_name(path.name + NEW) for path in paths}

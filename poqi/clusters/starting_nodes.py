@@ -91,7 +91,10 @@ def _port_of(listen: str) -> int | None:
 
 
 def update_members(folder: Path) -> None:
-    """Ask the other nodes for the current members, if a node's ``cluster.toml`` is outdated.
+    """Update the list of members in a node's ``folder``, if the list lacks the node's own key.
+
+    The current list is fetched from the other nodes.  If the node has new keys that the cluster has
+    accepted, the node switches to them.
 
     Raises:
         NotYetError: the cluster has not accepted the node yet.
@@ -142,7 +145,7 @@ def _run_node(folder: Path, options: StartOptions) -> Exit:
 
 
 def _own_folder(folder: Path, listen: str) -> tuple[NodeFolder, bool]:
-    """Update and read a node's folder.
+    """Read a node's folder, after updating its list of members (:func:`update_members`).
 
     Returns:
         ``(folder, joins)``; ``joins`` is True if the cluster has not accepted the node yet.

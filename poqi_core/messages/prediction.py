@@ -1,7 +1,7 @@
-"""Predictions (a label or a score for each class), and how scores are averaged.
+"""Predictions (bare labels or score vectors), and how scores are averaged.
 
-The model checker uses bare labels, and real networks use :class:`Softmax` vectors.  Both lead to
-the same steps (``tests/core/every_protocol/test_labels_for_vectors.py``).
+The model checker uses bare labels, and neural networks give :class:`Softmax` vectors.  The protocol
+takes the same steps with both (``tests/core/every_protocol/test_labels_for_vectors.py``).
 """
 
 from collections.abc import Sequence

@@ -119,9 +119,10 @@ def typed(action: argparse.Action) -> list[str]:
 
 
 def orders(parser: Parser) -> Iterator[list[list[str]]]:
-    """Build a command line for each option of a command, and yield it in several orders.
+    """Yield, for each option of a command, a list of equivalent command lines that use the option.
 
-    In the first order, all files come before the options.  The other orders mix files and options.
+    The lines differ only in the order of their arguments.  In the first line, the positional
+    arguments come before the options.  In the other lines, they stand at random places.
     """
     draw, actions = Random(0), [one for one in parser._actions if one.dest != "help"]
     files = [typed(action) for action in actions if not action.option_strings]

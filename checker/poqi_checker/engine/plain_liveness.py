@@ -191,7 +191,10 @@ class PlainLivenessSearch(Generic[Event]):
         return order
 
     def _moves(self, vector: Vector) -> list[GraphEdge[Vector]]:
-        """Return the steps from ``vector`` that can be repeated forever, except self-loops."""
+        """Return the steps from the global state ``vector`` that a cycle may use.
+
+        Self-loops are left out, and so are events that happen only finitely often, such as a crash.
+        """
         check_budget()  # Each slow loop after a search calls this method.
         processes, moves = len(vector), []
         for index, event, occurrence, progress, target in self._processes.moves(vector):

@@ -177,7 +177,8 @@ class ProtocolRuns(Generic[Kind]):
     def run_setup(self) -> ProcessRunSetup:
         """Return the system and the properties, bundled for executing a single run.
 
-        Both this call and the run must be inside :func:`.repeat_while_learning`.
+        Call this method and execute the run in a function that you pass to
+        :func:`.repeat_while_learning`, because both can raise :class:`LearnedError`.
         """
         observer = self._observer()
         return self._run_setup(self._honest_system(), observer)
@@ -388,8 +389,9 @@ def explore_every_choice(
 ) -> Findings:
     """Search all runs for each choice of faulty processes, and merge the verdicts.
 
-    Liars can send any message that is sent in some run.  So newly found messages are added to
-    ``lies``, and the choices with liars are then searched again.
+    ``lies`` contains the messages that liars can send.  Every message that a search finds in a run
+    is added to ``lies``.  Whenever ``lies`` grows, each choice that includes a liar is searched
+    again.
 
     The search ends early once all ``properties`` are violated.  ``folder(name)`` opens the
     checkpoint folder for one part of the search; None disables checkpoints.

@@ -142,7 +142,7 @@ def first_state_of(folder: Path, cluster: ClusterDescription) -> StateFrame:
     """Return the protocol state in which the nodes began the epoch of ``cluster``.
 
     Raises:
-        ClusterError: the folder lacks the proof of the change that made this cluster.
+        ClusterError: ``folder`` lacks the proof of the membership change that began the epoch.
     """
     if not cluster.epoch:
         return StateFrame.of(initial(cluster.config, 0))

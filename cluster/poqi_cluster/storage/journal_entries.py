@@ -40,8 +40,8 @@ class ClassifiedEntry(Struct, array_like=True, frozen=True, tag=102):
 class TimerEntry(Struct, array_like=True, frozen=True, tag=103):
     """Expiry of one of the node's timers.
 
-    If ``collection`` is True, the node stopped waiting for more votes as the leader.  Otherwise it
-    stopped waiting for the leader.
+    If ``collection`` is True, the node was the leader, and stopped waiting for more votes.  If it
+    is False, the node stopped waiting for the leader.
     """
 
     collection: bool
@@ -85,8 +85,11 @@ class FlushedEntry(Struct, array_like=True, frozen=True, tag=105):
     bytes: int
     """How many bytes of the journal file were safely on disk when this entry was written."""
     unsigned_ballot: UnsignedBallotEntry | bool = False
-    """First ballot in which the node has signed nothing.  True means unchanged since the previous
-    :class:`FlushedEntry`; False means not recorded, as by old releases."""
+    """First ballot in which the node has signed nothing.
+
+    True means that the ballot is the same as in the previous :class:`FlushedEntry`.  False means
+    that no ballot was recorded; old releases record none.
+    """
 
 
 JournalEntry: TypeAlias = (

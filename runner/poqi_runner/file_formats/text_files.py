@@ -168,7 +168,7 @@ def separator(lines: Sequence[str], decimal: str | None, path: Path) -> str:
 
 
 def _checked(mark: str, lines: Sequence[str], path: Path) -> str:
-    """Return the likely separator ``mark``, unless it could be a decimal comma.
+    """Return the detected separator ``mark``, after checking that it cannot be a decimal comma.
 
     Raises:
         DataError: all lines look like ``0,123``, which could be one number or two.

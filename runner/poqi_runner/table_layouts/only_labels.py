@@ -1,4 +1,4 @@
-"""Read tables of labels such as ``cat``, without scores; limit the number of models."""
+"""Read tables of labels without scores, with a limit on the number of models."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -71,11 +71,12 @@ def layouts_of_labels(
 ) -> Iterator[TableLayout]:
     """Yield the possible layouts of a table in which models give only labels.
 
-    Each column can be a model, each row can be a model, or a single column can contain all answers.
+    There are three kinds of layout: one model per column, one model per row, or all answers in a
+    single column.
 
     Raises:
-        AmbiguousFileError: a column such as ``correct`` compares two others, and either of them
-            could contain the true labels.
+        AmbiguousFileError: it is unclear which of two columns contains the true labels.  A third
+            column, such as ``correct``, only says in which rows the two are equal.
     """
     options = shared.options
     compared = {name: compared_columns(name, shared.columns) for name in columns}
@@ -137,8 +138,9 @@ def _ask_for_true_labels(group: Sequence[str], compared: Mapping[str, Sequence[s
     This happens if a column such as ``correct`` says in which rows the two columns are equal.
 
     Args:
-        group: the columns that would otherwise all count as answers of models.
-        compared: for each column, the two columns that it compares (:func:`compared_columns`).
+        group: the columns that look like answers of models.
+        compared: maps a column such as ``correct`` to the two columns that it compares
+            (:func:`compared_columns`).
 
     Raises:
         AmbiguousFileError: the user must say which column contains the true labels.
@@ -231,9 +233,9 @@ def _in_columns_or_rows(
 
     Args:
         models: the outputs of the models, if each column is a model.
-        hints: the number of clues in the names that support these layouts.
+        hints: the number of clues that support these layouts, such as labels that are words.
         option: the command-line option that selects the first layout.
-        shared: what is known about the columns.
+        shared: the user's options, and facts about all tables that have these columns.
     """
     names, other_columns = [one.name for one in models], models[0].other_columns
     rows = tuple(some_rows(one.scores) for one in models)

@@ -1,4 +1,4 @@
-"""Tests of ``poqi prove``: its report, its list of theorems, and early termination."""
+"""Tests of ``poqi prove``: its report, its list of theorems, timeouts and Ctrl-C."""
 
 import json
 import os

@@ -68,7 +68,10 @@ def test_arrays_have_the_same_middle_as_their_columns() -> None:
 def test_a_decided_number_lies_between_two_honest_ones(
     nodes: int, faults: int, profile: Readings, data: st.DataObject
 ) -> None:
-    """Up to f nodes lie, the evidence lacks some nodes' answers, and some honest nodes abstain."""
+    """A decided median lies between the smallest and the largest honest answer.
+
+    This holds even if up to f nodes lie, the evidence lacks some answers, and honest nodes abstain.
+    """
     config = Config(nodes, faults, replace(profile, outcome="median"))
     liars = data.draw(st.sets(st.integers(0, nodes - 1), max_size=faults))
     honest = set(range(nodes)) - liars

@@ -67,10 +67,10 @@ def test_no_honest_node_is_ever_convicted(config: Config, seed: int, length: int
 
 
 def test_a_check_that_takes_no_account_of_the_readings_convicts_an_honest_node() -> None:
-    """An honest node may vote against a primary because its timer has expired.
+    """Random events suffice to expose a wrong conviction by a check that ignores the readings.
 
-    A check that always assumes the profile ``paper``, which has no timers, mistakes this for a lie.
-    The random events of these tests are enough to expose such a mistake.
+    Here an honest node votes against a primary because its timer has expired.  The check wrongly
+    assumes the profile ``paper``, which has no timers, and so mistakes the vote for a lie.
     """
     strict = replace(PAPER, timeout="none")
     convicted = 0

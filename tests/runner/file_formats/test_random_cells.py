@@ -1,4 +1,4 @@
-"""Random cells in tables that pandas writes with random options are read unchanged."""
+"""PoQI reads back the random cells that pandas writes, whatever the CSV options."""
 
 import csv
 from pathlib import Path

@@ -34,7 +34,9 @@ def attacked(
     attack: str,
     count: int,
 ) -> int:
-    """Check that, under an attack, honest nodes decide only labels that ``protocol`` allows for.
+    """Simulate ``attack``, and check that honest nodes decide only labels certified as possible.
+
+    ``protocol.worst_case`` says which labels are possible for a sample.
 
     Returns:
         The number of decisions that were checked.

@@ -226,7 +226,7 @@ def run(
 def check(
     module: str, configuration: str, within: Path, folder: Path, *options: str, spec: Path = SPEC
 ) -> Checked:
-    """Run TLC on a module and a configuration file in the folder ``within``.
+    """Run TLC on ``module`` and ``configuration``, with ``within`` as the working directory.
 
     TLC writes its own files to ``folder``, and looks for other modules in the folder ``spec``.
 

@@ -1,8 +1,9 @@
-"""Reconstruct what nodes did and sent in traces that this version cannot replay.
+"""Reconstruct what nodes did and sent in traces from other versions of PoQI.
 
-A file contains events and states, but not the messages that each step sent.  These are recovered by
-re-executing the step.  If the resulting state differs from the file, the messages are inferred from
-what the nodes decided and received.
+This is needed if the current version cannot replay a trace.  A trace file contains events and
+states, but not the messages that each step sent.  To recover the messages, each step is executed
+again.  If the resulting state differs from the recorded state, the messages are instead inferred
+from what the nodes decided and received.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -87,10 +88,10 @@ def _steps(trace: Trace) -> list[ExecutedStep]:
 
 
 def _without_doubtful_outputs(steps: list[ExecutedStep]) -> list[ExecutedStep]:
-    """Strip the steps' outputs of every ``IgnoredEvent`` and of messages that never arrive.
+    """Remove from the steps' outputs every ``IgnoredEvent``, and every message that never arrives.
 
-    The outputs were computed by this version of PoQI, and the recording version may have sent other
-    messages or ignored other events.
+    These outputs are doubtful because this version of PoQI computed them.  The version that
+    recorded the trace may have sent other messages or ignored other events.
     """
     arrived = {
         (event.sender, event.message)

@@ -1,8 +1,9 @@
 """Format of the arrays shared with compiled code, and the hash table's prefetch distance.
 
-A *global state* contains the local state of every process.  It is packed into ``words`` unsigned
-64-bit integers, the *words*.  Each process has a *field*: a range of bits in one word that holds
-the number of its local state.  Some bits of the first word have other purposes:
+A *global state* contains the local state of every process.  It is packed into unsigned 64-bit
+integers, called *words*; ``words`` is the number of words per state.  Each process has a *field*: a
+range of bits in one word that holds the number of its local state.  Some bits of the first word
+have other purposes:
 
 - :data:`OCCUPIED` is set in every global state, because a word of 0 marks an empty slot of a hash
   table.
@@ -11,7 +12,7 @@ the number of its local state.  Some bits of the first word have other purposes:
 - The optional *mover bits* record which process moved last, and whether it sent a message.  They
   are ignored when states are compared.
 
-A *mask* is a set of messages: ``masks`` words with one bit per message.
+A *mask* is a set of messages, with one bit per message; ``masks`` is the number of words per mask.
 
 An *observation* is what the :class:`.Observer` remembers of one process.  Observations are
 numbered, too.

@@ -15,11 +15,13 @@ from poqi_checker.own_protocols.properties.refinement import Refinement
 
 
 class HistoryState(NamedTuple):
-    """What the ``history`` and ``refines`` properties need to remember about a run so far.
+    """Summary of a run so far, for checking the ``history`` and ``refines`` of a ``Protocol``.
 
     Attributes:
-        histories: the state of each ``history`` rule, such as the last term of each server.
-        departs: True if the run did something that the abstract process in ``refines`` cannot do.
+        histories: what each rule in ``history`` remembers.  For example, the rule "a term never
+            decreases" remembers the last term of each server.
+        departs: True if the run violates ``refines``: it did something that the abstract process
+            (the specification) cannot do.
     """
 
     histories: tuple[Hashable, ...] = ()
@@ -27,7 +29,7 @@ class HistoryState(NamedTuple):
 
 
 class TransitAndHistoryRules:
-    """The rules by which a step changes messages in transit and the history of recorded events."""
+    """Rules for updating the messages in transit and the run's history after each step."""
 
     def __init__(
         self,

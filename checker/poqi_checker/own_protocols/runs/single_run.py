@@ -61,10 +61,12 @@ class CommonPart(Protocol[State, Event, Message, Shown, Seen]):
         before: Sequence[Seen],
         after: Sequence[Seen],
     ) -> "CommonPart[State, Event, Message, Shown, Seen] | None":
-        """Return this shared state after a step; None if the step's message cannot arrive now.
+        """Apply the step ``delivery`` to the shared state, and return the new shared state.
 
-        ``number`` interns a message.  ``before`` and ``after`` contain what the properties see of
-        each process before and after the step.
+        Return None if the step receives a message that cannot arrive now.
+
+        ``number`` maps a message to its number.  ``before`` and ``after`` contain what the
+        properties see of each process before and after the step.
         """
         ...
 
@@ -318,10 +320,11 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         return list(idle.values())
 
     def _due_events(self) -> set[int]:
-        """Return the :meth:`_occurrence` of each enabled event that weak fairness requires.
+        """Return the enabled events that a weakly fair run cannot postpone forever.
 
-        A choice, such as a coin toss, is omitted if one of its branches has no effect, since a fair
-        run can take that branch every time.
+        Events are given by number, and all branches of a choice, such as a coin toss, share one
+        number (:meth:`_occurrence`).  A choice is omitted if one of its branches has no effect,
+        since a fair run can take that branch every time.
         """
         owed, idle = set[int](), set[int]()
         for one, has_effect in self._possible_steps():

@@ -50,9 +50,9 @@ def _settled(
 ) -> tuple[object, ...]:
     """Return what the protocol decides if the nodes predict the labels ``said``.
 
-    A repaired protocol computes the outcome from these labels, beginning in ``view``.  The result
-    then also tells how each view ended.  The published protocol treats the sample as a conflict
-    sample, and resolves it in ``view``.
+    For a repaired protocol, return the outcome that is computed from these labels, including the
+    result of each view; ``view`` is the first view.  For the published protocol, treat the sample
+    as a conflict sample, and return how it is resolved in ``view``.
     """
     if config.uses_evidence:
         evidence = tuple(SignedPrediction(node, 0, label) for node, label in enumerate(said))
