@@ -27,7 +27,7 @@ _PRINTED_AFTER = 1.0
 def trace_file_of(violated: str, run: ToldRun, name: str, scope: str = "") -> str:
     """Return the content of a trace file for ``run``, which violates the property ``violated``.
 
-    ``name`` is the file of the protocol.
+    ``name`` is the name of the file that defines the protocol.
     """
     return write_own(OwnTrace(run, violated, name, this_command(), scope=scope))
 
@@ -63,7 +63,7 @@ class EarlyViolations:
 
 
 def counts_as_text(handled: Counter[str]) -> Iterator[str]:
-    """Yield a line for each event handler that says how often it had an effect."""
+    """Yield one line per event handler, with the number of times that the handler had an effect."""
     for name, times in sorted(handled.items(), key=lambda pair: -pair[1]):
         yield f"{times:>12,}  {name}" if times else f"{'never':>12}  {name}"
 

@@ -100,8 +100,8 @@ class _Process:
         """Expand this worker's part of the frontier.
 
         Returns:
-            ``(progress, *successors)``, with one array of successors for each worker that owns
-                them.
+            ``(progress, *successors)``, with one array per worker.  Each array contains the
+            successors that belong to that worker's partition.
         """
         return self._partition.expand()
 

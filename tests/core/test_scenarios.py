@@ -24,7 +24,12 @@ SCENARIOS = sorted((Path(__file__).parent / "scenarios").glob("*.txt"))
 
 
 def answered(text: str) -> tuple[str, set[Clause]]:
-    """Run the commands in ``text``; return ``(text with their current output, rules applied)``."""
+    """Run the commands in the scenario ``text``.
+
+    Returns:
+        ``(new text, clauses)``: the scenario with each recorded output replaced by the actual
+        output, and the clauses of the protocol that the nodes applied.
+    """
     names: dict[str, object] = {
         **vars(message_types),
         **vars(events),

@@ -1,9 +1,9 @@
 """Schedule clients' inputs for the model, and isolate slow clients in a second process.
 
 Requests of many clients are batched into one model call.  If the call fails, each client is retried
-separately.  If it takes much longer than usual while other clients wait, the node loads the model
-in a second process to serve them.  The first process finishes the call, and from then on serves
-only *slow clients*, whose inputs may take long.
+separately.  If a call takes much longer than usual, the node loads the model in a second process,
+which serves the clients that are waiting.  The first process finishes the call.  From then on it
+serves only *slow clients*: those suspected of sending inputs that make the model slow.
 """
 
 import asyncio
@@ -25,12 +25,18 @@ from poqi_core.messages.prediction import ABSTAINS
 LOG = logging.getLogger("poqi.cluster")
 
 _SOON = 2.0
-"""Latency limit in seconds: if the model is expected to answer a request within it, the nodes start
-deciding the request without waiting for that answer."""
+"""Limit on the model's expected response time, in seconds.
+
+If the model is expected to answer a request within this time, the nodes start deciding the request
+without waiting for that answer.
+"""
 
 _QUICK = 0.02
-"""Threshold for batching, in seconds.  If the model is expected to take longer for a new request,
-it starts at once.  Otherwise the request waits to be batched with others."""
+"""Threshold for batching, in seconds of the model's expected running time.
+
+A new request that needs more time than this goes to the model at once.  A quicker request waits to
+be batched with others.
+"""
 
 _LONG, _TIMES_LONGER = 1.0, 4.0
 """Thresholds for a slow model call, which must exceed both: a duration in seconds, and a multiple
@@ -50,7 +56,7 @@ _SLOW_FOR = 600.0
 _MOST_ANSWERED_CLIENTS = 1_000
 
 ClientId: TypeAlias = tuple[int, str]
-"""Identity of a client: (number of the node that it talks to, its name at that node)."""
+"""Identity of a client: (number of the client's node, the client's name at that node)."""
 
 
 @dataclass(slots=True)
@@ -68,7 +74,8 @@ class Request:
         labels: the labels of this node's model; None until the model has answered.
         tries: how often the nodes had to decide again because models had not answered.
         must_be_alone: True if the request must not share a model call with others.
-        in_parts: True if some inputs may make the model hang or crash, so it gets a few at a time.
+        in_parts: True if the model must get the inputs a few at a time, because some of them may
+            make it hang or crash.
         not_before: the earliest time at which this node proposes the request again (backoff).
         needs_no_model: True if the node votes without its model, as on membership changes.
     """
@@ -199,16 +206,16 @@ class ModelQueue:
         return self._seconds * max(1, inputs / self._inputs)
 
     def queue_time(self, inputs: int) -> float:
-        """Return the queue priority of a new request, as a time in seconds; the earliest is next.
+        """Return a new request's sort key in the queue: the current time plus a delay, in seconds.
 
-        ``inputs`` is the client's total number of waiting inputs.  More inputs give a later time,
-        so that other clients can go first.
+        The request with the earliest time is served first.  ``inputs`` is the client's total number
+        of waiting inputs.  More inputs give a later time, so that other clients can go first.
         """
         seconds = max(_LEAST_SECONDS, self._seconds / self._inputs)
         return time.monotonic() + _HANDICAP * seconds * inputs
 
     def is_slow(self, request: Request) -> bool:
-        """Return whether a request comes from a client whose inputs may take unusually long."""
+        """Return whether the request's client is suspected of making the model unusually slow."""
         # A slow client may have moved to another node, where the model has not answered it yet.
         return request.client_id in self._slow or (
             request.client_id not in self._answered_clients

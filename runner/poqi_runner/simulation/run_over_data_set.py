@@ -1,9 +1,9 @@
 """Run the simulated nodes over all samples of a data set, in order.
 
 :mod:`poqi_runner.simulation.message_exchange` simulates a sample.  In the repaired protocols, a
-sample needs no simulation if a similar one was simulated before
-(:mod:`poqi_runner.simulation.similar_samples`).  The results of many such samples are computed at
-once (:func:`poqi_core.protocols.outcome_from_evidence.compute_outcome`).
+sample is skipped if a *similar* one was simulated before: one with the same leader and the same
+pattern of lies (:mod:`poqi_runner.simulation.similar_samples`).  The results of many skipped
+samples are computed at once (:func:`poqi_core.protocols.outcome_from_evidence.compute_outcome`).
 """
 
 import gc
@@ -127,8 +127,9 @@ class Simulation:
         return self.attack.show(AttackView(sample, vectors, labels, rewards))
 
     def _decide(self, sample: int, faulty_outputs: NDArray[np.float64]) -> None:
-        """Let the nodes decide a sample; simulate it only if no similar sample was simulated.
+        """Let the nodes decide a sample, by simulating it or by reusing an earlier simulation.
 
+        A simulation can be reused if it had the same leader and the same pattern of lies.
         ``faulty_outputs`` has the shape (faulty nodes, receivers, classes).
         """
         labels = votes_in_protocol(self.config, faulty_outputs).tolist()
@@ -153,10 +154,10 @@ class Simulation:
         return self._similar_samples.can_be_used and self._exchange.common_view() is not None
 
     def _are_all_known(self) -> bool:
-        """Return whether it is enough to simulate one sample per leader, and skip all the rest.
+        """Return whether one simulation per leader can be reused for all samples.
 
         If so, also add the message counts of all samples to ``_sent``.  Call this only if no node
-        lies.
+        lies, because lies can make samples with the same leader differ.
         """
         nodes, samples = self.config.nodes, self.signed.shape[1]
         claimed = {node: [0] * nodes for node in self.attack.faulty}
@@ -170,10 +171,10 @@ class Simulation:
         return True
 
     def _is_known(self, sample: int, claimed: Mapping[int, Sequence[Label]]) -> bool:
-        """Return whether a sample can reuse the result of a similar sample.
+        """Return whether a sample can reuse a simulation with the same leader and pattern of lies.
 
-        If so, also record its message counts and the liars' signed labels.  ``claimed`` maps each
-        faulty node to the label that it tells each receiver.
+        If so, also record the sample's message counts and the liars' signed labels.
+        ``claimed[node][receiver]`` is the label that a faulty node tells a receiver.
         """
         known = self._similar_samples.result_for(sample, claimed) if self._can_skip else None
         if known is None:
@@ -186,7 +187,7 @@ class Simulation:
     def _compute_skipped(self, until: int) -> None:
         """Compute the decisions and rewards of the skipped samples before ``until``.
 
-        A sample is skipped if it reuses the result of a similar one instead of being simulated.
+        A sample is skipped if it reuses a simulation with the same leader and pattern of lies.
         """
         begin, self._first_skipped = self._first_skipped, until
         if begin == until:

@@ -19,15 +19,20 @@ _LOOKED_AT = 1000
 logits."""
 
 _FEW = 8
-"""Minimum number of rows to trust that a single column contains probabilities.  With fewer rows,
-logits can all lie between 0 and 1 by chance."""
+"""Number of rows that a single column needs before values in [0, 1] are trusted as probabilities.
+
+With fewer rows, logits can all lie between 0 and 1 by chance.
+"""
 
 _ROUNDING = 1e-6
 """Rounding tolerance for slightly negative probabilities."""
 
 _LEAST_TOTAL = 1e-200
-"""Smallest row sum of unshifted exponentials that is precise enough.  Below it, the softmax falls
-back to the slower form that subtracts the row maximum."""
+"""Underflow limit for the softmax denominator, the sum of exp(logit) over a row.
+
+A smaller sum is imprecise, so the softmax falls back to the slower form that first subtracts the
+row maximum.
+"""
 
 
 class DoubtfulKind(str):

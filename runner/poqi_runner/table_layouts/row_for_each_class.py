@@ -94,11 +94,11 @@ class _Grid(NamedTuple):
         Args:
             keys: the dictionary-encoded columns by name.
             label: the column that names the class.
-            samples: the columns that name the sample.  If ``""`` is among them, the row order also
-                tells samples apart: the second row for a class belongs to the second sample.
+            samples: the columns that name the sample.  The special name ``""`` stands for the row
+                order: the second row for a class then belongs to the second sample, and so on.
 
         Returns:
-            The mapping, or None if these columns do not divide the rows into valid samples.  Valid
+            The grid, or None if these columns do not divide the rows into valid samples.  Valid
             samples all have the same number of rows, at least two, and list no class twice.
         """
         classes, columns = keys[label]
@@ -123,7 +123,10 @@ class _Grid(NamedTuple):
         return cls(label, samples, classes, columns, rows, _first_rows(rows), complete)
 
     def filled(self, scores: AnyArray, samples: int) -> Rows:
-        """Return the scores of the first samples as an array of shape (samples, classes)."""
+        """Arrange the column ``scores`` as an array of shape (samples, classes).
+
+        ``samples`` is the maximum number of samples to include, from the start of the table.
+        """
         samples = min(samples, len(self.first))
         chosen = self.sample_of_row < samples if samples < len(self.first) else slice(None)
         numbers = as_numbers(scores[chosen])

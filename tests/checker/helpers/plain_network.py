@@ -206,7 +206,7 @@ class PlainNetworkSearch(PlainSearch):
         return shared._replace(copies=tuple(copies), last=tuple(last))
 
     def arriving(self, shared: SharedState, one: int) -> list[Copy]:
-        """Return the messages that the process ``one`` can receive next, without duplicates."""
+        """Return the distinct messages that the process ``one`` can receive next."""
         copies = [copy for copy in shared.copies if copy.to == one]
         if self.environment.network == "fifo":
             return list({copy.sender: copy for copy in reversed(copies)}.values())

@@ -143,7 +143,11 @@ class PlainRounds:
         return self._running[index] in self._instance.honest
 
     def _variants(self, index: int, event: Event) -> Sequence[Event]:
-        """Return ``[event]``, or one event per label if a faulty node classifies a sample."""
+        """Return the events that can happen in place of ``event`` at the node ``index``.
+
+        A faulty node can predict any label, so its sample event has one variant per label.  In all
+        other cases the result is ``[event]``.
+        """
         if isinstance(event, Sample) and not self._is_honest(index):
             return [Sample(event.index, label) for label in range(self._instance.labels)]
         return [event]
@@ -198,7 +202,8 @@ class PlainRounds:
             world: the global state before the event.
             index: the index of the node at which the event happens.
             due: the event to remove from :attr:`Node.due`.
-            event: the event that happens: ``due`` or one of its variants.
+            event: the event that happens.  It equals ``due``, except that a faulty node can predict
+                a different label for a sample.
         """
         node = world.nodes[index]
         after, outputs = step(self._config, node.state, event)

@@ -7,10 +7,11 @@ from poqi_core.runs.possible_events import Execution
 
 
 def assert_replays(answered: QuestionResult) -> None:
-    """Replay each counterexample with the protocol's code; its last event must cause the violation.
+    """Assert that each counterexample violates its property when the protocol's code replays it.
 
-    Some properties, such as termination, are checked only when a run is stuck.  For those, assert
-    that no honest node can take another step.
+    Normally the violation must first appear at the last event.  Some properties, such as
+    termination, are checked only when a run is stuck.  For such a property, assert instead that no
+    honest node can take another step.
     """
     for result in answered.results:
         assert (result.run is not None) == (result.verdict is Verdict.VIOLATED)

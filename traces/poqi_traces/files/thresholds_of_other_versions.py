@@ -49,7 +49,10 @@ class FormerConfig(Config):
 
     @cached_property
     def ballot_changes(self) -> int:
-        """The number of ballot changes that a new leader needs; 0 with ``--reading lock=none``."""
+        """The number of ballot-change messages that a new leader needs before it proposes.
+
+        The number is 0 with ``--reading lock=none``.
+        """
         usual = super().ballot_changes  # 0 if leaders ignore locks
         return self._count("ballot_changes", usual) if usual else 0
 

@@ -1,4 +1,4 @@
-"""Process states and events (messages, timers, crashes), and which events must happen."""
+"""States of a process, its events (messages, timers, crashes), and their fairness."""
 
 from typing import NamedTuple
 
@@ -29,8 +29,8 @@ class ProcessEvent(NamedTuple):
         timer: the name of the timer, or :data:`START`, :data:`RESTART` or :data:`CRASH`; empty for
             a message.
         packet: the message that arrives or is lost; None for a timer or a crash.
-        branch: the index of the method's result.  A method that calls :meth:`.Process.choose` has
-            several results, and each is a separate event.
+        branch: which of the handler's possible results occurs, as an index.  A handler has several
+            results if it calls :meth:`.Process.choose`, and each result is a separate event.
     """
 
     timer: str = ""

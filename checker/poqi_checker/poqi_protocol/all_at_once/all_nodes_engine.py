@@ -174,8 +174,8 @@ def asynchronous_run(
 ) -> Run:
     """Convert a counterexample from the search's events to the protocol's own events.
 
-    If ``names_signers`` is False, the search anonymised the signers of certificates, and the real
-    signers are restored.
+    ``names_signers`` is False if the search anonymised the signers of certificates.  In that case,
+    this function restores the real signers.
     """
     deliveries = (Delivery(node, possible.event) for node, possible in found.deliveries)
     return _run_with_real_signers(instance, "asynchronous", deliveries, names_signers=names_signers)

@@ -20,7 +20,10 @@ _REWARDS = (Fraction(1), Fraction(1000))
 
 @cached_on_disk
 def ignores_quotes(config: Config) -> bool:
-    """Return whether nodes ignore rewards in messages, and the sender's prediction in a commit."""
+    """Return whether nodes ignore the rewards quoted in messages.
+
+    The result is True only if nodes also ignore the sender's own prediction in a commit.
+    """
     return is_alike(config, requoted, names=True) or is_alike(config, requoted, names=False)
 
 

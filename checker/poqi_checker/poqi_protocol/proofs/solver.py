@@ -1,7 +1,9 @@
 """Prove theorems with z3, with a timeout and vacuity check per lemma.
 
-A theorem consists of lemmas.  Most lemmas state that premises imply a conclusion.  The others show
-that a bound is tight: the conclusion does not follow from weaker premises, such as one node fewer.
+A theorem consists of lemmas.  Most lemmas state that premises imply a conclusion.  The other
+lemmas show that a bound is tight: the conclusion no longer follows if the bound is weakened, for
+example by one node.
+
 A lemma is undetermined if z3 times out.  A lemma with contradictory premises is vacuous, and counts
 as refuted.
 """

@@ -129,7 +129,7 @@ class InstanceSweep:
     def _explore(
         self, batch: list[Instance], pool: "ProcessPoolExecutor | None"
     ) -> Iterator[InstanceResult]:
-        """Yield the result for each instance of a batch, from worker processes if there are any."""
+        """Check each instance in ``batch``, and yield its result; use ``pool`` if it is given."""
         best = {name: length + 1 for name, length in self._lengths.items()}
         best.update({name: rank.deliveries for name, (rank, _, _) in self._best.items()})
 
