@@ -221,9 +221,9 @@ def replay_own(name: str, trace: OwnTrace) -> DepartureError | None:
 
 @contextmanager
 def explained_departures(name: str, trace: OwnTrace) -> Iterator[None]:
-    """Convert errors from replaying a run in the ``with`` block to :class:`CommandError`.
+    """Turn replay errors into :class:`CommandError`.
 
-    ``name`` is the trace file of the run.
+    Use this context manager around the replay of a run.  ``name`` is the trace file of the run.
 
     Raises:
         CommandError: the protocol no longer reproduces the run, or has a mistake.

@@ -1,4 +1,4 @@
-"""Fetch the protocol's rules from before the user's edits, for ``poqi compare``."""
+"""Fetch the old, unedited version of the protocol's rules for ``poqi compare``."""
 
 import io
 import subprocess
@@ -20,7 +20,7 @@ _PACKAGES = ("", "checker", "traces", "runner", "cluster")
 
 @contextmanager
 def unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
-    """Provide the protocol's rules from before the user's edits, during a ``with`` block.
+    """Make the old, unedited version of the protocol's rules available in a ``with`` block.
 
     If the old rules are in a commit, all packages of that commit are extracted, because the current
     packages might not work with the old rules.

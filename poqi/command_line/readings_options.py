@@ -75,7 +75,10 @@ def changes_of(readings: Readings, profile: Readings) -> list[str]:
 
 
 def _gone(reading: str) -> str | None:
-    """Return the now fixed value of a removed reading; None if ``reading`` was not removed."""
+    """Look up a reading that only earlier releases had, and return the value that always applies.
+
+    Return None if ``reading`` is not one of these removed readings.
+    """
     # Lazy import, so that commands start fast.
     from poqi_traces.files.removed_settings import REMOVED_READINGS
 

@@ -21,7 +21,8 @@ VARIABLES = ("state", "gone", "new_state", "sent", "shown", "new_sent", "new_sho
 def of_the_core():
     """Yield every global state that the protocol's code can reach.
 
-    A global state is one ``(epoch, state in TLA+)`` pair per participant.
+    A global state has one ``(epoch, state)`` pair per participant.  Each participant's state is
+    converted to the form that the TLA+ specification uses.
     """
     system = ChangingMembers(CHANGE)
     tables = Tables(system)

@@ -90,22 +90,23 @@ class Protocol(Generic[Kind]):
 
         Args:
             processes: the class of each process, or an instance of the class.
-            never: name -> condition on the list of processes that must never be true.
+            never: name -> condition that must never be true.  A condition is a function of the list
+                of processes.
             in_the_end: name -> condition that must eventually be true in every run; it may become
                 false again.
             leads_to: name -> ``(cause, effect)``; whenever the condition ``cause`` is true,
                 ``effect`` must be true then or later.
             settles: name -> condition that must eventually stay true forever, in every run.
             crashes: how many processes can crash; every choice of them is checked.
-            liars: how many processes can lie; every choice of them is checked.  A liar can send any
-                message that is sent in some run, to any other process.
+            liars: how many processes can lie; every choice of them is checked.  A liar can send
+                every other process any message that some process sends in some run.
             within: a predicate on one process that bounds the search; a process for which it is
                 false takes no more steps.
             network: how messages arrive: ``repeats`` (in any order, late and repeatedly), ``once``
                 (once, in any order) or ``fifo`` (once, in the order of sending).
             loses: whether messages can be lost; every run loses only finitely many.
             capacity: the maximum number of messages in transit from one process to another; a run
-                with more leaves the bounds of the search.  The ``repeats`` network has no limit.
+                that exceeds it is not explored further.  The ``repeats`` network has no limit.
             restarts: whether a process restarts after a crash; if not, its attribute ``crashed``
                 becomes true permanently.
             history: name -> rule for the events that processes record.  A rule is
@@ -224,7 +225,7 @@ class Protocol(Generic[Kind]):
         )
 
     def _saving(self, path: Path, engine: str) -> Callable[[str], "SearchFolder"]:
-        """Return a function that opens a subfolder of ``path`` for checkpoints, given its name.
+        """Return a function that takes a name and opens the checkpoint folder ``path / name``.
 
         Raises:
             EngineError: the search cannot be saved.
@@ -355,10 +356,10 @@ class Protocol(Generic[Kind]):
         raise max(departures, key=lambda error: error.step)
 
     def run_setups(self) -> Mapping[str, Callable[[], ProcessRunSetup]]:
-        """Return a factory of :class:`.RunSetup` objects for each choice of faulty processes.
+        """Map each choice of faulty processes to a function that creates a :class:`.RunSetup`.
 
-        The keys describe the faults, such as "voter 0 can crash".  If a factory or its run raises
-        :class:`.LearnedError`, call the factory again.
+        The keys describe the faults, such as "voter 0 can crash".  Creating or using a setup can
+        raise :class:`.LearnedError`; in that case, start again with a new setup.
         """
         return {
             runs.faults_in_words or ("nobody lies" if self.liars else ""): runs.run_setup

@@ -61,7 +61,7 @@ class DelayedAction(NamedTuple):
 
     action: Callable[[], object]
     waits_for: object
-    """Key for what the node is waiting for; the timer restarts when it changes."""
+    """A value that identifies what the node is waiting for.  A new value restarts the timer."""
     seconds: float
 
 
@@ -107,7 +107,9 @@ class DelayedActions:
 class Timeouts:
     """Timeout rules of a node: which timers it needs, and what it does when they expire.
 
-    ``wake`` schedules the node's main loop.  ``count_failed`` is called after each failed ballot.
+    Attributes:
+        wake: a callback that makes the node take its pending steps soon.
+        count_failed: a callback that is called after each failed ballot.
     """
 
     number: int

@@ -85,8 +85,9 @@ def read_columns(
 ) -> tuple[tuple[Column, ...], int]:
     """Read the columns of a file.
 
-    ``most`` is the number of rows needed, or None for all.  It is ignored if several rows may
-    belong to one sample.  ``progress`` is called with the fraction of the file read so far.
+    ``most`` is the number of rows needed, or None for all.  If the file seems to have several rows
+    per sample, all rows are read anyway.  ``progress`` is called with the fraction of the file read
+    so far.
 
     Returns:
         ``(columns, number of unread rows)``.

@@ -26,8 +26,8 @@ _LEAST_SAMPLES = 20
 """Minimum number of samples for a warning that a model agrees with the others only by chance."""
 
 _MANY = 100
-"""Sample count at or above which every useful network should beat chance.  With fewer samples, a
-good network can fall short by bad luck."""
+"""Minimum number of samples needed to tell that a network is no better than chance.  With fewer
+samples, a good network can have bad luck, so only accuracy far below chance causes a warning."""
 
 
 def compared_samples(samples: int) -> Indices:
@@ -70,8 +70,8 @@ def _exchanged(
     For example, a network may answer 3 whenever the true label is 5.
 
     Returns:
-        ``(pairs, gain)``: the ``(output class, true label)`` pairs, and the number of correct
-        samples that relabelling would gain.
+        ``(pairs, gain)``.  Each pair is ``(output class, true label)``.  ``gain`` is how many more
+        samples would be correct if each of these output classes were replaced by its true label.
     """
     pairs, counts = np.unique(given * classes + true, return_counts=True)
     column, label = np.divmod(pairs, classes)
@@ -97,7 +97,8 @@ def warnings_about_agreement(models: Sequence[ModelOutputs], answers: Indices) -
         answers: the classes that the models give for the same samples; shape (models, samples).
 
     Raises:
-        DataError: some models do not name their classes, and seem to have them in another order.
+        DataError: only some models name their classes, and the models without class names seem to
+            order the classes differently.
     """
     if answers.shape[1] < _LEAST_SAMPLES:
         return ()

@@ -24,7 +24,10 @@ from poqi_runner.table_layouts.number_statistics import kind_of_cells
 
 
 def possible_sample_names(outputs: ModelOutputs) -> list[list[str]]:
-    """Return the cells of each column that could be the sample names, likeliest first."""
+    """Return the columns that could contain the sample names, each as a list of texts.
+
+    The most likely column comes first.
+    """
     found = []
     for name, cells in outputs.other_columns.items():
         texts = as_text(cells)
@@ -56,10 +59,10 @@ def repeated_sample_names(models: Sequence[ModelOutputs]) -> tuple[str, ...]:
 
 
 def column_for_missing_samples(models: Sequence[ModelOutputs]) -> str | None:
-    """Find the column of sample names by which to align models that answered different samples.
+    """Find the column of sample names for the case that some models lack some samples.
 
-    The column must be free of duplicates within each file.  Among several candidates, the one with
-    the fewest distinct values across all files wins.
+    The column serves to match up the rows of the models' files, so no file may repeat a name in it.
+    If several columns qualify, the one with the fewest distinct values across all files is chosen.
 
     Returns:
         The name of the column; None if there is none, or if all models answered the same samples.
@@ -92,13 +95,14 @@ def column_with_repeated_names(outputs: ModelOutputs) -> str:
 
 
 def common_sample_names(columns: Sequence[Sequence[Sequence[str]]]) -> list[tuple[str, ...]]:
-    """Choose the column of sample names in each file, and return its names.
+    """Return the sample names of each file, taken from one of the file's columns.
 
-    A column with the same names in all files is preferred.  Failing that, each file's likeliest
-    column is used.
+    A column with the same names in all files is preferred.  Failing that, each file uses its first
+    candidate column that is not just row numbers.
 
     Args:
-        columns: for each file, its duplicate-free columns, likeliest first.
+        columns: for each file, the candidate columns, which have no duplicates.  The column most
+            likely to contain sample names comes first.
 
     Returns:
         A tuple of sample names for each file, in the order of the file's rows.  If all files name

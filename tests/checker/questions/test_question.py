@@ -77,8 +77,8 @@ def test_the_instances_are_as_many_as_the_formula_says(
 def test_labels_are_renamed_in_all_samples_together_where_messages_name_no_sample() -> None:
     """In the published protocol, a node can compare its labels for different samples.
 
-    So labels cannot be renamed in the second sample alone.  For example, AAB and then AAA is not
-    the same case as AAB and then BBB.
+    So swapping A and B in the second sample alone gives a different instance.  For example, the
+    checker must cover both "AAB, then AAA" and "AAB, then BBB".
     """
     published = Question(3, 0, samples=2, byzantine=())
     swept = {instance.predicted for instance in published.instances()}

@@ -86,7 +86,10 @@ def test_a_nodes_own_messages_sent_back_to_it() -> None:
 
 
 def test_a_primary_that_proposes_each_node_its_own_label_gets_no_decision() -> None:
-    """Each node gets a proposal with its own label, so nobody objects, and nobody decides."""
+    """The primary proposes to each node the label that this node predicts, so nobody objects.
+
+    The three labels differ, so none reaches a quorum, and nobody decides.
+    """
     nodes = start_nodes("?ABC")
     for node, label in ((1, A), (2, B), (3, C)):
         nodes.tell(0, PrePrepare(0, label, 0, ONE), node)

@@ -129,10 +129,10 @@ def test_majority_gives_what_some_votes_of_the_faulty_nodes_give(
 def test_an_average_gives_what_some_certain_outputs_give_and_nothing_else(
     seed: int, faulty: list[int]
 ) -> None:
-    """If liars can make a label win, they can do so by claiming to be certain of a class.
+    """If liars can make a label win the average, they can do so with one-hot outputs.
 
-    The test tries all such claims.  Then it tries 300 random outputs, which must lead to no other
-    labels.
+    The test collects the winning labels for all one-hot outputs of the liars.  Then it checks that
+    300 random outputs of the liars make no further label win.
     """
     draw = np.random.default_rng(seed)
     vectors, weights = drawn(seed), draw.integers(1, 4, 5) / 10

@@ -1,4 +1,4 @@
-"""Text of a run of a user's own protocol: steps, fault marks, ending.
+"""A run of a user's own protocol as text: steps, faults and ending.
 
 Only the user's program can interpret the states, so a trace stores them as text.
 """

@@ -102,7 +102,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         saver: SavedStates[State, Event, Message, Shown, Seen] | None = None,
         alike: Alike[int] | None = None,
     ) -> None:
-        """Prepare a search from the initial states, or from those of an unfinished search.
+        """Prepare a new search, or prepare to resume an unfinished one.
 
         Args:
             tables: the transition tables of the processes.
@@ -110,8 +110,8 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
             unfinished: an earlier search to resume; None to start afresh.  A search that is
                 distributed over worker processes cannot resume.
             saver: saves periodic checkpoints; None for no checkpoints.
-            alike: the candidates for symmetry reduction, which the search verifies; None for no
-                reduction.
+            alike: the processes that may be interchangeable.  The search verifies that they are,
+                and then uses symmetry reduction.  None for no reduction.
         """
         if unfinished is None:
             processes = Processes(tables, observer)
@@ -208,7 +208,8 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
     def _save(self, levels: int, transitions: int) -> None:
         """Save the first ``levels`` levels as a checkpoint, if checkpointing is enabled.
 
-        ``transitions`` counts the transitions from all of these levels but the last.
+        ``transitions`` is the number of transitions explored so far.  It excludes those out of the
+        last saved level.
         """
         if self._saver is None:
             return
@@ -328,7 +329,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
     def _compare(
         self, symmetry: Symmetry, reached: Sequence[tuple[int, int]], budget: Budget
     ) -> bool:
-        """Check that the symmetry still holds; if not, switch off symmetry reduction.
+        """Switch off symmetry reduction if the newly ``reached`` states break the symmetry.
 
         Switching off restores all the states that the reduction left out.  Returns False if there
         is not enough memory for them.

@@ -25,7 +25,7 @@ part to the next counts as unbounded.
 def what_grows(system: HandlerSystem) -> Iterator[str]:
     """Yield a warning for each attribute that grows steadily during a random run.
 
-    If no attribute grows but the messages do, yield a warning about the messages instead.
+    If no attribute grows but the messages keep getting larger, warn about the messages instead.
     """
     random = Random(0)
     states = {one: system.initial(one)[0] for one in system.processes}

@@ -127,9 +127,9 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         """Process -> numbers of the messages passed to :meth:`events` so far."""
         self._events_of: dict[int, set[Event]] = {}
         self._collections: dict[object, Callable[[], str]] = {}
-        """Tuple or frozenset of messages returned by a user's method -> description of that call.
+        """The origin of each tuple or frozenset of messages that a user's method has returned.
 
-        The description is a function that returns text such as "needs('vote')" for error messages.
+        Each value is a function that names the call for error messages, such as "needs('vote')".
         """
         self._steps = 0
         self._happened: set[int] = set()
@@ -145,7 +145,11 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return processes
 
     def initial(self, process: int) -> Sequence[int]:
-        """Return the initial states of a process as interned numbers; at least one is needed."""
+        """Return the initial states of a process as interned numbers.
+
+        Raises:
+            ModelError: the process has no initial state.
+        """
         name = self._system.name(process)
         states = collection(self._system.initial(process), lambda: f"initial({process})", "state")
         if not states:
@@ -230,14 +234,14 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         )
 
     def check_messages(self) -> None:
-        """Check that events do not confuse messages that have different classes but compare equal.
+        """Detect a mix-up between two messages that compare equal but have different classes.
 
-        For example, an event needs ``Prepare(0, 1)``, but only the equal named tuple ``Commit(0,
-        1)`` was sent.
+        For example, an event needs ``Prepare(0, 1)``, but only ``Commit(0, 1)`` was sent.  As named
+        tuples, the two compare equal.
 
         Raises:
-            ModelError: an event confuses two messages, or a user's method returned a single message
-                instead of a tuple of messages.
+            ModelError: there is such a mix-up, or a user's method returned a single message instead
+                of a tuple of messages.
         """
         for message, value in enumerate(self._messages.values):
             if type(value) in (tuple, frozenset) and value in self._collections:
@@ -270,7 +274,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         """Return a number that is shared by all branches of the same nondeterministic choice.
 
         For example, heads and tails of a coin toss are two events with the same number.  Fairness
-        requires only one of them to happen.
+        is satisfied as soon as either of them happens.
         """
         return self._occurrences.number(self._system.occurrence(self._events.values[event]))
 
@@ -294,13 +298,16 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return self._system.stage(process, self._states.values[state])
 
     def heeds(self, process: int, state: int, message: int) -> bool:
-        """Return whether a message can have an effect on a process in ``state`` or later."""
+        """Return whether a message can affect a process, in ``state`` or in any later state."""
         return self._system.heeds(
             process, self._states.values[state], self._messages.values[message]
         )
 
     def listener(self, process: int) -> Listener[int, int] | None:
-        """Return a fast filter for the events that can affect a process; None if there is none."""
+        """Return a fast filter that selects the events that can affect a process.
+
+        Return None if the user's system provides no such filter.
+        """
         its = self._system.listener(process)
         if its is None:
             return None
@@ -313,7 +320,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return self._system.in_scope(process, self._states.values[state])
 
     def alike(self) -> Alike[int] | None:
-        """Return the candidates for symmetry reduction; None if there are none."""
+        """Return which processes may be interchangeable, for symmetry reduction; or None."""
         its = self._system.alike()
         if its is None:
             return None
@@ -393,7 +400,10 @@ class GuardedObserver(Generic[Shown, Seen]):
         if isinstance(observer, EverShown):
             self._in_the_end.update(observer.in_the_end)
         self._moves: set[tuple[int, int]] = set()
-        """Changes in what the observer remembers of a process, as interned ``(before, after)``."""
+        """The changes so far in what the observer remembers of a process.
+
+        Each change is a pair ``(before, after)`` of interned numbers.
+        """
 
     @property
     def properties(self) -> Sequence[str]:
@@ -426,7 +436,9 @@ class GuardedObserver(Generic[Shown, Seen]):
         return after
 
     def broken(self, seen: Sequence[int], *, stuck: bool) -> Sequence[str]:
-        """Return the names of the violated properties, given each process's observation number.
+        """Return the names of the properties that are violated in a state.
+
+        ``seen`` contains what the observer remembers of each process, as interned numbers.
 
         ``stuck`` is True if the run can end in this state.  Only then are the properties about the
         end of a run checked.
@@ -453,5 +465,8 @@ class GuardedObserver(Generic[Shown, Seen]):
 
     @property
     def only_grows(self) -> bool:
-        """True if the observer's memory of a process has never reverted to an earlier value."""
+        """True if no cycle has been found among the changes of observations so far.
+
+        An observation is what the observer remembers of a process.
+        """
         return acyclic(self._moves)

@@ -1,8 +1,8 @@
 """Network models (``repeats``, ``once``, ``fifo``): ordering, loss, and channel capacity.
 
-In the default network, a sent message can arrive at any later time, any number of times.  In all
-other networks, a state includes the messages in transit; this module defines how a step changes
-them.
+In the default network (``repeats``, without loss), a sent message can arrive at any later time, any
+number of times.  In all other networks, a state includes the messages in transit.  This module
+defines how a step adds and removes such messages.
 """
 
 from collections.abc import Iterable, Iterator

@@ -58,7 +58,7 @@ def _slot_of(message: Message) -> Hashable:
     - In the published protocol, the slot is the view.
     - For a proposal, it is ``(sample, ballot)``.
     - For a vote on evidence, it is ``(sample, ballot, evidence)``.
-    - For a message that counts in every ballot, it is ``(sample, None)``.
+    - For a message that is not tied to one ballot, it is ``(sample, None)``.
     """
     if isinstance(message, LabelMessage):
         return view_of(message)
@@ -76,7 +76,8 @@ def _slot_of(message: Message) -> Hashable:
 class HonestMessage(NamedTuple):
     """A message that an honest node has sent.
 
-    With no recipients, it stands for a signed statement, which faulty nodes can quote.
+    If ``recipients`` is empty, the object represents a statement that the node has signed.  Faulty
+    nodes can quote such statements.
     """
 
     sender: int
@@ -292,5 +293,5 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
         )
 
     def in_scope(self, process: int, state: NodeState) -> bool:
-        """Return whether the node has views and ballots left within the bounds of the question."""
+        """Return whether the node is still within the question's limits on views and ballots."""
         return self._bounds.is_within_limits(state)

@@ -34,8 +34,8 @@ from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_out
 class EvidenceEngine:
     """The engine that checks agreement on evidence first, and then the resulting labels.
 
-    Agreement on evidence depends only on which nodes are faulty, so the engine caches it by
-    placement and can be shared among instances.
+    Whether nodes agree on evidence depends only on the placement (which nodes are faulty).  The
+    engine caches the answer for each placement, so many instances can share one engine.
     """
 
     def __init__(self) -> None:

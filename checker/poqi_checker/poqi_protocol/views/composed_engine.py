@@ -1,4 +1,4 @@
-"""Run the ``composed`` engine: compose views into runs and check their properties."""
+"""Run the ``composed`` engine: chain views into runs, and check these runs."""
 
 from collections.abc import Iterator, Sequence
 from functools import lru_cache, reduce
@@ -102,7 +102,7 @@ class ComposedEngine:
         self.explored_views = ExploredViews(config, labels)
         self._undecided = BlockedNodes(self.explored_views)
         self._records: dict[tuple[int, Ending], Record] = {}
-        """``(start view of the run, how a node finished the sample)`` -> the node's record."""
+        """Cache of node records, keyed by ``(first view, how the node finished the sample)``."""
         self._judged: dict[tuple[int, Ending, Ending | None, frozenset[Label], str], Judged] = {}
 
     def explore(
