@@ -109,8 +109,10 @@ class Agreement:
         """True for samples whose answer the votes alone do not determine.
 
         Ties are broken by the models' rewards and by which model proposes first.  Both depend on
-        earlier samples, so reordering the samples can change a tied answer.  With
-        ``independent=True``, the first model whose answer has enough votes wins.
+        earlier samples, so reordering the samples can change a tied answer.
+
+        With ``poqi.agree(..., independent=True)``, earlier samples do not matter: the tie goes to
+        the lowest-numbered model whose answer has enough votes.
         """
         return self._certainty.tied.reshape(self.labels.shape)
 

@@ -29,8 +29,11 @@ _CHANCE = 0.05
 answers, and 1 for perfect agreement with the other models."""
 
 _REPLACED = 0.6
-"""Threshold for poisoning: a model must give the same wrong answer for at least this share of a
-class's samples."""
+"""Minimum share of a class's samples that get the same wrong answer from a poisoned model.
+
+For example, answering "cat" for dogs is suspicious only if a model does so for at least 60 % of the
+dogs.
+"""
 
 _NATURAL = 0.3
 """Threshold for how common a mistake must be among models to count as natural, not as poisoning.
@@ -41,8 +44,11 @@ make it: more than 30 % of their wrong answers for dogs are "cat".
 
 
 _WEAK = 0.8
-"""Minimum accuracy that a model needs on its unaffected classes to count as poisoned.  Below this,
-the model is merely weak."""
+"""Accuracy below which a model counts as merely weak, not as poisoned.
+
+The accuracy leaves out the classes that seem poisoned.  If a model usually answers "cat" for dogs,
+its accuracy is measured on all classes but dogs.
+"""
 
 _RARE = 3
 """Factor by which a class must outnumber another to excuse a model that confuses the two.
@@ -52,7 +58,7 @@ more than 3 times as many cats as dogs.
 """
 
 _AS_SURELY = 0.85
-"""Threshold for poisoning: a model makes one mistake almost as reliably as it is right elsewhere.
+"""Ratio of a mistake's frequency to a model's accuracy above which the model counts as poisoned.
 
 For example, a model has 90 % accuracy on all classes but dogs.  If it answers "cat" for more than
 0.85 * 90 % = 77 % of the dogs, it counts as poisoned, even if cats and dogs look alike.

@@ -21,7 +21,7 @@ class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Sh
 
     @property
     def observer(self) -> Observer[Shown, Seen]:
-        """The :class:`.Observer`."""
+        """The :class:`.Observer` that checks the properties."""
         return self.processes.observer
 
     @property
@@ -36,8 +36,9 @@ class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Sh
     def successors(self, vector: Vector, events: int) -> Successors[Vector]:
         """Return the global states after one event at any process.
 
-        ``events`` is the number of events that a step must have (:meth:`.StateSpace.successors`).
-        Here every step has exactly one event, so 0 gives no states.
+        The search asks separately for the steps that consist of 0, 1, 2, ... ``events``
+        (:meth:`.StateSpace.successors`).  Here every step is a single event, so ``events=0`` gives
+        no states.
         """
         if not events:
             return Successors((), more=True)

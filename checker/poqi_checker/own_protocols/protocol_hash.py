@@ -29,7 +29,11 @@ class ProtocolHash(NamedTuple):
 def hash_of_protocol(
     settings: str, processes: Sequence[Process], functions: Collection[object]
 ) -> ProtocolHash:
-    """Hash a protocol; ``functions`` are its properties and its bound ``within``."""
+    """Hash a user's protocol.
+
+    ``functions`` contains the conditions of its properties, and the predicate ``within`` that
+    bounds the search.
+    """
     kinds = [type(one) for one in processes]
     digest = sha256(settings.encode())
     for source in sorted(_sources(kinds, functions)):
@@ -51,8 +55,9 @@ def _sources(kinds: Collection[type[Process]], functions: Collection[object]) ->
 def _parts(value: object, modules: Collection[object], seen: dict[int, int]) -> Iterator[str]:
     """Yield texts that describe ``value`` and all values that it depends on.
 
-    Only functions, classes and objects from the user's ``modules`` are inspected.  These can refer
-    to each other, so ``seen`` maps the ``id`` of each inspected one to a number.
+    Only functions, classes and objects from the user's ``modules`` are inspected.  ``seen`` stops
+    the recursion at cyclic references: it maps the ``id`` of each value inspected so far to a
+    number, which stands for the value if it occurs again.
     """
     if isinstance(value, list | tuple | dict | partial | CodeType):
         content = _content(value)

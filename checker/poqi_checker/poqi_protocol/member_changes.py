@@ -41,7 +41,10 @@ PROPERTIES: EverShown[SettledSample] = EverShown(
         "rewards-stay": lambda seen: all(one.keeps_rewards for shown in seen for one in shown),
     }
 )
-"""The properties of a membership change: agreement on labels and evidence, and kept rewards."""
+"""The properties to check for a membership change.
+
+Nodes agree on labels and on evidence, and the members that stay keep their rewards.
+"""
 
 
 def member_changes(
@@ -55,8 +58,8 @@ def member_changes(
 ) -> tuple[MembersChange, ...]:
     """List the cases to check: one membership change, with every choice of faulty nodes.
 
-    A faulty node that stays remains faulty.  New members are then made faulty too, up to the number
-    that the new cluster tolerates.
+    A faulty node that stays remains faulty.  If the new cluster tolerates more faulty nodes than
+    those that stay, new members are made faulty until that limit is reached.
 
     Args:
         nodes: the number of nodes before the change.

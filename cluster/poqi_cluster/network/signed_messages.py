@@ -79,14 +79,16 @@ class WireFormat:
         self._keys = [VerifyKey(member.key) for member in cluster.members]
         self._sample = -1
         self._signatures: dict[bytes, bytes] = {}
-        """Signed hash -> valid signature, cached for all nodes' statements on the current batch."""
+        """Hash of a statement -> its valid signature.  Covers the statements of all nodes, but only
+        for the current batch."""
         self._received: Counter[int] = Counter()
         """Peer number -> number of new signatures that it has sent for the current batch."""
 
     def frame(self, message: EvidenceMessage, parts: tuple[BatchPart, ...] = ()) -> MessageFrame:
         """Sign a message, and encode it as a frame.
 
-        ``parts`` contains the requests of the batch if the message proves a decision.
+        For a decision proof, ``parts`` lists the requests in the decided batch.  For all other
+        messages it is empty.
         """
         self._begin_batch(message.sample)
         evidence, fields = _split(message)

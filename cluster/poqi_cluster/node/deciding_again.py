@@ -6,8 +6,11 @@ from poqi_cluster.models.model_queue import ModelQueue, Request
 from poqi_cluster.requests import RequestPool
 
 _MOST_TRIES, _MOST_TRIES_IN_PARTS = 3, 5
-"""Maximum number of retries of a request that models did not answer.  The second limit applies to
-requests that make models hang or crash, and are therefore split into parts."""
+"""Maximum number of retries if the models give no answer to a request.
+
+``_MOST_TRIES`` applies to ordinary requests.  ``_MOST_TRIES_IN_PARTS`` applies to a request that
+was split into parts because it made a model hang or crash.
+"""
 
 
 def decide_again(requests: RequestPool, name: bytes, inputs: int, *, answered: bool) -> bool:

@@ -1,4 +1,4 @@
-"""Decide whether a label-only file contains the true labels, if other files contain scores."""
+"""Decide whether a label-only file among files of class scores contains the true labels."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -18,11 +18,10 @@ from poqi_runner.table_layouts.layout import ModelOutputs, best_classes
 def explain_files_with_only_labels(
     tables: Sequence[Table], outputs: Mapping[int, list[ModelOutputs]], files: GivenFiles
 ) -> None:
-    """Decide what each label-only table is for, given that other files contain class scores.
+    """Use a label-only table as the true labels, or leave it out; record the choice in ``files``.
 
-    The table becomes the true labels, unless it repeats the predictions of a model in another file;
-    then it is left out.  ``outputs`` contains the models of the other tables.  The decision is
-    recorded in ``files``.
+    ``tables`` contain only labels, and ``outputs`` contains the class scores of the models.  A
+    table is left out if it repeats a model's predictions, or if true labels were already found.
 
     Raises:
         DataError: a label-only table seems to come from an additional model.  That model would need

@@ -79,8 +79,11 @@ class Change(NamedTuple):
     rejected: int = 0
     """Number of proposals that are rejected in this step."""
     conflict: Conflict | None = None
-    """The new conflict sample if this step rejects a sample's last proposal; otherwise None.  Its
-    labels include only those proposed in this step."""
+    """The sample that becomes a conflict sample in this step, or None.
+
+    ``conflict.labels`` omits the labels proposed in earlier steps, which are kept in
+    :attr:`UncachedState.heard`.
+    """
 
     def can_precede(self, following: "Change") -> bool:
         """Return whether this change and the following one can be merged into one change."""
@@ -252,7 +255,10 @@ class StepCache:
         return self._waiting[asked]
 
     def renumbered(self, cached: CachedState, samples: int, views: int) -> CachedState:
-        """Return ``cached`` with its sample lowered by ``samples`` and its view by ``views``."""
+        """Return the state ``cached`` with lower sample and view numbers.
+
+        ``samples`` is subtracted from the sample number, and ``views`` from the view number.
+        """
         asked = id(cached), samples, views
         if asked not in self._renumbered:
             state = cached.state

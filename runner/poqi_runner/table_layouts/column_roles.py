@@ -2,8 +2,8 @@
 
 To support another name, add it to a pattern here.
 
-Names can mislead: ``id`` can be the class Indonesian.  So columns of fractions always count as
-outputs, regardless of their names.
+Names can mislead: in a language classifier's table, the column ``id`` may hold the scores for
+Indonesian.  So columns of fractions always count as outputs, regardless of their names.
 """
 
 import re

@@ -100,7 +100,7 @@ def assert_same_verdicts(flat: Flat) -> set[str]:
 
 
 def assert_same_worst_case(flat: Flat) -> None:
-    """Check the worst case that :class:`.PublishedProtocol` computes against a full search.
+    """Assert that :class:`.PublishedProtocol` and a full search find the same worst case.
 
     For example, both must agree on the labels that an honest node can be made to decide.
     """
@@ -250,10 +250,10 @@ def test_the_search_goes_as_the_example_in_several_samples_says() -> None:
 def test_all_that_two_nodes_can_do_is_found_without_records_of_the_others(
     nodes: int, samples: int, seeds: Sequence[int]
 ) -> None:
-    """The engine finds all behaviours of two nodes, even if it tracks only these two in full.
+    """The engine finds all behaviours of a pair of nodes without the other nodes' full records.
 
-    A full search would take too long here.  The reference is therefore the same engine, set to
-    track every honest node in full.
+    A full search would take too long here.  The reference is therefore the same engine, set to keep
+    the full record of every honest node.
     """
     for seed in seeds:
         random = Random(seed)

@@ -159,9 +159,9 @@ def test_a_journal_names_what_wrote_it_and_a_later_format_is_refused(outage):
 def test_nodes_that_were_all_stopped_answer_with_a_core_that_acts_otherwise(
     tmp_path, monkeypatch, acts
 ):
-    """After each stop, all nodes restart with different protocol code, as after an upgrade.
+    """All nodes are repeatedly killed and restarted with changed protocol code, as in an upgrade.
 
-    They stop between two samples, or when some of them have committed or decided a sample.
+    They are killed between two samples, or when some of them have committed or decided a sample.
     """
     random, known = Random(3), {"step": core_and_journal.step, "crc32": core_and_journal.crc32}
 
@@ -235,7 +235,7 @@ def test_a_node_whose_new_core_acts_otherwise_does_not_contradict_itself(tmp_pat
 def test_a_journal_that_ends_too_early_between_two_records_is_noticed_by_the_others(tmp_path):
     """The journal is truncated at a record boundary, so it looks intact to its own node.
 
-    But peers hold signatures of the node that the journal lacks.
+    But peers hold messages that the node has signed, and these are missing from its journal.
     """
 
     async def scenario(lab):

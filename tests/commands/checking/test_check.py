@@ -88,7 +88,10 @@ def test_an_unchecked_final_decision_is_found_and_its_run_replays(
 
 
 def test_four_of_seven_is_a_dead_zone(capsys: Capture) -> None:
-    """Of seven nodes, four are too few to decide, and three too few to reject the primary."""
+    """Four nodes predict the primary's label A and three predict B, so the view never ends.
+
+    Four votes are too few to decide A, and three are too few to reject the primary.
+    """
     question = "-n 7 -f 2 --predictions AAAABBB --views 1 --property termination"
     (result,) = ask(capsys, question, 1)["results"]
     # 7 samples, 6 proposals, 3 predictions and 18 votes against the primary arrive.

@@ -34,9 +34,10 @@ def only_result(found: dict[str, object]) -> dict[str, object]:
 def test_a_violation_is_handed_over_as_a_trace_that_replays_and_shrinks(
     capsys: Capture, tmp_path: Path
 ) -> None:
-    """``poqi trace shrink`` makes the run shorter.
+    """A random run that violates a property can be replayed, and shortened by ``trace shrink``.
 
-    It cannot have fewer than ten steps, as ``poqi check`` finds no shorter violation.
+    The shortened run still has at least ten steps, because ``poqi check`` finds no shorter
+    violation.
     """
     long, short = tmp_path / "long.itf.json", tmp_path / "short.itf.json"
     status, found = report(capsys, f"{BROKEN} --predictions ?AAB --runs 600 --trace {long}")

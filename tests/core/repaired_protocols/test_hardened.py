@@ -46,9 +46,9 @@ def in_ballot(ballot: int, **readings: str) -> SimulatedNodes:
 def locked(
     nodes: SimulatedNodes, lock: PreparedCertificate | None, *others: int
 ) -> list[Reason | None]:
-    """Send node 3 a ballot change with ``lock`` from each of ``others``.
+    """Let each node in ``others`` send node 3 a ballot change that contains ``lock``.
 
-    Returns the reason why node 3 ignores each message, or None where it counts the message.
+    Returns one entry per message: the reason why node 3 ignores it, or None if node 3 accepts it.
     """
     ballot = nodes.states[3].ballots.ballot
     return [nodes.receive(node, 3, BallotChange(node, 0, ballot, lock)).ignored for node in others]
@@ -143,7 +143,7 @@ def test_two_predictions_for_one_leader() -> None:
 
 
 def test_two_locks_of_one_node() -> None:
-    """If node 1 first claims to have no lock, and then shows a lock, the first message counts."""
+    """Node 1 claims to have no lock, and then sends a lock.  Node 3 ignores the second message."""
     nodes = in_ballot(1)
     assert locked(nodes, None, 1) == [None]
     assert locked(nodes, LOCK, 1) == [Reason.DUPLICATE]
@@ -241,7 +241,10 @@ def test_one_node_moves_nobody_to_a_later_ballot_and_f_plus_one_do() -> None:
 
 
 def test_a_node_stays_in_a_ballot_until_a_quorum_has_reached_it() -> None:
-    """Until a quorum has entered its ballot, a node only retransmits when its timer expires."""
+    """A timeout moves a node to the next ballot only once a quorum has entered the current one.
+
+    Until then, the node reacts to a timeout by sending its messages again.
+    """
     nodes = in_ballot(1)
     entered = nodes.steps[-1]
     assert nodes.happen(3, BallotTimeOut(0, 1)).ignored is Reason.FEW_IN_BALLOT
@@ -269,7 +272,10 @@ def test_the_early_message_from_the_highest_ballot_is_kept() -> None:
 
 
 def test_a_node_that_prepares_forgets_who_has_come_to_its_ballot() -> None:
-    """After it has prepared, a node keeps only the ballot changes for later ballots."""
+    """A node that accepts the proposal of ballot 1 drops the ballot changes for that ballot.
+
+    The node still keeps a ballot change for a later ballot.
+    """
     nodes = in_ballot(1)
     locked(nodes, None, 1, 2)
     nodes.receive(0, 3, BallotChange(0, 0, 4, None))
@@ -428,10 +434,11 @@ def test_reading_lock(value: str, reason: Reason | None) -> None:
 
 @pytest.mark.parametrize(("value", "label"), [("N", A), ("1", B)])
 def test_reading_conflict_after_on_evidence(value: str, label: Label) -> None:
-    """Nodes 1 to 3 reject the label of node 0, and the label that they predict is decided.
+    """Nodes 1 to 3 predict one label, and reject node 0's proposal of another.  The majority wins.
 
-    With ``conflict_after=N`` their label is decided in the next view.  With ``conflict_after=1``
-    the rejection makes the sample a conflict sample, and the rules for conflicts pick their label.
+    With ``conflict_after=N`` the majority label is decided in the next view.  With
+    ``conflict_after=1`` the rejection makes the sample a conflict sample, and the rules for
+    conflicts pick the majority label.
     """
     facts = decided("BAAA" if value == "N" else "ABBB", conflict_after=value)
     assert [fact.label for fact in facts if isinstance(fact, Decided)] == [label]

@@ -224,7 +224,7 @@ def test_a_missing_package_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 
 def first(folder: Path, samples: int = 5) -> tuple[Outputs, TrueLabels]:
-    """Return the first outputs and labels in ``folder``, as the option ``--samples`` reads them."""
+    """Read the outputs and true labels of the first ``samples`` samples, as ``--samples`` does."""
     stored = open_outputs(OutputsPlan((folder,), tables=TableOptions(nrows=samples)))
     assert stored.true is not None
     return stored.read(samples), load_labels(stored.true, stored).first(samples)
@@ -280,7 +280,7 @@ def test_rows_of_several_lines_and_empty_ones_are_counted_right(tmp_path: Path) 
 
 
 def test_all_labels_tell_whether_they_count_from_1(long: Path) -> None:
-    """The labels 1 to 3 count from 1, so label 1 means the first class.
+    """A file numbers the three classes 1 to 3 instead of 0 to 2, so label 1 is read as class 0.
 
     The first samples all have label 1, so the reader must inspect all labels to infer this.
     """

@@ -92,8 +92,8 @@ class Worker:
         expanded: the number of states that it has expanded in the current level.
         entered: the number of new states among their successors.
         transitions: the number of transitions from the expanded states.
-        occurs: for each row of :attr:`StepArrays.rows`, whether its local state occurs in a new
-            state.
+        occurs: for each local state of each process, whether a new global state contains it.
+            Indexed like :attr:`StepArrays.rows`.
         to_judge: the states in which the caller must check the properties.
     """
 
@@ -248,8 +248,8 @@ class LevelResult(NamedTuple):
     Attributes:
         states: the number of new states among the successors.
         transitions: the number of transitions to the successors.
-        occurs: for each row of :attr:`StepArrays.rows`, whether its local state occurs in a new
-            state.
+        occurs: for each local state of each process, whether a new global state contains it.
+            Indexed like :attr:`StepArrays.rows`.
         to_judge: the states in which the caller must check the properties.
         complete: whether every state of the level was expanded.
     """

@@ -13,7 +13,8 @@ from poqi_checker.system import Seen
 class LivenessProperty(NamedTuple, Generic[Seen]):
     """A liveness property of a user's protocol, such as "every request gets an answer".
 
-    A user writes it as ``in_the_end``, ``leads_to`` or ``settles`` (:class:`.Protocol`).
+    Users define such properties with the arguments ``in_the_end``, ``leads_to`` and ``settles`` of
+    :class:`.Protocol`.
 
     Attributes:
         cause: whenever this condition is true, ``effect`` must be true then or later.  If None,
@@ -27,9 +28,10 @@ class LivenessProperty(NamedTuple, Generic[Seen]):
     settles: bool = False
 
     def of(self, read: Callable[[Sequence[int]], Sequence[Seen]]) -> "LivenessProperty[int]":
-        """Adapt the property for a search, which passes observations as interned numbers.
+        """Return a copy of the property whose conditions take IDs instead of observations.
 
-        ``read`` decodes a list of these numbers, one per process, for the original conditions.
+        A search stores what it observes of each process as an integer ID.  ``read`` converts a list
+        of IDs, one per process, back to the observations.
         """
         cause, effect, settles = self
         return LivenessProperty(
@@ -38,14 +40,17 @@ class LivenessProperty(NamedTuple, Generic[Seen]):
 
 
 class PendingProperties(Generic[Seen]):
-    """The liveness properties that a run has yet to satisfy, such as an unanswered request."""
+    """The liveness properties that a run has yet to satisfy.
+
+    For example, "every request gets an answer" is pending while a request is unanswered.
+    """
 
     def __init__(
         self, liveness: Mapping[str, LivenessProperty[Seen]], seen: Sequence[Seen]
     ) -> None:
-        """Find the liveness properties that a run has yet to satisfy in its initial state.
+        """Find the liveness properties that are pending at the start of a run.
 
-        ``seen`` contains what is observed of each process in that state.
+        ``seen`` contains what is observed of each process in the initial state.
         """
         self._liveness = liveness
         self.names = {name: None for name, one in liveness.items() if one.cause is None}

@@ -54,10 +54,10 @@ class EndingPair(NamedTuple):
     Attributes:
         view_index: the index of the last view, in which the later node finishes.
         first: how the first node finishes.
-        first_nodes: bit mask of the candidates for the first node; 0 if it decided before the last
-            view.
+        first_nodes: bit mask of the nodes that can finish as ``first`` describes; 0 if ``first`` is
+            a decision from an earlier view.
         second: how the second node finishes; None if there is only one node.
-        second_nodes: bit mask of the candidates for the second node.
+        second_nodes: bit mask of the nodes that can finish as ``second`` describes.
     """
 
     view_index: int
@@ -164,9 +164,10 @@ def _pairs_in(
 
 
 def _leaving(pair: EndingPair) -> Iterator[tuple[int, Leave]]:
-    """Yield ``(node, how it leaves)`` for the nodes of ``pair`` that finish in the last view.
+    """Choose nodes that finish as ``pair`` describes; yield ``(node, how it leaves the view)``.
 
-    If several nodes can finish as ``pair`` describes, choose those that need the fewest events.
+    The nodes that need the fewest events are chosen.  A node that decided before the last view is
+    not yielded.
     """
     result = pair.result
     ends = [
