@@ -48,9 +48,10 @@ class SimilarSamples:
     """
 
     def __init__(self, config: Config, faulty: Sequence[int], network: SendingOrder) -> None:
-        """Create an empty cache, with its own nodes on which to simulate the patterns of lies.
+        """Create an empty cache.
 
-        ``network`` must contain no messages.
+        On a cache miss, the pattern of lies is simulated on a separate set of nodes.  These nodes
+        communicate over ``network``, which must contain no messages yet.
         """
         self._config, self._faulty = config, faulty
         # Reuse requires a protocol that agrees on evidence, and a deterministic delivery order.
@@ -61,7 +62,7 @@ class SimilarSamples:
     def result_for(self, sample: int, claimed: Mapping[int, Sequence[Label]]) -> KnownResult | None:
         """Return what the nodes will do for ``sample``; None if this sample must be simulated.
 
-        Call this only if all honest nodes are in the same view, and count the same rewards.
+        Call this only if all honest nodes agree on the current view and on the rewards.
         ``claimed`` maps each faulty node to the label that it tells each receiver.
         """
         if not self.can_be_used:
@@ -118,9 +119,10 @@ class SimilarSamples:
 
 
 def _first_with_same_label(node: int, labels: Sequence[Label]) -> tuple[int, ...]:
-    """Return the part of a :data:`LiePattern` for one faulty node.
+    """Map each receiver to the lowest-numbered receiver that hears the same label from ``node``.
 
-    ``labels`` contains the label that ``node`` tells each receiver.
+    ``labels`` contains the label that the liar ``node`` tells each receiver.  The result is this
+    liar's tuple in a :data:`LiePattern`.
     """
     first: dict[Label, int] = {}
     return tuple(

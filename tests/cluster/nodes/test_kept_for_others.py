@@ -1,4 +1,4 @@
-"""Nodes keep old requests and decisions for peers to catch up, in bounded memory."""
+"""Tests of the memory limit on old requests and decisions kept for lagging peers."""
 
 import numpy as np
 

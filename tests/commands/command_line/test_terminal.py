@@ -140,10 +140,11 @@ def test_parts_that_are_short_are_told_once_the_command_is_long(
 
 
 def test_the_time_left_is_that_of_the_latest_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The estimate of the remaining time ignores the 50 steps that an earlier run has done.
+    """The remaining time is estimated from the speed of the latest steps.
 
-    Later steps take 2 seconds each.  If one then takes far longer, the estimate grows, because the
-    next steps may be slow, too.
+    The first 50 steps finish at once, as when a command resumes earlier work, and are ignored.  The
+    next ten take 2 seconds each.  When step 61 takes far longer, the estimate grows, because the
+    remaining steps may be slow, too.
     """
     clock = Clock(monkeypatch, is_terminal=True)
     steps = StepProgress(100, "runs")

@@ -108,14 +108,15 @@ def expected_without_faults(
     - If k >= 2f+1, its label is decided, and the primary earns a reward of 1.
     - Otherwise the sample stays undecided, because nodes wait forever.
 
-    A sample for which N primaries were rejected is a conflict sample.  It is decided together with
-    the next sample that gets a quorum.  Let p be the primary of that sample.  If p and the nodes
-    that agree with p about the conflict sample hold 51 % of all reward, their label is decided.
-    Otherwise the node with the highest reward decides; the lowest number wins a tie.
+    A sample for which N primaries were rejected is a conflict sample.  Its decision is postponed
+    until the primary of a later sample gets a quorum.  Take the nodes that predict the same label
+    for the conflict sample as this primary, the primary included.  If they hold at least 51 % of
+    all reward, their label is decided.  Otherwise the node with the highest reward decides; the
+    lowest node number wins a tie.
 
     Args:
         rows: for each sample, the label that each node predicts.
-        faults: f, with 2f+1 > N/2.  Otherwise a primary could be rejected and get a quorum.
+        faults: f.  It must satisfy 2f+1 > N/2, so that a rejected primary cannot also get a quorum.
 
     Returns:
         ``(expected decision of each sample, final rewards)``.

@@ -89,7 +89,7 @@ def test_the_parts_of_a_faulty_run_fit_each_other(network: str, readings: Readin
 
 
 def test_only_an_amplitude_brings_the_average_down() -> None:
-    """One of seven nodes sends random outputs, whose sum is the setting ``amplitude``.
+    """One of seven nodes sends random output vectors, each of which sums to ``amplitude``.
 
     With a sum of 1, the six honest nodes outweigh the faulty one.  With a sum of 1000, the honest
     nodes hardly influence the weighted average.

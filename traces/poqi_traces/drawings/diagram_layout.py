@@ -35,7 +35,10 @@ _PADDING = 9
 _CHARACTER = 7.2
 """The width of an average letter in pixels, rounded up.  Bold letters are a sixth wider."""
 _FLIGHT = 13
-"""How far above the receiving step the arrow of a faulty process's message starts, in pixels."""
+"""The height of the arrow for a message from a faulty process, in pixels.
+
+Such a message has no sending step, so its arrow starts this far above the receiving step.
+"""
 
 _ARROW_HEADS = "".join(
     f'<marker id="{name}" viewBox="0 0 8 7" refX="14" refY="3.5" markerWidth="8" markerHeight="7" '

@@ -48,7 +48,10 @@ from poqi_traces.text.lists_in_words import node_names
 
 
 def prediction_in_words(prediction: Prediction | Batch) -> str:
-    """Return the letter of a prediction, and the probability if there is a softmax vector."""
+    """Return the predicted label as a letter, such as ``A``.
+
+    If the prediction has a softmax vector, the label's probability is added: ``A (0.912)``.
+    """
     if isinstance(prediction, Batch):
         return letters(prediction)
     label = label_of(prediction)

@@ -87,7 +87,7 @@ class SearchFunctions:
 
         The table must have room for all ``states``.  The new states are moved to the front of
         ``states``.  ``mover_bits`` is the number of bits in a state that record which process moved
-        last; they are cleared in the table.
+        last.  The table stores each state with these bits cleared.
         """
         ring, ahead = np.empty(PENDING * self._words, np.uint64), np.empty(PENDING, np.int64)
         return self._call("insert", table, states, ring, ahead, mover_bits, self._words)

@@ -15,7 +15,10 @@ from poqi_checker.engine.compiled.array_format import OCCUPIED, Numbers, Words
 _FIRST_WORD_BITS = 62
 WORD_BITS = 64
 _MOST_SPARE_BITS = 4
-"""The maximum number of bits that a process gets beyond those that it needs now."""
+"""The maximum number of spare bits per process in a packed state.
+
+Spare bits leave room for local states that the search has not found yet.
+"""
 
 
 class Field(NamedTuple):

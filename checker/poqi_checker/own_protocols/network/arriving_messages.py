@@ -1,7 +1,7 @@
 """Enumerate the messages that can arrive at a process, including those of liars.
 
-By default, a sent message can arrive at any later time, any number of times.  Fairness rules out
-delaying it forever while its arrival would have an effect.
+By default, a sent message can arrive at any later time, any number of times.  In a fair run, a
+message cannot be delayed forever if its arrival would have an effect.
 """
 
 from collections.abc import Collection, Hashable, Iterator

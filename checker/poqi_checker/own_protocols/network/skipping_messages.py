@@ -18,7 +18,10 @@ from poqi_checker.own_protocols.steps.states_and_events import ProcessEvent, Pro
 from poqi_checker.own_protocols.steps.strict_equality import same_types
 
 _CONTAINERS: tuple[type, ...] = (list, set, deque, dict, defaultdict, type({}.values()))
-"""Container types whose changes are detected by comparing their elements by identity."""
+"""Container types that are cheap to check for changes.
+
+Such a container is unchanged if it still holds the same objects, compared with ``is``.
+"""
 
 
 def _parts(values: Iterable[object]) -> Iterator[object]:
@@ -41,7 +44,7 @@ class MessageListener:
     """A filter that quickly finds the events that can have an effect on a process."""
 
     def __init__(self, create: Callable[[Memory], tuple[Process, Turn]], results: int) -> None:
-        """Create a filter without any events; :meth:`add` adds the events of a process.
+        """Create a filter that knows no events yet; register the process's events with :meth:`add`.
 
         A method that calls ``choose`` has several possible results, and each result is a separate
         event.  So the arrival of one message is represented by ``results`` events.

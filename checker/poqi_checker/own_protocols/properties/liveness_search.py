@@ -63,10 +63,11 @@ answer".
 
 
 class _Conditions(Generic[Shown, Seen]):
-    """An observer wrapper that also labels states with the liveness conditions true in them.
+    """An observer wrapper that also reports which liveness conditions are true in a state.
 
-    :meth:`broken` lists the violated properties, followed by these labels.  For example, a state
-    gets the label "cause of X" if the cause of the ``leads_to`` property X is true in that state.
+    The conditions are reported as if they were violated properties: :meth:`broken` appends their
+    names to the real violations.  For example, it appends "cause of X" if the cause of the
+    ``leads_to`` property X is true.
     """
 
     def __init__(

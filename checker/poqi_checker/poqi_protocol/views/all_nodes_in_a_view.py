@@ -40,8 +40,8 @@ class Group(NamedTuple):
     Attributes:
         label: the label that the nodes predict.
         classified: True if they classified the sample before the view began.
-        remembers_proposal: True if they must remember the primary's proposed label, which they need
-            if the sample becomes a conflict sample and another sample follows.
+        remembers_proposal: True if they must remember the primary's proposed label.  That label
+            is needed only to decide a conflict sample during a later sample.
     """
 
     label: Label
@@ -96,7 +96,8 @@ class ViewResult(NamedTuple):
     """A possible end of a view, after which no more messages are sent in it.
 
     Attributes:
-        options: for each node in ``state``, its ways to leave the view; just one if it has already
+        options: for each node in ``state``, how it can still leave the view: by deciding a label or
+            by rejecting the primary.  For a node that has already left, the only option is how it
             left.
         state: the states of the honest nodes, by group.
     """
@@ -111,7 +112,11 @@ def _rank(options: Options) -> tuple[int, list[str]]:
 
 
 class _Effect(Enum):
-    """How a step changes what its node can do later, which determines how the search treats it."""
+    """The effect of a step on what the node can do afterwards: more, less, or something else.
+
+    Steps that leave the view unnoticed by other nodes are a fourth kind.  The kind determines
+    whether the search takes the step at once, skips it, branches on it, or defers it.
+    """
 
     GAINS = "the node can do more afterwards: taken at once"
     LOSES = "the node can do less afterwards: never taken"
@@ -123,7 +128,7 @@ class _GuardedMove(NamedTuple):
     """A step with its guard precomputed for fast evaluation.
 
     Attributes:
-        sent: the number of the required message; None if the step needs no message.
+        sent: the ID of the message that the step needs; None if the step needs no message.
         at_least: the minimum number of validators that must have sent the message.  The node's own
             message counts towards this number.
         forged: True if faulty nodes can send the message.
@@ -188,8 +193,8 @@ class ExploredView:
     def restarted_with(self, participants: Participants) -> "ExploredView":
         """Return a copy of this view, explored from the start state of ``participants``.
 
-        ``participants`` may differ from this view's only in :attr:`Group.classified`.  The copy
-        shares the cache of earlier explorations.
+        ``participants`` must equal ``self.participants``, except for :attr:`Group.classified`.  The
+        copy shares the cache of earlier explorations.
         """
         other = copy(self)
         other.participants = participants
@@ -318,7 +323,7 @@ class ExploredView:
         return tuple(guarded_moves)
 
     def _effect(self, role: Role, node_state: int, edge: RoleEdge) -> _Effect:
-        """Classify ``edge`` by how it changes what its node can do later (:class:`_Effect`)."""
+        """Classify the transition ``edge`` by its effect on what the node can do afterwards."""
         if edge.leave is not None:
             news = role.states[edge.target].sent - role.states[node_state].sent
             return _Effect.CHOOSES if news & self._heeded else _Effect.ENDS
@@ -356,7 +361,9 @@ class ExploredView:
     def _take_gaining_moves(
         self, state: State, moves: tuple[ViewMove, ...]
     ) -> tuple[State, tuple[ViewMove, ...]]:
-        """Keep taking steps that rule out no later step, until none is enabled.
+        """Take ``GAINS`` steps until no such step is enabled.
+
+        After a ``GAINS`` step, the node can still do everything that it could do before.
 
         Return the resulting state, and ``moves`` extended by the steps taken.
         """

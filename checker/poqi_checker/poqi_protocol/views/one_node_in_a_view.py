@@ -235,8 +235,7 @@ def tabulate(config: Config, labels: int, *, is_primary: bool, remembers_proposa
 
     :meth:`Role.relabelled` converts the result for other predictions.  ``labels`` is the number of
     labels that messages can contain.  ``remembers_proposal`` makes the node remember the primary's
-    proposed label, which it needs if the sample becomes a conflict sample and another sample
-    follows.
+    proposed label.  That label is needed only to decide a conflict sample during a later sample.
     """
     return _Tabulation(
         config, labels, is_primary=is_primary, remembers_proposal=remembers_proposal
@@ -440,10 +439,11 @@ def _simulations(
 
 
 def _covers(one: Leave | None, other: Leave | None, *, remembers_proposal: bool) -> bool:
-    """Return whether a node can do at least as much after ``one`` as after ``other``.
+    """Return whether the view exit ``one`` restricts the node no more than the exit ``other``.
 
-    Each of the two says how the node leaves the view; None means that the node stays.  If the node
-    must remember the proposed label (``remembers_proposal``), the result is ``one == other``.
+    The result is True if the two are equal.  Unless ``remembers_proposal`` is set, it is also True
+    if the only difference is that the node has classified the sample in ``one``.  None means that
+    the node stays in the view.
     """
     if remembers_proposal or one is None or other is None:
         return one == other
