@@ -1,7 +1,7 @@
 """Recover from a lost quorum: make a new cluster from the remaining nodes.
 
-Nothing can prove that the new cluster continues the old one, so the operator has to tell all
-clients.
+Clients cannot verify that the new cluster continues the old one.  So the operator has to give every
+client the new ``cluster.toml`` and ``epochs.json``.
 """
 
 import secrets
@@ -103,8 +103,8 @@ def _last_state(folder: NodeFolder) -> StateFrame:
     """Return the protocol state in which a stopped node began its last batch.
 
     Raises:
-        RunsError: the node runs.
-        ClusterError: its journal is lost or damaged.
+        RunsError: the node is still running.
+        ClusterError: the node's journal is lost or damaged.
     """
     core = CoreAndJournal(
         folder, lambda peers, data, soon: None, lambda decision: None, KeptForOthers()

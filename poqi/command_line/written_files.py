@@ -17,7 +17,7 @@ AGREED_LABELS = ("agreed_label", "decided_by")
 """Columns that follow the names of the samples in a table of agreed labels."""
 
 AGREED_SETS = ("sample", "agreed_labels")
-"""First columns of a table of agreed labels in which a sample can have several labels."""
+"""Names of the first two columns in a table of agreed labels for multi-label classification."""
 
 AGREED_NUMBERS = ("sample", "agreed_number", "lowest", "highest")
 """Columns of a table of agreed numbers."""
@@ -46,8 +46,8 @@ def check_writable(path: Path | None) -> None:
 
     Raises:
         CommandError: the folder is missing or read-only, or the file exists and PoQI did not write
-            it.  Trained networks and their outputs are also protected, as they are expensive to
-            recompute.
+            it.  Files with trained networks or their outputs are refused even if PoQI wrote them,
+            as they are expensive to recompute.
     """
     if path is None or path == STANDARD_STREAM:
         return

@@ -5,9 +5,9 @@ Examples:
   poqi cluster classify lab cat.png --save cat.cert
   poqi cluster classify lab --text "I would buy it again"
 
-FILE is a picture; an array whose first axis has the inputs (.npy); a text on each line (.txt); a
-JSON value on each line (.jsonl); or a JSON list (.json).  An answer is accepted only if so many
-nodes have signed it that at least one of them must be honest.
+FILE is a picture, or holds several inputs: along the first axis of an array (.npy), one text per
+line (.txt), one JSON value per line (.jsonl), or in a JSON list (.json).  An answer is accepted
+only if so many nodes have signed it that at least one of them must be honest.
 
 Exit status: 0 done, 2 wrong options or files, 3 the nodes agree on no label, 4 no answer.
 """

@@ -4,7 +4,7 @@ Examples:
   poqi paper train --network resnet20 --data-set cifar10 --epochs 10 --output resnet20.safetensors
   poqi paper train --network vgg16 --data-set fashion_mnist --data DIR --output vgg16.safetensors
 
-If the training was interrupted, run the command again: it continues, with the same result.
+To resume an interrupted training, run the command again.  Interruptions do not change the result.
 --data DIR has the files NAME_train.npz and NAME_test.npz, with the arrays images and labels.
 """
 

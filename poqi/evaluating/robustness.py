@@ -108,10 +108,10 @@ def _percent(share: float) -> str:
 def robustness(outputs: Outputs, labels: TrueLabels, readings: Readings = HARDENED) -> Robustness:
     """Compute the accuracy for every choice of up to two lying models.
 
-    There must be at least three models.
+    There must be at least three models.  ``readings`` selects the rules of the protocol.
 
     Raises:
-        ConfigError: the rules do not fit the number of models.
+        ConfigError: the rules cannot be used with this number of models.
         QuestionError: the checker cannot compute the result for these rules.
         SettingsError: the rules need another kind of network.
     """

@@ -1,4 +1,4 @@
-"""The list of next steps in ``poqi explore``: its maximum length and search field."""
+"""The searchable list of next steps in ``poqi explore``, and its maximum length."""
 
 from collections.abc import Iterable, Iterator
 from html import escape

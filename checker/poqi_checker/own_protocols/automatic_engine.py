@@ -34,10 +34,10 @@ The tries start after about 0.6, 2.4, 9.6, ... seconds.
 _SHARE = 0.15
 """Time limit of each retry of the ``reduced`` engine, as a fraction of the search time so far."""
 _FEW = 20_000
-"""State limit below which an unfinished search is repeated with the ``reduced`` engine.
+"""Threshold, in states, for repeating an unfinished search with the ``reduced`` engine.
 
-If ``full`` or ``fast`` stops at such a low limit, ``reduced`` may still finish, because it needs
-fewer states.
+The search is repeated if ``full`` or ``fast`` hits the user's state limit below this threshold.
+``reduced`` needs fewer states, so it may finish within that limit.
 """
 
 Found = TypeVar("Found")
@@ -145,10 +145,10 @@ class ReducedSearch(Generic[Found]):
         return self.answer is not None
 
     def should_take_over(self) -> bool:
-        """Return whether the ``reduced`` engine should search with the whole budget.
+        """Return whether to rerun the ``reduced`` engine alone, rather than in time slices.
 
-        A takeover is worthwhile if the main search has hit a low limit on the number of states: the
-        ``reduced`` engine needs fewer states, and may finish within the limit.
+        A rerun is worthwhile if ``full`` or ``fast`` has hit the state limit with fewer than
+        :data:`_FEW` states.  ``reduced`` needs fewer states, so it may finish within that limit.
         """
         is_short = self._main.exhausted is Resource.STATES and self._main.used < _FEW
         return self.answer is None and is_short

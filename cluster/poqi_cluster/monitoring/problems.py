@@ -99,7 +99,7 @@ def has_own_certificate(folder: NodeFolder) -> bool:
 
 
 class ProblemDetector:
-    """Detector of a node's problems, which compares its status across periodic checks.
+    """Detector that finds a node's problems by comparing the node's status from check to check.
 
     Attributes:
         problems: name in :data:`PROBLEMS` -> description, for each current problem.
@@ -119,7 +119,8 @@ class ProblemDetector:
         """Peer number -> number of consecutive checks at which it was unreachable."""
         self._decisions = 0
         self._labels = self._outvoted = 0
-        """Values of the counters ``labels`` and ``outvoted`` when the model was last judged."""
+        """Values of the counters ``labels`` and ``outvoted`` when the detector last computed how
+        often the node's model is outvoted."""
 
     def check(
         self,

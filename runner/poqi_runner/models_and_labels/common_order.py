@@ -1,7 +1,7 @@
 """Align the classes and samples of all files, even if a file lacks a class.
 
-Classes and samples are matched by name.  A file without names is assumed to follow the order of the
-other files, which must then all agree.
+Classes and samples are matched by name.  If a file does not name its classes or samples, they are
+assumed to be in the same order as in the other files.  The other files must then share one order.
 """
 
 from collections.abc import Sequence
@@ -45,9 +45,10 @@ class Axis(NamedTuple):
 
     Attributes:
         names: the names in the common order; empty if the names are only the numbers from 0.
-        indices: for each file, the position of each of its entries in the common order; None if the
-            file is already in that order.
-        ordered: True if a file without names can be assumed to have this order.
+        indices: one array per file, with the position of each of the file's classes or samples in
+            the common order; None for a file that is already in that order.
+        ordered: True if this order can be assumed for a file that does not name its classes or
+            samples.
         warnings: messages about classes that a file lacks.
     """
 
@@ -199,8 +200,8 @@ def _common_order(lists: Sequence[tuple[str, ...]]) -> tuple[tuple[str, ...], bo
     """Merge the class or sample names of all files into one list without duplicates.
 
     Returns:
-        ``(names, ordered)``, where ``ordered`` is True if a file without names can be assumed to
-        follow this order.
+        ``(names, ordered)``.  ``ordered`` is True if the order of ``names`` can be assumed for a
+        file that does not name its classes or samples.
     """
     longest = max(lists, key=lambda one: len(one))
     names = tuple(dict.fromkeys(chain(longest, *lists)))
@@ -215,7 +216,7 @@ def _common_order(lists: Sequence[tuple[str, ...]]) -> tuple[tuple[str, ...], bo
 def _check_unnamed(
     file: Names, what: str, names: tuple[str, ...], size: int, ordered: bool
 ) -> None:
-    """Check that a file without names can be assumed to have the order of the other files.
+    """Check that the unnamed classes or samples of ``file`` can be matched by position.
 
     Raises:
         DataError: the file has more or fewer classes or samples than the other files, or the other

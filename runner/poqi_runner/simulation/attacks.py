@@ -51,9 +51,9 @@ class Attack:
     Attributes:
         faulty: the faulty nodes, in ascending order.
         seed: the seed of all random choices.
-        amplitude: the sum of each output vector that a liar sends; 1 looks like probabilities.  A
-            larger sum gives the liar more weight in an average, because the paper does not check
-            it.  Majority votes and the protocol use only labels, and are unaffected.
+        amplitude: the sum of each output vector that a liar sends; 1 looks like probabilities.  The
+            paper's averaging does not check this sum, so a larger sum gives the liar more weight.
+            Majority votes and the protocol use only labels, and are unaffected.
     """
 
     faulty: tuple[int, ...]
@@ -202,9 +202,9 @@ class Experts(_VoteAwareAttack):
         proposals are accepted, so their rewards grow.  An honest node whose proposal is rejected
         loses half of its reward.
     2.  As soon as a faulty node has more than twice the reward of every honest node, the faulty
-        nodes wait for a sample without an absolute majority.  There they reject all proposals, and
-        claim a random label that no honest node predicts.  Their rewards decide for this label, and
-        phase 1 begins again.
+        nodes wait for a sample on which no label has an absolute majority.  For that sample they
+        reject all proposals, and claim a random label that no honest node predicts.  This label
+        wins because of their high rewards.  Then phase 1 begins again.
     """
 
     depends_on_rewards = True

@@ -147,9 +147,10 @@ def _built(
 
 
 def _array_for_each_model(found: Sequence[TableLayout]) -> Iterator[TableLayout]:
-    """Yield the layout with one model per array, if the arrays allow it.
+    """Yield the layout in which each array is a separate model.
 
-    ``found`` contains the layout of each array taken on its own.
+    ``found`` contains the layout of each array taken on its own.  Nothing is yielded for a single
+    array, for arrays of different shapes, or if an array has a generic name such as ``logits``.
     """
     if len(found) < 2 or len({one.some_scores[0].shape for one in found}) > 1:
         return
@@ -206,9 +207,10 @@ def _rows_along(cells: AnyArray, axis: int) -> Rows:
 
 
 def _varies(cells: AnyArray) -> bool:
-    """Return whether an array can be outputs: its rows differ, or it has only one row.
+    """Return whether an array has rows that differ, or only one row.
 
-    Identical rows are something else, such as saved settings.
+    If all of several rows are identical, the array holds data such as saved settings, rather than a
+    model's outputs.
     """
     return len(cells) == 1 or not np.array_equal(cells[1:], cells[:-1], equal_nan=True)
 

@@ -110,7 +110,7 @@ def groupings(
 
 
 def _agreement_of_columns(rows: Rows) -> float:
-    """Return how much columns agree with each other, in standard deviations above chance."""
+    """Return how strongly the columns are correlated, in standard deviations above chance."""
     return agreement_of_models(np.split(rows, rows.shape[1], axis=1))
 
 

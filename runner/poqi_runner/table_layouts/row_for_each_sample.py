@@ -103,7 +103,9 @@ def matrix(columns: Sequence[AnyArray]) -> AnyArray:
 
 
 def _labels_beside(other_columns: Mapping[str, AnyArray], count: int) -> AnyArray | None:
-    """Find the ``count`` columns with the class names that belong to top-k scores.
+    """Find the columns that name the class of each top-k score, such as ``label1``, ``label2``.
+
+    ``count`` is k, the number of scores per sample.
 
     Returns:
         The class names, of shape (samples, count), or None if there are no such columns.

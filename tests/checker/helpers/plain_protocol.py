@@ -378,7 +378,9 @@ class PlainSearch:
     def shortest_to_end_or_cycle(
         self, graph: Any, costs: dict[World, int], targets: Collection[World] | None = None
     ) -> ShortestRun:
-        """Find the shortest run to a state in which a fair run can end or enter a cycle.
+        """Find the shortest run that reaches a state where it can stop or start looping forever.
+
+        Stopping or looping must be fair: no fair event (see :data:`Step`) is postponed forever.
 
         Args:
             graph: a graph of the global states that the run may visit.

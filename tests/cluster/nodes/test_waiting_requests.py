@@ -1,4 +1,4 @@
-"""Requests reach nodes that were away or are slow, unless the clients have left."""
+"""A request reaches slow and reconnected nodes, unless its client has given up."""
 
 import asyncio
 import time
@@ -150,7 +150,7 @@ def test_an_outage_does_not_lengthen_the_next_timeouts():
 
 
 def test_a_connection_that_breaks_on_one_side_costs_no_request(tmp_path):
-    """Node 1 loses its connection to node 0, which has forwarded a request to it.
+    """Node 0 forwards a request to node 1, and then node 1 loses its connection to node 0.
 
     Node 1 must keep the request, since node 0 does not notice the loss and would not resend it.
     """

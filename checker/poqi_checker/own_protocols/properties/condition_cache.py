@@ -10,11 +10,13 @@ from poqi_checker.own_protocols.steps.strict_equality import StrictNumbering
 
 @dataclass
 class _Read:
-    """A node in the decision tree that caches a condition's results; one attribute read.
+    """A node in the decision tree that caches a condition's results.
+
+    At this node, the condition reads ``attribute`` of ``process``.
 
     Attributes:
-        following: value of the attribute -> node for the next read, or the condition's result if it
-            reads nothing more.
+        following: value of the attribute -> node for the next read.  After the last read, the entry
+            is the condition's result instead of a node.
     """
 
     process: int
