@@ -3,11 +3,13 @@
     python benchmarks/own_protocols.py              # each tool runs once
     python benchmarks/own_protocols.py raft --rounds 3
 
-Each protocol in ``benchmarks/models`` is written in Python, Promela and TLA+, with the same state
-and with a property that holds.  So all tools must count the same number of states.  PoQI runs
-``poqi check``.  For Spin a verifier is generated, compiled with gcc -O2, and run.  TLC reads the
-TLA+ module.  In each round the tools run one after the other.  The table has the processor time of
-the best round, which other work on the machine hardly changes.
+Each protocol in ``benchmarks/models`` is written in Python, Promela and TLA+.  The three versions
+have the same state variables and a property that holds, so all tools must count the same number of
+states.  PoQI runs ``poqi check``.  For Spin a verifier is generated, compiled with gcc -O2, and
+run.  TLC reads the TLA+ module.
+
+In each round the tools run one after the other.  The table shows each tool's lowest processor time.
+Unlike wall-clock time, processor time hardly depends on other work on the machine.
 """
 
 import argparse

@@ -67,7 +67,7 @@ class RobustVotingClassifier(VotingClassifier):
         return np.asarray(self.classes_[labels])
 
     def agreement(self, X: ArrayLike) -> Agreement:  # noqa: N803
-        """Return the agreed class of each sample, how certain it is, and which models may lie."""
+        """Return each sample's agreed class and its certainty, and the suspected liars."""
         check_is_fitted(self)
         names = [name for name, model in self.estimators if model != "drop"]
         votes = dict(zip(names, self.classes_[self._predict(X)].T, strict=True))

@@ -22,8 +22,8 @@ MODEL_SECONDS = "POQI_MODEL_SECONDS"
 """Environment variable through which a node passes its model's timeout per call, in seconds."""
 
 _SECONDS, _SHARE = 25.0, 0.8
-"""Default timeout in seconds for one model call, and the fraction of it that may be spent on API
-requests."""
+"""Default for :data:`MODEL_SECONDS`, and the fraction of that timeout that :func:`choose` uses to
+wait for the API."""
 
 _AT_ONCE = 8
 """Number of questions that are sent in parallel."""
@@ -83,11 +83,11 @@ def choose(
         api: the address, such as ``http://localhost:11434/v1/chat/completions``.
         model: the name of the model at the API.
         key: the API key, which is sent as ``Authorization: Bearer``; None if the API needs none.
-        seconds: the timeout for all questions together; by default 80 % of the node's model
-            timeout.
+        seconds: the timeout for all questions together.  The default is 80 % of the time that the
+            cluster node allows for one call of its model.
 
     Raises:
-        LanguageModelError: no question was answered, as the API refuses them or cannot be reached.
+        LanguageModelError: every request failed, because the API refused it or was unreachable.
     """
     if seconds is None:
         seconds = _SHARE * float(os.environ.get(MODEL_SECONDS, _SECONDS))

@@ -1,1 +1,4 @@
-"""Read models' answers from Python objects, texts and masks (CSV files: ``poqi_runner``)."""
+"""Read models' answers from Python objects, texts and masks.
+
+CSV files are read by :mod:`poqi_runner`.
+"""

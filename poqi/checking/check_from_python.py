@@ -143,8 +143,8 @@ def check(
         nodes: N, the number of nodes.
         faults: f, the number of faulty nodes.  They can send anything, but cannot forge the
             signatures of other nodes.
-        properties: the names of properties, such as ``agreement`` or ``termination``.  By default
-            all that the protocol promises.
+        properties: the names of properties, such as ``agreement`` or ``termination``.  The default
+            is every property that the protocol promises.
         profile: the protocol: the published one (``paper`` or ``literal``) or a repaired one
             (``hardened`` or ``synchronous``).
         network: ``asynchronous`` if messages can take any time, or ``rounds`` if all messages of a
@@ -152,8 +152,8 @@ def check(
         predictions: the label that each node predicts, such as ``?AAB``: one letter per node, ``?``
             for a faulty node, and commas between samples.  By default every pattern for one sample
             is searched.
-        views: the maximum number of views (attempts to vote) per sample.  By default as many as it
-            takes until the nodes give up.
+        views: the maximum number of views (attempts to vote) per sample.  The default is enough
+            views for the nodes to reject every primary.
         max_seconds: the time limit.  Properties without a result by then are ``undetermined``.
 
     Raises:

@@ -41,7 +41,8 @@ class AgreedBoxes:
     """Boxes on which models agree.  ``repr`` prints the first ten.
 
     Attributes:
-        answers: one dict per picture.  Each value has one entry per agreed box:
+        answers: one dict per picture.  Each key below maps to a list or array with one entry per
+            agreed box:
 
             - ``boxes``: the median of each edge; shape (boxes, 4).
             - ``labels``: the class.

@@ -91,7 +91,7 @@ def _wins_alone(config: Config, own: int, others: tuple[int, ...]) -> bool:
 
 @lru_cache(maxsize=1 << 14)
 def _winning(config: Config, votes: tuple[int, ...]) -> frozenset[int]:
-    """Find the classes that can win under some rewards, and return their vote counts.
+    """Return the vote counts of the classes that could win, depending on the models' rewards.
 
     ``votes`` contains the count of each class, in descending order.  Each class is tried in its
     best case: one of its voters holds nearly all rewards and proposes first.

@@ -14,10 +14,10 @@ _FEW = 3
 """Tables with up to this many rows are not checked by :func:`check_for_accuracy`."""
 
 _FEW_POSSIBLE_ROWS = 1000
-"""Number of possible rows up to which a table's last row can equal the column means by chance.
+"""Threshold for accepting a last row that equals the column means, as a coincidence.
 
-For example, two columns of single digits have only 100 possible rows.  Such a table is accepted
-even if its last row equals the means.
+The row is accepted if the values in the columns can form at most this many different rows.  For
+example, two columns of single digits can form only 100 different rows.
 """
 
 _LOOKED_AT = 1000

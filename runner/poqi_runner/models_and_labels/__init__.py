@@ -1,1 +1,1 @@
-"""Find the files with models and true labels, and match their classes and samples."""
+"""Find files of model outputs and true labels; match their classes and samples."""

@@ -58,7 +58,7 @@ class RenumberedStates(NamedTuple):
     order: tuple[RunningNode, ...]
     """All nodes, beginning with the node that proposes first."""
     key: StateKey
-    """Cache key: the renumbered sample, followed by the ``id`` of each node's cached state."""
+    """Cache key: the sample's new number, followed by the ``id()`` of each entry in ``states``."""
 
 
 class MessageExchange:
@@ -364,7 +364,7 @@ class MessageExchange:
     def _run_out_timers(self, sample: int) -> bool:
         """Fire the next timer at all nodes; return whether this had an effect.
 
-        If nodes count rounds, the round ends instead.
+        With the reading ``agree_on=broadcast``, tell all nodes instead that the round has ended.
         """
         config = self.config
         if config.has_broadcast:
@@ -391,9 +391,10 @@ class MessageExchange:
 def _messages_of(
     node: RunningNode, taken: CachedStep
 ) -> Iterator[tuple[tuple[int, ...], str, Event]]:
-    """Yield ``(recipients, message class name, event)`` for each message that a step really sends.
+    """Yield ``(recipients, message class name, event)`` for each message sent in step ``taken``.
 
-    A faulty node runs one copy per receiver, and each copy's messages reach only that receiver.
+    A faulty node is simulated as several copies of the node, one for each receiver.  If ``node`` is
+    such a copy, only its messages to that receiver are yielded.
     """
     for recipients, kind, event in taken.sent:
         if node.receiver is None:

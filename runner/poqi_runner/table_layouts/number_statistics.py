@@ -141,7 +141,9 @@ rows."""
 
 
 def kind_of_cells(columns: Sequence[AnyArray]) -> str:
-    """Classify the cells of one column, given that column from each of several tables.
+    """Return the kind of values that a column contains.
+
+    ``columns`` holds the same column from several tables.  Their cells are judged together.
 
     Returns:
         ``text``; ``fraction`` if any number is not an integer; ``whole`` for integers; ``binary``

@@ -27,8 +27,10 @@ def choose_images(
         states: packed global states.
         words: the number of 64-bit words in a state.
         fields: the position of each process's local state in a state.
-        sources: by permutation and process, the process whose local state it receives.
-        starts: by permutation and process, the offset of its lookup table in ``images``.
+        sources: a flattened matrix.  Entry (p, i) is the process whose local state permutation p
+            moves to process i.
+        starts: a flattened matrix.  Entry (p, i) is the offset in ``images`` of the lookup table
+            for that move.
         images: all lookup tables, concatenated.  Each maps the old number of a local state to the
             new one.
         least: output, the representatives.

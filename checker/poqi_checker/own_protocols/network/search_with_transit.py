@@ -1,4 +1,4 @@
-"""State space for protocols with ``history``, or whose messages arrive once or get lost.
+"""State space whose states include messages in transit or a history of recorded events.
 
 A global state is a tuple of interned numbers.  Each process has one number, which encodes its
 attributes and the messages in transit to it.  The steps of a process thus depend on a single
@@ -78,12 +78,13 @@ class _Effect(NamedTuple):
     """The result of an event at a process.
 
     Attributes:
-        occurrence: a number shared by all branches of one nondeterministic choice, such as heads
-            and tails of a coin toss.
-        progress: whether weak fairness applies to this ``occurrence``.
+        occurrence: an ID by which fairness groups events.  The branches of a nondeterministic
+            choice, such as heads and tails, are different events with the same ID.
+        progress: True if an event of this group must eventually happen, provided that the group
+            stays enabled (weak fairness).
         state: the interned number of the process's state after the event.
-        seen: the interned number of its observation (the attributes that properties read) after the
-            event.
+        seen: the interned number of the process's observation after the event.  An observation
+            consists of the attributes that properties read.
         sends: recipient index -> messages sent to that recipient.
         records: the events that the process records in the history.
     """
@@ -104,13 +105,14 @@ class _Step(NamedTuple):
     A global state is a tuple of interned numbers: one per process, and one for the history.
 
     Attributes:
-        occurrence: a number shared by all branches of one nondeterministic choice, such as heads
-            and tails of a coin toss.
-        progress: whether weak fairness applies to this ``occurrence``.
+        occurrence: an ID by which fairness groups events.  The branches of a nondeterministic
+            choice, such as heads and tails, are different events with the same ID.
+        progress: True if an event of this group must eventually happen, provided that the group
+            stays enabled (weak fairness).
         target: the number of the process's :class:`_LocalState` after the step.
         others: the updates to the rest of the tuple, as ``(index, old number -> new number)``.
-        seen: the number of the process's observation after the step, for the refinement check; None
-            if the step needs no check.
+        seen: the attributes that properties read of the process after the step, as an interned
+            number.  None if the step needs no refinement check.
     """
 
     process: int
@@ -370,8 +372,9 @@ class StatesWithTransit(JudgedStateSpace[int]):
     def moves(self, world: Vector) -> list[Move]:
         """Return every enabled step in ``world``, including steps without effect.
 
-        :attr:`.Move.progress` is True for the steps that fairness requires.  It is False for all
-        branches of a choice if one branch has no effect, since a fair run can always take that one.
+        :attr:`.Move.progress` marks the steps that must eventually happen if they stay enabled
+        (weak fairness).  If one branch of a nondeterministic choice has no effect, none of the
+        branches is marked: a fair run could take the branch without effect every time.
         """
         steps, worlds = self._possible(world), self._following(world)
         idle = {

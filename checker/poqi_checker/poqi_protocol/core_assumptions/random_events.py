@@ -53,7 +53,7 @@ _EVENTS = 1500
 _IN_A_WALK = 100
 """The maximum number of events per sample in one random walk."""
 _TO_BEGIN = 5
-"""The cost of starting a random walk, measured in events."""
+"""The number of extra events charged to the budget :data:`_EVENTS` for starting a random walk."""
 _FEW_NODES = 4
 """The maximum cluster size in every second random walk; small clusters decide sooner."""
 

@@ -35,8 +35,9 @@ class _StuckState(NamedTuple):
     """A state of a view in which no honest node can make progress.
 
     Attributes:
-        ends: for each node in ``state``, whether it is stuck, has rejected the primary or has
-            decided.
+        state: the state of each honest node, with one tuple per group of interchangeable nodes.
+        ends: whether each node is stuck, has rejected the primary or has decided; grouped like
+            ``state``.
         moves: the steps that lead to the state.
     """
 

@@ -189,8 +189,9 @@ def numbered_results(explored: ExploredView, members: Members) -> tuple[Numbered
 
     If one of two interchangeable nodes can decide, there are two ends: one for each node.
 
-    An end is omitted if another end includes all its options, for every node.  For example, "only
-    node 1 can decide A" is omitted in favour of "nodes 1 and 2 can decide A".
+    An end is omitted if another end gives every node at least the same options for leaving the
+    view.  For example, "only node 1 can decide A" is omitted in favour of "nodes 1 and 2 can decide
+    A".
     """
     # To make subset tests fast, an end is encoded as a bit mask of pairs (node, way to leave).
     bits: dict[tuple[int, Leave | None], int] = {}
@@ -253,12 +254,13 @@ def _numbered(
 
 
 def _assignments(left: _Assigned) -> Iterator[_Assigned]:
-    """Yield every way to distribute the ``(options, state)`` pairs in ``left`` among nodes.
+    """Yield the distinct permutations of the ``(options, state)`` pairs in the tuple ``left``.
 
-    Pairs with equal options count as identical, even if their states differ.
+    Each permutation assigns one pair to each node of a group.  Pairs with equal options count as
+    identical, even if their states differ.
 
     Example: of two interchangeable nodes, one can decide and the other cannot.  There are two
-    ways, since either node can be the one that decides.
+    permutations, since either node can be the one that decides.
     """
     if not left:
         yield ()
