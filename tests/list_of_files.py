@@ -23,7 +23,7 @@ LIST = re.compile(r"(?<=<!-- files -->\n).*(?=\n<!-- end of files -->)", re.S)
 
 
 def list_of_files() -> str:
-    """Return a table for each package, which a reader can unfold."""
+    """Return the README's list of files, as one collapsible Markdown table per package."""
     tracked = subprocess.run(["git", "ls-files", "*.py"], cwd=ROOT, capture_output=True, text=True)
     files = [Path(name) for name in tracked.stdout.split()]
     return "\n\n".join(

@@ -70,7 +70,11 @@ def plain_text(text: str) -> str:
 
 
 def _named(text: str, options: Sequence[str]) -> tuple[set[str], str]:
-    """Return the options that a text names without negation, and the text with options masked."""
+    """Find the options that ``text`` mentions, and return ``(options found, masked text)``.
+
+    A negated mention, such as "not Paris", does not count as found.  In the masked text, every
+    mention, negated or not, is overwritten with NUL characters.
+    """
     named = set()
     for option in sorted(options, key=len, reverse=True):  # Find "New York" before "York".
         word = plain_text(option).strip(AROUND)

@@ -1,4 +1,4 @@
-"""Vote on bounding boxes in files: report, warnings, and file of agreed boxes.
+"""Vote on bounding boxes from files; report, warn, and save the agreed boxes.
 
 Each file has one row per box, as in COCO results.  The agreed boxes are written in the same format
 as the input, so that the same tools can read them.

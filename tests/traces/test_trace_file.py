@@ -120,7 +120,7 @@ def _fields(hint: object) -> Iterator[str]:
 def _documented() -> Iterator[str]:
     """Yield the name of every field in ``docs/trace-format.md``, such as ``NodeState.view``.
 
-    A row of a table on this page is about one field, or lists all fields of a class.
+    In that file's tables, each row describes either one field or all fields of a class.
     """
     for name, text in re.findall(r"^\| `([\w.]+)` \| (.*) \|$", PAGE.read_text("utf-8"), re.M):
         if "." in name:

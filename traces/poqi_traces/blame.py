@@ -1,11 +1,11 @@
-"""Blame: which nodes provably lied in a trace, and why others go unaccused.
+"""Find which nodes provably lied in a trace, or why there is no proof.
 
 Only two things count as proof: messages that honest nodes sent or received, and signed statements
 that are quoted in these messages.  :mod:`poqi_core.misbehaviour` defines what counts as
 misbehaviour.
 
-Faulty nodes are assumed to sign for each other.  So a relayed prepare of a faulty primary counts as
-signed by the primary, even if another faulty node made it up.
+Faulty nodes are assumed to share their signing keys.  So if the primary is faulty, any prepare that
+is relayed in its name counts as signed by the primary, even if another faulty node made it up.
 """
 
 from collections.abc import Iterator

@@ -215,9 +215,10 @@ class Pbft(System[Local, Action, Message, Vote]):
         return any(self._is_only_candidate(view, vote.value, changes) for view in range(vote.view))
 
     def _is_only_candidate(self, view: int, value: int, changes: Collection[Message]) -> bool:
-        """Return whether only ``value`` can have been committed in ``view`` or later.
+        """Return whether the view-changes rule out every decision except ``value``.
 
-        The proof must come from the view-change messages ``changes``.
+        Only decisions in ``view`` or a later view are considered.  In addition, ``changes`` must
+        show that a correct replica has prepared ``value`` in such a view.
         """
         nothing_else = support = self._faulty
         for change in changes:

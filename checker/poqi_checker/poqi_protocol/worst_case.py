@@ -3,9 +3,9 @@
 ``poqi certify`` prints the result.  The analysis covers everything that faulty nodes can send, and
 every order of messages in the asynchronous network.  A lock-step network allows no further attacks.
 
-*Published protocol:* the views of the sample are explored up to a conflict, in which every primary
-was rejected.  The label that is decided after a conflict depends on rewards and on the next sample.
-So the analysis assumes that any proposed label can then be decided.
+*Published protocol:* the analysis follows the sample view by view, until it is decided or every
+primary has been rejected (a *conflict*).  The label that is decided after a conflict depends on
+rewards and on the next sample.  So the analysis assumes that it can be any proposed label.
 
 *Repaired protocol* (profile ``hardened``): all honest nodes compute the label from the same
 evidence.  Their agreement on the evidence is proved for N >= 3f+1 (``docs/hardened.md``).  Evidence
@@ -88,10 +88,11 @@ def by_frequency(pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
 
 
 def rotations(pattern: Pattern) -> list[tuple[Pattern, tuple[Label, ...]]]:
-    """Return ``(pattern, names)`` from :func:`by_frequency` for every rotation of ``pattern``.
+    """Return every rotation of ``pattern``, with its labels renumbered by :func:`by_frequency`.
 
-    For example, the rotations of ABB are ABB, BBA and BAB, which are renumbered to BAA, AAB and
-    ABA.
+    For example, the rotations of ABB are ABB, BBA and BAB.  The most frequent label is renamed to
+    A, which gives BAA, AAB and ABA.  Each is returned as ``(new pattern, names)``, where
+    ``names[new]`` is the old label.
     """
     # Beginning a sample in view v is equivalent to rotating the pattern by v nodes.
     return [by_frequency((*pattern[view:], *pattern[:view])) for view in range(len(pattern))]
@@ -134,9 +135,10 @@ class PublishedProtocol:
         """Number of labels -> ``(cache of explored views, search for nodes stuck in a view)``."""
 
     def canonical(self, pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
-        """Return the canonical representative of ``pattern``, and the old label for each new one.
+        """Convert ``pattern`` to a canonical form, so that equivalent patterns can share a result.
 
-        Patterns that differ only by rotation or label names have the same worst case.
+        Two patterns are equivalent if rotating the nodes and renaming the labels turns one into the
+        other.  Return ``(canonical pattern, names)``, where ``names[new]`` is the old label.
         """
         return canonical_rotation(pattern)
 
@@ -157,8 +159,8 @@ class PublishedProtocol:
     def worst_case_from_view_0(self, pattern: Pattern) -> WorstCase:
         """Return what faulty nodes can do if the sample begins in view 0.
 
-        ``pattern`` gives each node's prediction, numbered by :func:`by_frequency`, with None for
-        faulty nodes.
+        ``pattern`` gives each node's prediction, with None for faulty nodes.  Its labels must
+        already be renumbered by :func:`by_frequency`.
         """
         after = self._config.conflict_after
         instance = Instance(self._config, (pattern,), after)
@@ -216,7 +218,8 @@ class RepairedProtocol:
         Up to ``faults`` of the nodes can be faulty.
 
         Raises:
-            QuestionError: there is no proof that nodes agree on evidence, for example if N < 3f+1.
+            QuestionError: the theorem that honest nodes agree on evidence does not apply, for
+                example because N < 3f+1.
         """
         self._config = Config(nodes, faults, readings)
         if not self._config.has_ballots:
@@ -233,9 +236,12 @@ class RepairedProtocol:
         self._outcomes = lru_cache(maxsize=None)(partial(possible_outcomes, self._config))
 
     def canonical(self, pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
-        """Return the canonical representative of ``pattern``, and the old label for each new one.
+        """Convert ``pattern`` to a canonical form, so that equivalent patterns can share a result.
 
-        Patterns that differ only in node order or label names have the same worst case.
+        Two patterns are equivalent if reordering the nodes and renaming the labels turns one into
+        the other.  If the order of the nodes can affect the label, only rotations are allowed.
+
+        Return ``(canonical pattern, names)``, where ``names[new]`` is the old label.
         """
         if not counts_answers(self._config):
             return canonical_rotation(pattern)

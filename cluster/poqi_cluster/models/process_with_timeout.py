@@ -16,7 +16,7 @@ from typing import Generic, Self, TypeVar, cast
 from poqi_cluster.errors import ClusterError
 
 _LATE_CALLS = 0.1
-"""Grace period in seconds during which a replaced process still accepts calls in flight."""
+"""Seconds that :meth:`FunctionProcess.retire` waits for late calls before it stops the process."""
 
 Argument = TypeVar("Argument")
 Returned = TypeVar("Returned")

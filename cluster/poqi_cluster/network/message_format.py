@@ -118,7 +118,7 @@ class AnswerFrame(Struct, array_like=True, frozen=True, tag=7):
 
     sample: int
     answers: tuple[tuple[bytes, tuple[int | None, ...]], ...]
-    """``(request name, labels)`` for each request; a label is None if the input gets none."""
+    """``(request name, labels)`` for each request; an input without a decided label has None."""
     signature: bytes
 
 
@@ -161,10 +161,10 @@ class SignedStatement(Struct, array_like=True, frozen=True):
 
 
 class KnownSignaturesFrame(Struct, array_like=True, frozen=True, tag=11):
-    """Message that tells a node which of its own signatures the sender has received last.
+    """Message that lists the recipient's latest signatures, as far as the sender knows them.
 
-    If the node's journal lacks one of these signatures, the journal is an old copy.  Peers older
-    than :data:`.THIRD_FORMAT` do not understand this frame.
+    If the recipient's journal lacks one of these signatures, the journal is an old copy.  Peers
+    older than :data:`.THIRD_FORMAT` do not understand this frame.
     """
 
     statements: tuple[SignedStatement, ...]

@@ -20,7 +20,8 @@ _HEAD = 20
 def column_with_lists(path: Path, name: str, cells: AnyArray) -> Column:
     """Create a column, parsing cells that are lists written as text, such as ``[0.1, 0.9]``.
 
-    Cells such as ``cat:0.9 dog:0.1`` become numbers with labels.  Other cells stay the same.
+    Cells such as ``cat:0.9 dog:0.1`` are parsed too, into labels (cat, dog) and their numbers (0.9,
+    0.1).  Other cells stay the same.
 
     Raises:
         DataError: NumPy has abbreviated a list to ``[0.1 ... 0.9]``, or lists differ in length.

@@ -15,8 +15,8 @@ SAMPLES = 12
 def data(tmp_path: Path) -> Path:
     """Save the outputs of four networks for twelve samples.
 
-    All are right about the first four samples, one is wrong about the next four, and two about the
-    last four.
+    On samples 0-3, all networks are right.  On samples 4-7, one network is wrong.  On samples 8-11,
+    two networks are wrong.
     """
     true = np.arange(SAMPLES) % 3
     (tmp_path / "outputs").mkdir()

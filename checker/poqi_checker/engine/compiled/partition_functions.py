@@ -11,7 +11,9 @@ _ODD = np.uint64(0xD6E8FEB86659FD93)
 
 
 def specialized_divide(fixed_words: int) -> object:
-    """Return the function ``divide``, which groups states by their owner, for numba to compile.
+    """Return the function ``divide``, specialized for one state size and ready for numba.
+
+    ``divide`` groups states by the worker process that stores them.
 
     ``fixed_words`` is the number of 64-bit words in a global state; 0 for a slower version that
     handles any size.

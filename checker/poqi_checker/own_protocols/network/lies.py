@@ -68,7 +68,10 @@ def sent_at_random(
 
 
 def _sent_with_transit(guarded: GuardedProcesses, states: StatesWithTransit) -> Collection[Packet]:
-    """Return the messages that processes send in a few random runs through ``states``."""
+    """Return the messages that processes send in a few random runs.
+
+    ``states`` is the state space to walk.  Its states include messages in transit or a history.
+    """
     random = Random(0)
     for _ in range(_RUNS):
         world = random.choice(states.initial())

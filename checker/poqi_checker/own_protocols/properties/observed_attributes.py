@@ -1,4 +1,4 @@
-"""Track which attributes of processes the properties read.
+"""Track which process attributes are read by properties.
 
 The fewer attributes the properties read, the more interleavings partial-order reduction can skip.
 
@@ -40,7 +40,7 @@ class FirstReadError(LearnedError):
 
 
 class AttributeTracker:
-    """A tracker of the attributes of processes, and of which ones the user's properties read.
+    """A tracker of which attributes the processes have, and which of these the properties read.
 
     Attributes:
         order: class -> names of its attributes, in order of first assignment.
@@ -82,7 +82,8 @@ class AttributeTracker:
         ``before`` if the attributes are still the very objects that ``before`` holds.
 
         Raises:
-            FirstReadError: a property has already tried to read an attribute that is only now set.
+            FirstReadError: an attribute is set for the first time, and a property tried to read it
+                earlier in the search.  The search must restart.
         """
         if before is not None and len(attributes) == len(before) + 1:
             for name, known in before:
@@ -137,7 +138,7 @@ class AttributeTracker:
         """Return a process object to pass to the user's properties.
 
         The object has only the attributes in ``seen``.  Reading any other attribute of the process
-        raises :class:`FirstReadError`, so that the search restarts and includes it.
+        raises :class:`FirstReadError`, which restarts the search with that attribute tracked.
         """
         if seen.memory:
             return self._awake(seen)

@@ -14,9 +14,11 @@ from poqi_core.readings import HARDENED, SYNCHRONOUS
 
 
 def evidence_first_applies(question: Question) -> bool:
-    """Return whether to check agreement on evidence first, and the resulting labels separately.
+    """Return whether the check of ``question`` should be split into two stages.
 
-    The result is False if this split could be unsound for ``question`` or would not save time.
+    The first stage shows that honest nodes agree on evidence.  The second checks the labels that
+    they compute from the evidence.  The result is False if the split could be unsound or would not
+    save time.
     """
     return agreement_is_proved(question) or (
         question.config.has_ballots
@@ -42,8 +44,10 @@ def proof_covers(question: Question) -> bool:
     """Return whether the proof of agreement on evidence applies to ``question``.
 
     The proof covers the profiles ``hardened`` with N > 3f and ``synchronous`` with N > 2f.  The
-    question must not limit the ballots or the messages of faulty nodes, and must not name an
-    engine.  This function does not test whether the protocol's code was edited.
+    result is False if the question limits the number of ballots, restricts what faulty nodes can
+    send, or asks for a specific engine.
+
+    :func:`agreement_is_proved` also tests that the protocol's code follows the proof's rules.
     """
     # Ignore the reading ``outcome``: it affects the label, but not agreement on evidence.
     readings = replace(question.readings, outcome=HARDENED.outcome)

@@ -41,7 +41,10 @@ class _Now(Enum):
 
 
 class _Replay:
-    """A replay of an asynchronous run in rounds, delivering each event as early as possible."""
+    """A lock-step replay of a run that was found in the asynchronous network.
+
+    Each event is delivered in the earliest possible round.
+    """
 
     def __init__(self, run: Run, entry: Property) -> None:
         self._run = replace(run, network="rounds", deliveries=())
@@ -74,7 +77,7 @@ class _Replay:
         return replace(self._run, deliveries=tuple(self._deliveries))
 
     def _deliver_planned(self, node: int) -> bool:
-        """Deliver the events of the asynchronous run that are possible at ``node`` now.
+        """Deliver to ``node`` each of its events from the original run that can happen now.
 
         Return whether the property is violated.
         """
