@@ -23,8 +23,8 @@ class Mutant(NamedTuple):
     Attributes:
         meaning: the mistake in words.
         file: the file in the folder ``poqi_core``.
-        within: a text that comes before the line, such as ``def on_prepare``.
-        before: the part of the line that is replaced.
+        within: a text that marks where to search in the file, such as ``def on_prepare``.
+        before: the code to replace.  Only its first occurrence after ``within`` is replaced.
         after: the replacement.
     """
 
@@ -331,7 +331,7 @@ PASSES = "holds None"
 
 
 def core_test(name: str) -> str:
-    """Add the folder to the name of a core test, such as ``test_file.py::test``."""
+    """Expand ``test_file.py::test`` to a full path, by finding the file under ``tests/core``."""
     file, _, test = name.partition("::")
     (path,) = (ROOT / "tests" / "core").rglob(file)
     return f"{path}::{test}"

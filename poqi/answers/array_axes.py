@@ -13,8 +13,8 @@ _MODEL_AXES = {"model", "models", "node", "nodes", "network", "networks", "class
 _CLASS_AXES = {"class", "classes", "label", "labels", "category", "categories"}
 
 _MANY_NODES = 100
-"""Number of models above which an array is checked for swapped axes.  Such an array is rejected if
-it has more models than samples."""
+"""Threshold for detecting swapped model and sample axes.  An array is rejected if its number of
+models exceeds both this threshold and its number of samples."""
 
 ALMOST_ONE = 0.01
 """Tolerance for testing whether the probabilities of a sample sum to 1."""

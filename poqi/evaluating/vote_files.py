@@ -23,7 +23,7 @@ def votes_in(
 ) -> tuple[Outputs, TrueLabels | None]:
     """Convert stored votes to one-hot scores, so that votes and scores are evaluated alike.
 
-    Only the ``first`` samples are kept, or all if ``first`` is None.
+    ``first`` is the number of leading samples to keep; None keeps all.
 
     Returns:
         ``(outputs, labels)``, where ``labels`` is None if the true labels are unknown.
@@ -78,7 +78,10 @@ def votes_in(
 
 
 def _refusals(stored: StoredOutputs, truth: TrueLabels | None) -> list[str]:
-    """Return the votes that are refusals by a language model, unless they are also true labels."""
+    """Return the texts with which language models refused to answer.
+
+    A text that is the true label of some sample does not count as a refusal.
+    """
     true = () if truth is None else truth.values
     return [
         text

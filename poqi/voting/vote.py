@@ -1,4 +1,4 @@
-"""Rules of a vote: liars tolerated, and minimum support for an answer."""
+"""Rules of a vote: how many models may lie, and how many must agree."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
@@ -33,7 +33,7 @@ class Rules(NamedTuple):
         seed: the seed of random lies.
         min_support: the minimum number of models that must support the agreed answer.
         independent: True to start each sample with the initial rewards; False to carry rewards over
-            from sample to sample.  None means True for masks only.
+            from sample to sample.  None means True for masks, and False for other answers.
     """
 
     faulty: tuple[int, ...] = ()
@@ -68,7 +68,7 @@ class Rules(NamedTuple):
 
 
 class _Histories(Mapping[int, tuple[Entry, ...]]):
-    """Honest node number -> its decisions, computed lazily because they can be long."""
+    """Honest node number -> its history of decisions; lazy, because a history can be long."""
 
     def __init__(self, nodes: Iterable[int], read: Callable[[int], tuple[Entry, ...]]) -> None:
         self._nodes = tuple(nodes)

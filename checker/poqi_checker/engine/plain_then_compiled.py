@@ -1,4 +1,4 @@
-"""The switch from plain Python to compiled code in the search of a user's own protocol.
+"""Search a user's own protocol in plain Python first, then switch to compiled code.
 
 Plain Python finishes most searches before the compiled functions could even be loaded.  It is also
 faster on a small frontier, as in a long chain of messages: compiled code takes as long for a

@@ -1,10 +1,11 @@
 """Model of a membership change: votes, lagging nodes, and when a key is stolen.
 
-In sample 0 (the old *epoch*), the old members vote on the change.  Sample 1 (the new epoch) belongs
-to the new members.  A node enters the new epoch when it decides the change, or catches up when f+1
-members announce the epoch's initial state.  A lagging node can therefore still be in the old epoch
-while others are in the new one.  :func:`poqi_core.protocols.new_members.next_epoch` computes the
-first state of the new epoch, and :func:`poqi_core.step.step` everything else.
+The model has two epochs with one sample each.  In the old epoch (sample 0), the old members vote on
+the change.  In the new epoch (sample 1), the new members classify an input.  A node enters the new
+epoch when it decides the change, or when f+1 members announce that epoch's initial state.  A
+lagging node can therefore still be in the old epoch while others are in the new one.
+:func:`poqi_core.protocols.new_members.next_epoch` computes the first state of the new epoch, and
+:func:`poqi_core.step.step` computes all other steps.
 
 Agreement is guaranteed if liars hold at most f keys of an epoch for as long as any honest node is
 in it.  :attr:`.MembersChange.stolen` gives liars more keys, to show what can go wrong.
@@ -110,9 +111,9 @@ class StolenKey:
 
 @dataclass(frozen=True, slots=True)
 class EpochStart:
-    """An announcement of the new epoch's initial state, with which lagging nodes catch up.
+    """A message that announces the new epoch's initial state, so that lagging nodes can catch up.
 
-    Each old member that stays sends this message when it decides the change.
+    A member of both epochs sends this message once it has decided that the members change.
 
     Attributes:
         member: the number of the sender in the new epoch.
@@ -140,10 +141,12 @@ class EpochEvent(NamedTuple):
 
 
 class EpochChange(NamedTuple):
-    """The event in which a node catches up to the new epoch, after f+1 matching announcements.
+    """The event in which a lagging node catches up to the new epoch.
+
+    The event requires that f+1 members have announced the same initial state for that epoch.
 
     Attributes:
-        announced: those of the announcements that come from honest members.
+        announced: the announcements by honest members; liars supply the rest of the f+1.
     """
 
     announced: tuple[EpochStart, ...]
@@ -154,13 +157,13 @@ Event: TypeAlias = EpochEvent | EpochChange
 
 
 class SettledSample(NamedTuple):
-    """The result of a sample at a node: its evidence, and the label that follows.
+    """The result of a sample at a node: the agreed evidence, and the label computed from it.
 
     Attributes:
         label: the label; None if the nodes have agreed that there is none.
         evidence: the signed predictions, as text.
-        keeps_rewards: True if every remaining member carries its reward into the new epoch, or if
-            the sample does not start a new epoch.
+        keeps_rewards: False only if the sample starts a new epoch, and a member that stays enters
+            that epoch with a different reward than before.
     """
 
     sample: int
@@ -349,7 +352,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
     # Text for counterexamples
 
     def name(self, process: int) -> str:
-        """Return the name of a node in counterexamples, with both numbers if its number changes."""
+        """Name a node for counterexamples; a renumbered node has a name like ``node 2, then 1``."""
         old, new = self.numbers[process]
         if old is None:
             return f"new node {new}"
@@ -403,7 +406,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
         return event.epoch, inner
 
     def slots(self, process: int, state: MemberState) -> Collection[Hashable]:
-        """Return the ballots, with their epochs, whose events can have an effect now.
+        """Return the :meth:`slot` (epoch and ballot) of each event that can affect the node now.
 
         The result also contains None, the slot of a change of epoch, which can happen at any time.
         """
@@ -417,7 +420,8 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
     def stage(self, process: int, state: MemberState) -> Hashable:
         """Return the node's epoch, together with its view, sample and ballot.
 
-        An event whose result was :attr:`.Ignored.LASTING` is not retried until the stage changes.
+        If :meth:`step` returns :attr:`.Ignored.LASTING` for an event, the search does not retry the
+        event until one of these values changes.
         """
         if state.state is None:
             return state
@@ -439,7 +443,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
         return self._systems[epoch].heeds(node, self.states.values[number], packet)
 
     def in_scope(self, process: int, state: MemberState) -> bool:
-        """Return whether the node has ballots left within the bounds of the search."""
+        """Return whether the node is still within the search's limit on the number of ballots."""
         if state.state is None:
             return True
         node = self.states.values[state.state]

@@ -1,1 +1,1 @@
-"""A node's model: how it runs, whose inputs come next, and what its answers mean."""
+"""A node's model: running it, scheduling inputs, and turning answers into labels."""

@@ -85,9 +85,9 @@ class CoreAndJournal:
         answers: batch digest -> the labels that the node voted for, which never change.
         sent: ``(recipients, message)`` for everything sent since the last decision, for resending.
         after_flush: functions to call as soon as all events are on disk.
-        checks_journal: True while the node checks after a start whether its journal is an old copy
+        checks_journal: True during the startup check of whether the journal is an old copy
             (:mod:`.outdated_journal`).  The node signs nothing meanwhile.
-        changes: the membership changes for which the node votes, by name.
+        changes: request hash -> membership change, for each change that the node votes to accept.
         change_decision: the decision that changed the members and ended this epoch; None until
             then.
     """
@@ -120,14 +120,13 @@ class CoreAndJournal:
         self.after_flush: list[Callable[[], object]] = []
         self.config = folder.cluster.config
         self._signs_from = 0
-        """Number of the first input about which the node may sign anything."""
+        """Number of an input: the node must not sign messages about earlier inputs."""
         self._unsigned = UnsignedBallotEntry(first_state_of(folder.path, folder.cluster))
         """First ballot in which the node has signed nothing, cached for the next journal write."""
         self._unsigned_at: object = None
         """Cache key of ``_unsigned``: (next input to decide, ballot, ballot of the lock)."""
         self._remembers_from = 0
-        """Number of the first input for which the node's record of its own signatures is
-        complete."""
+        """Number of an input: the node remembers all its signatures for this and later inputs."""
         self.checks_journal = False
         self.change_decision: DecidedBatch | None = None
         self.changes: dict[bytes, bytes] = {}

@@ -108,8 +108,8 @@ class MissedDecisions:
     def handle_state(self, sender: int, frame: StateFrame) -> bool:
         """Record a peer's checkpoint, if it is ahead of this node's state.
 
-        Once f+1 peers have sent the same checkpoint, one of them is honest, so this node jumps to
-        it.
+        This node jumps to a checkpoint once f+1 peers have sent it, because at least one of those
+        peers is honest.
 
         Returns:
             True if this node has jumped to the checkpoint.

@@ -251,9 +251,10 @@ class TableBody:
 
 
 def _rows_from(some: Sequence[str], lines: Iterator[str], mark: str) -> Iterator[list[str]]:
-    """Yield the rows that start in the lines ``some``.
+    """Parse ``some``, a chunk of a file's lines, and yield its rows.
 
-    A quoted cell can span several lines, so the last row may consume further ``lines``.
+    ``lines`` is the rest of the file.  If the chunk ends inside a quoted cell, the remainder of
+    that row is read from ``lines``.
     """
     begins = iter(some)
     rows = split_rows(chain(begins, lines), mark)

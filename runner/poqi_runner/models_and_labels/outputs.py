@@ -201,10 +201,11 @@ class StoredOutputs:
     def ordered(
         self, model: int, array: AnyArray, samples: "Indices | slice[None, int | None, None]"
     ) -> AnyArray:
-        """Select the rows for ``samples`` from an array that is in the row order of a model's file.
+        """Return the rows of ``array`` for ``samples``, in the order of ``samples``.
 
-        ``model`` is the index of the model.  ``samples`` contains positions in the common order
-        (:attr:`sample_axis`), and determines the order of the result.
+        Each model's file can list the samples in a different order.  ``array`` uses the order of
+        model number ``model``.  ``samples`` contains positions in the order common to all models
+        (:attr:`sample_axis`).
         """
         rows = self.sample_axis.indices[model]
         return array[samples] if rows is None else rows_in_order(array, np.argsort(rows)[samples])
@@ -369,9 +370,9 @@ def _opened(plan: OutputsPlan, progress: ReadProgress) -> tuple[StoredOutputs, s
     """Read the files of ``plan``, or only their first rows if the user needs no more.
 
     Returns:
-        ``(outputs, unread)``.  The set ``unread`` says how many rows of each table were not read.
-        For example, it is {0, 50} if some tables were read to the end, and the others have 50 more
-        rows.
+        ``(outputs, unread)``.  ``unread`` contains the distinct counts of unread rows per table.
+        For example, {0, 50} means that some tables were read to the end, and that each of the
+        others has 50 unread rows.
     """
     given = files_in(plan.paths, plan.true, plan.tables, progress)
     models, layouts = read_models(given, plan.tables)

@@ -109,15 +109,15 @@ class Evaluation:
         quorum: the number of matching votes needed to decide a label.
         accuracy: the accuracies.  If the true labels are unknown, the majority vote of all networks
             takes their place.
-        differing: for each rule, the fraction of samples for which two honest nodes get different
-            labels.
+        differing: the fraction of samples for which two honest nodes get different labels, under
+            the protocol and under each aggregation rule, such as a majority vote.
         histories_identical: True if all honest nodes decided the same labels in the same order.
         disagreements: the number of samples for which two honest nodes decided different labels.
         partly_decided: the number of samples that only some honest nodes decided.
         decided_by: the number of samples per decision rule, such as consensus.  A sample is
             undecided unless every honest node decided the same label.
         decided_by_node: the same counts for each honest node on its own; None for a faulty node.
-        agreed: the label of each sample on which all honest nodes agree.
+        agreed: for each sample, the label that all honest nodes decided, and how they decided it.
         signed: the label that each node has signed for each sample, or -1 if the node's network
             gives all classes the same score; int64, shape (nodes, samples).
         interventions: the number of samples that the simulation gave up, because a node would have

@@ -116,9 +116,10 @@ def _classes_with_label_inside(
 ) -> dict[str, int] | None:
     """Match labels to class names that contain them, such as ``cat`` to ``confidence(cat)``.
 
+    The text around the label, here ``confidence(...)``, must be the same for all labels.
+
     Returns:
-        Label -> index in ``classes``.  None unless every label matches, with the same surrounding
-        text.
+        Label -> index in ``classes``; None if some label has no match.
     """
     spelled = {label: _clean(label).casefold() for label in labels}
     if len(spelled) < 2:

@@ -39,7 +39,7 @@ class Entry:
 
 
 class Drawn(Process):
-    """A process whose random actions depend on the event and on its attribute ``x``."""
+    """A process that follows random :attr:`rules`, which depend on the event and on ``self.x``."""
 
     rules: dict[Any, list[tuple[Any, ...]]]
     """``(repr of the event, x)`` -> the actions to take, such as ``("set", 2)``."""
@@ -95,7 +95,7 @@ class RandomProtocol(NamedTuple):
 
     Attributes:
         kinds: the class of each process.
-        faults: the numbers of faulty processes, such as ``{"crashes": 1, "liars": 0}``.
+        faults: how many processes can crash or lie, such as ``{"crashes": 1, "liars": 0}``.
         promises: the properties, such as ``{"never": {"two leaders": function}}``.
         within: returns whether a process is within the bounds of the search; None for no bounds.
         environment: the network, the kind of crashes and more properties; None for the defaults.

@@ -47,9 +47,9 @@ def test_a_change_of_members_is_safe_if_nodes_decide_it_in_different_ballots():
 
 @pytest.mark.long
 def test_a_stolen_old_key_deceives_a_node_that_is_late():
-    """Node 0 lies, and steals the old key of node 1 while a late node still has the old members.
+    """The liar, node 0, steals node 1's old key while a lagging node is still in the old epoch.
 
-    Nodes 0 and 1 and the late node together form a quorum of the old members.
+    The signatures of nodes 0 and 1 and the lagging node form a quorum in that epoch.
     """
     (change,) = member_changes(4, 1, LAST_REPLACED, byzantine=(0,), stolen=(1,))
     run = broken(ChangingMembers(change), "agreement")
@@ -57,7 +57,11 @@ def test_a_stolen_old_key_deceives_a_node_that_is_late():
 
 
 def test_rewards_that_do_not_follow_their_node_are_noticed(monkeypatch):
-    """Node 0 leaves and the others are renumbered, but here the rewards keep the old numbers."""
+    """The checker must notice if rewards go to the wrong nodes after a membership change.
+
+    Node 0 leaves and the others are renumbered.  The injected bug leaves the list of rewards in its
+    old order.
+    """
 
     def by_place(state, config, node, stays):
         return initial(config, node, state.view, state.sample, state.rewards[: config.nodes])

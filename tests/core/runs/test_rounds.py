@@ -33,7 +33,7 @@ def rounds(made: Execution) -> Rounds:
 def due(made: Execution, number: int) -> list[tuple[int, Event]]:
     """Return ``(node, event)`` for each event that can happen in round ``number``.
 
-    Events that need help from faulty nodes are excluded.
+    Messages that liars could invent are not included.
     """
     made.advance_to(number)
     return [(node, event) for node, event, _ in rounds(made).due()]
@@ -59,9 +59,9 @@ def test_a_run_is_over_when_everybody_has_decided() -> None:
 
 
 def test_the_shortest_timers_run_out_first() -> None:
-    """The primary waits for predictions, and node 2 for the proposal, which was lost.
+    """The primary waits for predictions, while node 2 waits for a proposal that was lost.
 
-    The timer of the primary is shorter, so it expires alone.
+    The primary's timer is shorter than node 2's, so only the primary times out.
     """
     made = lossy(execution("AAA?", collect="round", timeout="vote"), losses=1)
     classify(made)
@@ -123,8 +123,8 @@ def test_samples_are_never_lost_and_lies_are_no_losses() -> None:
 def test_a_message_that_is_missing_at_the_end_of_a_round_is_lost() -> None:
     """If a round ends for a node before a message has arrived, the message counts as lost.
 
-    Here the network may lose one message, and node 0 misses it.  So the round cannot end for node 1
-    until node 1 has received its message.
+    Here the network may lose at most one message.  Once a message to node 0 is lost, the round
+    cannot end for node 1 until the message to node 1 has arrived.
     """
     made = lossy(execution("AB?", profile=SYNCHRONOUS), losses=1)
     classify(made)
@@ -154,9 +154,10 @@ def test_a_node_that_can_crash_takes_part_until_it_does() -> None:
 
 
 def test_everything_happens_once_also_what_a_crashed_node_was_sending() -> None:
-    """The neural network of the faulty node 0 answers once, with any label.
+    """No event happens twice, even at a faulty node or after a crash.
 
-    Node 0 crashes while it sends its proposal, which still reaches each node at most once.
+    The faulty node 0 classifies the sample once, with any label.  Then it crashes while it sends
+    its proposal.  The proposal can still arrive, but at most once at each node.
     """
     made = Execution(replace(execution("?AAB", network="rounds").run, fault=CRASH))
     classify(made)

@@ -1,4 +1,4 @@
-"""Liveness checking for the ``fast`` engine: find fair runs that lack a required effect.
+"""Liveness checking for the ``fast`` engine: find fair runs that never reach a goal.
 
 The compiled functions are in :mod:`poqi_checker.engine.compiled.liveness_functions`.
 """

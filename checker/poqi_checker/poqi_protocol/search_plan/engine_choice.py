@@ -34,7 +34,7 @@ from poqi_core.properties import Property
 
 
 class InstanceQuestion(NamedTuple):
-    """The task of answering a question for one instance, which can be sent to a worker process.
+    """A task that can be sent to a worker process: answer a question for one instance.
 
     Attributes:
         limits: property name -> exclusive upper bound on the length of counterexamples to look for.
