@@ -24,8 +24,9 @@ class Instance:
         views: the maximum number of views per sample.
         start_view: the view in which every node begins.
         ballots: the maximum number of ballots per sample.
-        adversary_labels: how many labels faulty nodes can use, beginning with label 0.  With None,
-            they can go one above the highest honest label, or two above with ``outcome=median``.
+        adversary_labels: how many labels faulty nodes can use, beginning with label 0.  If None,
+            they can use the labels 0 to h + 1, where h is the highest label that an honest node
+            predicts.  With ``outcome=median``, that range is 0 to h + 2.
         adversary_evidence: how many pieces of evidence faulty nodes can use; None for all.
         fault: what faulty nodes can do.
         losses: how many messages the network ``lossy`` may lose.

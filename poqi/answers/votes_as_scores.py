@@ -30,18 +30,20 @@ class VoteScores(NamedTuple):
     kept: NDArray[np.int64] | None
 
     def classes_at(self, indexes: NDArray[np.int64]) -> NDArray[np.int64]:
-        """Convert score indexes, of shape (..., samples), to class numbers; -1 stays -1.
+        """Convert indexes along the last axis of :attr:`vectors` to class numbers.
 
-        For example, if a sample keeps only the classes 3 and 7, index 1 means class 7.
+        For example, if a sample has scores only for the classes 3 and 7, index 1 means class 7.
+        ``indexes`` has the shape (..., samples); -1 stays -1.
         """
         if self.kept is None:
             return indexes
         return np.where(indexes < 0, indexes, self.kept[np.arange(len(self.kept)), indexes])
 
     def indexes_of(self, labels: NDArray[np.int64]) -> NDArray[np.int64]:
-        """Convert class numbers, of shape (..., samples), to score indexes; -1 stays -1.
+        """Convert class numbers to indexes along the last axis of :attr:`vectors`.
 
-        For example, if a sample keeps only the classes 3 and 7, class 7 has index 1.
+        For example, if a sample has scores only for the classes 3 and 7, class 7 has index 1.
+        ``labels`` has the shape (..., samples); -1 stays -1.
         """
         return labels if self.kept is None else _indexes_in(self.kept, labels)
 
@@ -75,7 +77,10 @@ def scores_of_votes(
 
 
 def _kept_classes(labels: NDArray[np.int64]) -> NDArray[np.int64]:
-    """Choose the classes to keep for each sample: those with votes, and a few spares for liars.
+    """Choose for each sample the classes that get a score.
+
+    Every class with a vote is chosen.  A few spare classes without votes are added, so that liars
+    can vote for a class that no model has named.
 
     Args:
         labels: the votes, optionally with the true classes as an extra row; shape (models,

@@ -54,11 +54,11 @@ Honest acceptors act as in the published module BPConProof.  At the beginning, l
 ("fake") acceptors have already sent all their messages.
 
 A faulty acceptor sends a single 1b message in each ballot.  The message says that the acceptor has
-not voted, but has sent 2av messages for all values.  This message satisfies every condition of
+not voted, but has sent 2av messages for all values.  Such a 1b message satisfies every condition of
 KnowsSafeAt, so other 1b messages would add nothing.
 
-Phase 1 of ballot 0 is over.  An acceptor knows every 1b message that has been sent, because these
-messages are signed and come with the 1c message.
+In the initial state, phase 1 of ballot 0 is already over.  At all times, an acceptor knows every 1b
+message that has been sent, because 1b messages are signed and come with the 1c message.
 """
 
 BYZANTINE_PAXOS_CONFIGURATION = """

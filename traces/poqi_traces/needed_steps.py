@@ -27,15 +27,19 @@ class Causes(NamedTuple):
     None if a Byzantine node sent the message, or if no message arrives.
     """
     others: tuple[int, ...]
-    """The previous step that changed the node, and the steps that signed the statements quoted in
-    the arriving message."""
+    """The causes of the step other than :attr:`sending`.
+
+    One cause is the latest earlier step that changed the state of the same node.  If the arriving
+    message quotes statements, the steps that signed those statements are causes too.
+    """
 
 
 def causes(executed_steps: Sequence[ExecutedStep], network: str) -> list[Causes]:
-    """Find the causes of each step.
+    """Find for each step the earlier steps without which it could not have happened.
 
-    If a message was sent several times, its arrival is attributed to the first send.  In lock-step
-    rounds, it is attributed to the last send before the round of arrival.
+    If a message was sent several times, only one send counts as the cause of its arrival.  In an
+    asynchronous network, that is the first send.  In a lock-step network, it is the last send in a
+    round before the arrival.
     """
     found: list[Causes] = []
     changed: dict[int, int] = {}

@@ -2,8 +2,8 @@
 
 A faulty node can send anything that it could sign, to any node at any time.  The enumeration covers
 all views, samples and labels within the question's bounds, including one label that no honest node
-predicts.  Signatures cannot be forged, so each message is paired with the honest statements that it
-quotes, which must be signed before it can be sent.
+predicts.  Signatures cannot be forged, so a liar can quote an honest node's statement only after
+that node has signed it.  Each message is therefore paired with the honest statements it quotes.
 """
 
 from collections.abc import Iterator
@@ -145,9 +145,9 @@ class EvidenceAdversary:
 class BroadcastAdversary:
     """The messages that faulty nodes can send if predictions are broadcast in rounds.
 
-    A message needs as many signatures as rounds have passed.  More signatures never hurt, and the
-    receiver does not care who sends the message.  So all faulty nodes sign every message, and the
-    first faulty node sends it.
+    In round r, a receiver accepts a message only if it has at least r signatures.  Extra signatures
+    never make a message invalid, and the receiver does not care who sends it.  So all faulty nodes
+    sign every message, and the first faulty node sends it.
 
     Attributes:
         authors: the nodes whose predictions are relayed: only the faulty ones, since honest
@@ -162,7 +162,10 @@ class BroadcastAdversary:
         self.most_helpers = max(0, lacking)
 
     def messages(self) -> Iterator[QuotingMessage]:
-        """Yield every message within the bounds, beginning with the fewest honest signatures."""
+        """Yield every message that faulty nodes can send within the bounds of the question.
+
+        For each sample, messages with fewer signatures of honest nodes come first.
+        """
         for sample in range(len(self._instance.predicted)):
             predictions = self.predictions(sample)
             for signers in self._signers():
@@ -210,9 +213,10 @@ def label_messages(instance: Instance) -> Iterator[Received]:
 
 
 def _with_different_rewards(message: Message, instance: Instance) -> Iterator[Message]:
-    """Yield copies of ``message`` with different rewards.
+    """Yield a copy of ``message`` for each reward in ``QUOTED_REWARDS``.
 
-    Copies of a commit also vary the sender's claimed prediction.
+    A commit also states its sender's prediction, so a commit is copied for every combination of a
+    reward and a predicted label.
     """
     labels = range(instance.labels) if isinstance(message, Commit) else (None,)
     for reward in QUOTED_REWARDS if hasattr(message, "reward") else (None,):

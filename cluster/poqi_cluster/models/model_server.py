@@ -96,9 +96,11 @@ class _Answer(Struct):
 class ServedModel:
     """Model at an address such as ``http://host:8000/v2/models/resnet``.
 
-    A model can have several outputs: ``.../resnet#scores`` chooses one by its name.  If a model
-    takes records as rows of one tensor, ``.../iris?fields=width,height`` lists the columns in their
-    order.
+    A model can have several outputs: ``.../resnet#scores`` chooses one by its name.
+
+    If the inputs are records (dicts), the address can name the fields to send.  With
+    ``.../iris?fields=width,height``, each record becomes the row ``[width, height]`` of the model's
+    input tensor.
     """
 
     def __init__(self, address: str) -> None:
@@ -164,9 +166,13 @@ class ServedModel:
     def _columns(
         self, inputs: Inputs | list[object], wanted: Sequence[_Tensor]
     ) -> list[tuple[TensorValues, _Tensor]]:
-        """Return ``(values, tensor)`` for each of the model's input tensors, ``wanted``.
+        """Arrange ``inputs`` as one array for each input tensor of the model.
 
-        If there are several tensors, each input must be a record with one field per tensor.
+        ``wanted`` describes the tensors.  If there are several, every element of ``inputs`` must be
+        a dict with one field per tensor.
+
+        Returns:
+            A pair ``(array, description of the tensor)`` for each tensor.
         """
         only = wanted[0] if wanted else _Tensor("input")
         if not isinstance(inputs, list) or not all(isinstance(one, dict) for one in inputs):
@@ -319,8 +325,8 @@ def _tensor(
     """Convert values to the dtype and shape of the input tensor ``wanted``.
 
     Returns:
-        ``(description, data)``: the tensor's JSON entry and its values in binary.  For texts, or
-        without ``sends_bytes``, the values are in the JSON entry instead.
+        ``(description, data)``: the tensor's JSON entry and its values in binary.  If the values
+        are texts or ``sends_bytes`` is False, the JSON entry holds them, and ``data`` is empty.
 
     Raises:
         ValueError: the values do not fit the type.

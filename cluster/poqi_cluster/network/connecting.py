@@ -95,7 +95,10 @@ class Connections:
         self._tasks: list[asyncio.Task[None]] = []
         self._listeners: list[socket.socket] = []
         self.unreached: dict[int, str] = {}
-        """Unreachable peer's number -> "address: reason" of the latest failed attempt."""
+        """For each unreachable peer, why the latest connection attempt failed.
+
+        The keys are node numbers, and the values have the form "address: reason".
+        """
 
     async def open(self) -> None:
         """Open the node's port, and start connecting to all peers.

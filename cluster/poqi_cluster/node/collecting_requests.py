@@ -21,8 +21,12 @@ class RequestPause:
     def __init__(self, speed: SpeedOfNodes) -> None:
         self._speed, self._last = speed, 0.0
         self._lately_waiting = self._just_answered = 0
-        """Two counts of requests.  ``_lately_waiting``: the recent peak of waiting requests.
-        ``_just_answered``: how many the last decision answered for this node's own clients."""
+        """Two counts that tell how many requests to expect during the pause.
+
+        ``_lately_waiting`` is the recent peak in the number of pending requests.
+        ``_just_answered`` counts the requests of this node's clients that the last decision
+        answered.
+        """
 
     def seconds_left(self, times: int) -> float:
         """Return the seconds left in the pause; 0 or less if it is over.

@@ -8,9 +8,10 @@ Periodically the node also writes a checkpoint of the protocol state, from which
 Once the file is large, the next checkpoint begins a new file.  The previous file is kept for
 inspection.
 
-A new release may respond to the same events with different messages, so replay no longer shows what
-the node has signed.  For this case the journal also records a ballot in which the node has signed
-nothing (:class:`.UnsignedBallotEntry`).  After such an upgrade, the node continues in that ballot.
+An upgrade can change the protocol, so that a replay no longer shows what the node has signed.  The
+journal therefore also records the first ballot in which the node has not signed anything yet
+(:class:`.UnsignedBallotEntry`).  After such an upgrade, the node continues in that ballot, where it
+cannot contradict itself.
 
 The first entry of a file names its format and the PoQI release (:class:`.WriterEntry`).  Each
 membership change begins a new file.  The formats are:
@@ -190,9 +191,10 @@ class Journal:
         *,
         keep_old: bool = False,
     ) -> None:
-        """Begin a new file with these entries, and keep the old file if ``keep_old`` is True.
+        """Switch to a new journal file that begins with the entries ``written``.
 
-        If the node is killed meanwhile, the old or the new file is complete.
+        The old file is kept only if ``keep_old`` is True.  If the node is killed during the switch,
+        at least one of the two files is complete on disk.
         """
         following = self.path.with_name(_NEXT_JOURNAL)
         self._file = following.open("wb", buffering=0)

@@ -1,6 +1,8 @@
-"""Leave out files in a folder: unreadable formats, confusion matrices, the mean of other models.
+"""Files to skip in a folder of outputs: unreadable formats, confusion matrices, means of models.
 
-Another example is the ``sample_submission.csv`` of a Kaggle contest.
+When PoQI reads the outputs of models from a folder, it skips files that do not hold a model's own
+outputs.  Examples are a file that averages the scores in all other files, and the
+``sample_submission.csv`` of a Kaggle contest.
 """
 
 import re

@@ -1,4 +1,4 @@
-"""Aggregation rules compared with PoQI, and labels that liars can force on a vote or average.
+"""Baseline aggregation rules, and which labels liars can make win a vote or an average.
 
 The paper compares its protocol with a weighted average and a majority vote.  The coordinate-wise
 median, the geometric median and the trimmed mean limit what a few lying nodes can do.  All rules
@@ -101,8 +101,10 @@ _TOLERANCE = 1e-7
 converged."""
 
 _TIE = 1e-5
-"""Relative difference up to which two classes of a geometric median are tied, because the iteration
-is no more precise than this."""
+"""Relative difference up to which the scores of two classes in a geometric median count as equal.
+
+The iteration that computes the median is too imprecise to resolve smaller differences.
+"""
 
 _MOST_STEPS = 500
 
@@ -163,10 +165,12 @@ def geometric_medians(
     """Return the geometric median of the nodes' outputs for each sample; shape (samples, classes).
 
     The geometric median is the vector that minimizes the sum of distances to the outputs of all
-    nodes.  Weiszfeld's iteration finds it; distances are bounded below, as in Pillutla, Kakade,
-    Harchaoui, "Robust aggregation for federated learning", IEEE Transactions on Signal Processing
-    70, 2022, algorithm 2.  Why liars have little influence on it: Minsker, "Geometric median and
-    robust estimation in Banach spaces", Bernoulli 21(4), 2015.
+    nodes.  Liars have little influence on this median (Minsker, "Geometric median and robust
+    estimation in Banach spaces", Bernoulli 21(4), 2015).
+
+    The median is computed by Weiszfeld's iteration with a lower bound on distances (Pillutla,
+    Kakade, Harchaoui, "Robust aggregation for federated learning", IEEE Transactions on Signal
+    Processing 70, 2022, algorithm 2).
 
     Args:
         vectors: shape (nodes, samples, classes).

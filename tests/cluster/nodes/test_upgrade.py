@@ -19,7 +19,7 @@ from poqi_cluster.storage.run_from_journals import trace_of
 
 ROOT = Path(__file__).parents[3]
 FIRST_RELEASE, SECOND_FORMAT = "d83d1e6", "1f481b8"
-"""Commits of the first release, and of the first release whose nodes send a :class:`.Greeting`."""
+"""Git commits of two releases: the very first, and the first to send a :class:`.Greeting`."""
 
 
 @pytest.fixture(scope="session")

@@ -1,7 +1,8 @@
-"""Notes on the reductions that are off because edited rules failed a test.
+"""Notes on reductions that are off because the protocol failed a test.
 
-Each reduction relies on an assumption, such as that nodes only compare labels.  If the edited
-protocol fails the test of that assumption, the search runs without the reduction.
+Each reduction relies on an assumption, such as that nodes only compare labels.  An edit to the
+protocol's rules can break an assumption, so the checker tests each one.  If a test fails, the
+search runs without that reduction, and a note tells the user.
 """
 
 from collections.abc import Iterator

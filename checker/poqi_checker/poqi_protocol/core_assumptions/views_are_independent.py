@@ -1,8 +1,10 @@
 """Test that nodes behave alike in every view, so exploring view 0 is enough.
 
-The ``composed`` engine simulates only view 0, and only one of the nodes that predict the same
-label.  This is sound if views do not influence each other and nodes treat all labels and all peers
-symmetrically.  In the test, a node gets random events in any view, and a copy gets the same events
+The ``composed`` engine simulates only view 0.  If several nodes predict the same label, it
+simulates only one of them.  This is sound if views do not influence each other and nodes treat all
+labels and all peers symmetrically.
+
+In the test, a node gets random events in any view.  A copy of the node gets the same events
 translated to view 0, with labels and nodes renumbered.  Both must send and decide the same.
 """
 
@@ -75,16 +77,16 @@ class _CopyInView0:
         self._config = within_a_view(config, remembers_proposal=not config.is_last(self._sample))
         self._state = initial(self._config, copy)
         self._waiting: dict[MessageContent, list[Event]] = {}
-        """Messages withheld from the copy, grouped by content.
+        """Messages that the original node has received but this copy has not, grouped by content.
 
-        A message is withheld if its only effect on the node was to add to a tally, such as the
-        number of commits.
+        A message is withheld from the copy if the original node only counted it, for example as one
+        more commit.
         """
 
     def begins_alike(self, outputs: Iterable[Output]) -> bool:
-        """Return whether the copy and the node do the same on entering their views.
+        """Return whether this copy begins view 0 as the original node began its current view.
 
-        ``outputs`` is what the node sent and decided at that moment.
+        ``outputs`` is what the original node sent and decided on entering that view.
         """
         said = self._handle(Sample(0, 0)) if self._classified else Counter[object]()
         return said == self._translated_outputs(outputs)

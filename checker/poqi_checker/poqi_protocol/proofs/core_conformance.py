@@ -51,7 +51,7 @@ For example, ``(2, 0, 5)`` in "committed" means that node 2 committed evidence n
 Rows = dict[str, frozenset[Row]]
 """Relation name -> all tuples for which the relation holds."""
 Universe = dict[str, tuple[Hashable, ...]]
-"""z3 sort name, such as "Node" -> all elements of the sort."""
+"""The elements of each z3 sort, by the name of the sort, such as ``{"Node": (0, 1, 2)}``."""
 Formula = Callable[[Universe, Rows, dict[str, Hashable]], bool]
 """A z3 formula compiled to a Python function of ``(universe, relations, constants)``."""
 
@@ -138,9 +138,12 @@ class AllowedSteps:
         }
 
     def actions_for(self, before: Iterable[Message], new: Iterable[Message]) -> list[str]:
-        """Return the names of the actions, such as "commit", that sign the ``new`` messages.
+        """Find the actions of the abstract model that allow a node to sign the ``new`` messages.
 
         ``before`` contains the messages that honest nodes signed earlier.
+
+        Returns:
+            The names of the actions, such as "commit".
 
         Raises:
             NotAllowedError: no action allows one of the new messages.
@@ -179,7 +182,8 @@ class AllowedSteps:
     def _is_covered(self, message: Message) -> bool:
         """Return whether the proof of agreement covers ``message``.
 
-        Messages of other samples, and some types such as proposals, are not covered.
+        A message is covered if it is about the sample being checked, and its type is in ``_ORDER``.
+        Proposals, for example, are not covered.
         """
         return isinstance(message, _ORDER) and message.sample == self._sample
 
@@ -233,9 +237,13 @@ def _with(rows: Rows, added: dict[str, set[Row]]) -> Rows:
 def _signing(
     message: Message, values: dict[Evidence, int]
 ) -> tuple[dict[str, Hashable], dict[str, set[Row]]]:
-    """Translate ``message`` to the action that signs it: ``(parameters, new rows by relation)``.
+    """Express the signing of ``message`` as an action of the abstract model.
 
-    ``values`` numbers the pieces of evidence, and is extended with any new one.
+    ``values`` maps each piece of evidence to its number in the model.  New evidence is added to
+    this dict.
+
+    Returns:
+        ``(parameters, rows)``: the action's parameters, and the rows that it adds to each relation.
     """
     if isinstance(message, BallotChange):
         node, ballot, lock = message.node, message.ballot, message.lock
