@@ -43,8 +43,8 @@ class Operator:
 
     Attributes:
         folder: the folder of the cluster.
-        joined: node number -> folder, for nodes that were accepted only after the command that
-            added them had ended.
+        joined: node number -> folder, for new nodes that joined late: an earlier command proposed
+            them, but ended before the cluster accepted them.
     """
 
     def __init__(self, folder: Path) -> None:

@@ -16,7 +16,8 @@ LARGEST_BODY = 1 << 25
 """Maximum size of a request body in bytes, both before and after decompression."""
 
 _AT_ONCE = 1 << 16
-"""Size in bytes from which JSON is parsed in a subprocess, so as not to block the node."""
+"""Size threshold in bytes.  A JSON body of at least this size is parsed in a subprocess, so that
+parsing does not block the node."""
 
 _PATIENCE = 60.0
 """Timeout in seconds for starting the JSON subprocess, and for parsing one body in it."""

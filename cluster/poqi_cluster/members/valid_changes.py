@@ -161,7 +161,11 @@ def approved_cluster(before: ClusterDescription, data: bytes) -> ClusterDescript
 
 
 def change_request(change: bytes) -> tuple[bytes, bytes]:
-    """Encode a membership change as a request; return ``(hash of frame, packed frame)``."""
+    """Wrap a membership change in an :class:`.InputsFrame`, like the inputs of a client's request.
+
+    Returns:
+        ``(hash of the serialized frame, serialized frame)``.
+    """
     frame = packed(InputsFrame(_KIND, (1, *_AXES, len(change)), change))
     return hashed(frame), frame
 

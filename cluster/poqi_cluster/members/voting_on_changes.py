@@ -34,7 +34,7 @@ class VotesOnChanges:
         answers: ClientAnswers,
         wake: Callable[[], object],
     ) -> None:
-        """Begin without votes.
+        """Set up a node's voting on membership changes.
 
         ``wake`` is called as soon as enough nodes have signed the decision about a change.
         """
@@ -65,7 +65,7 @@ class VotesOnChanges:
             self._certificates[name].add_done_callback(lambda _: self._wake())
 
     def resume(self) -> None:
-        """Resume collecting signatures for an accepted membership change after a restart."""
+        """Resume collecting signatures if the node accepted a change before it restarted."""
         name = self._decided()
         own = None if name is None else self._answers.remembered(name)
         if name is not None and own is not None:

@@ -246,8 +246,8 @@ def _merged(
         The run, the number of its last input, and the name of the violated property or None.
 
     Raises:
-        ClusterError: the journals contradict each other in more than one place.
-        _UnexplainedError: a message contradicts the journal of its sender.
+        ClusterError: the journals contradict each other, and no single sender can be blamed.
+        _UnexplainedError: a received message contradicts its sender's journal.
     """
     config = cluster.config
     # Renumber inputs to start near 0.  Shifting by a multiple of N keeps the rotation of leaders.
@@ -293,7 +293,9 @@ def _latest(execution: Execution) -> int:
 
 
 def _drop_later_events(execution: Execution, waiting: Mapping[int, list[Event]]) -> bool:
-    """Drop events that depend on a message sent after its sender's journal was copied.
+    """Drop events that depend on a message that is too recent to be in its sender's journal.
+
+    Such messages exist because the journals are read or copied at different times.
 
     ``waiting`` maps each node to its remaining events.  If a node's next event is a message from a
     sender with no events left, all of that node's remaining events are dropped.

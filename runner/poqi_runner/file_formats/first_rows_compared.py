@@ -1,7 +1,7 @@
 """Resolve an ambiguous header row so that all tables have equally many samples.
 
-For example, a row 0, 1, 2 above integers can be three class names or a sample.  The row count of
-the other tables settles the question.
+For example, if a table of integers begins with the row ``0, 1, 2``, that row can be a header with
+three class names, or the first sample.  The row count of the other tables settles the question.
 """
 
 from collections.abc import Mapping

@@ -41,7 +41,7 @@ class Renumbering:
         return label if label == ABSTAINS else self.labels.index(label)
 
     def label(self, index: int, own: Label) -> Label:
-        """Return the real label that ``index`` stands for in a node's cached state.
+        """Translate an index in a node's cached state back to the real label.
 
         Args:
             index: the index, as :meth:`index_in_state` returns it.
@@ -55,10 +55,9 @@ class Renumbering:
         return self.labels[index] if index < self.end_of_sent_labels else own
 
     def index_in_state(self, label: Label, own: Label, own_index: int) -> int:
-        """Return the index that stands for the real ``label`` in a node's cached state.
+        """Translate a real ``label`` to the index that the caches store in a node's state.
 
-        ``own`` is the label that the node's own network gives.  ``own_index`` is the index that
-        stands for ``own``.
+        ``own`` is the label that the node itself predicts; it is translated to ``own_index``.
         """
         if label == own:
             return own_index

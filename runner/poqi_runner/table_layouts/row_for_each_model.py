@@ -28,7 +28,8 @@ def split_by_model(
 ) -> list[ModelOutputs]:
     """Split the outputs in a table by model, if a column says which model each row is from.
 
-    The user can name this column in ``options``.  ``is_alone`` is True if there is no other table.
+    The user can name this column in ``options``.  ``is_alone`` is True if the user gave only this
+    table, which is then expected to contain several models.
 
     Raises:
         DataError: it is unclear whether a column names models, or something else such as epochs.
@@ -98,8 +99,8 @@ def _check_row_numbers(outputs: ModelOutputs, keys: Mapping[str, AnyArray], tabl
 def _repeats_samples(name: str, keys: Mapping[str, AnyArray], is_alone: bool) -> bool:
     """Return whether column ``name`` and a column of sample names together identify each row.
 
-    If so, ``name`` probably names the models.  ``keys`` contains the candidate model and sample
-    columns.  ``is_alone`` is True if there is no other table.
+    If so, column ``name`` probably contains model names.  ``keys`` holds the columns that could
+    contain model or sample names.  ``is_alone`` is True if the user gave only this table.
     """
     # A lone table must contain several models, so any column with many distinct values counts as
     # sample names, whatever it is called.
@@ -116,10 +117,9 @@ def _repeats_samples(name: str, keys: Mapping[str, AnyArray], is_alone: bool) ->
 def _models_by_column(
     outputs: ModelOutputs, keys: Mapping[str, AnyArray], column: str
 ) -> Iterator[ModelOutputs]:
-    """Yield the outputs of each model in a table.
+    """Split a table by the model names in ``column``, and yield the outputs of each model.
 
-    ``column`` names the model of each row.  ``keys`` contains all columns that can name models or
-    samples.
+    ``keys`` holds the columns that could contain model or sample names, including ``column``.
     """
     cells = keys[column]
     rows = {name: np.flatnonzero(cells == name) for name in dict.fromkeys(cells.tolist())}

@@ -29,7 +29,7 @@ def _values(reading: Reading) -> tuple[str, ...]:
 def random_question(
     random: Random, network: str = "asynchronous", *, most_nodes: int = 4
 ) -> Question:
-    """Return a random question with up to four nodes, one faulty node and two samples.
+    """Return a random question with two to four nodes, at most one faulty, and one or two samples.
 
     Most questions have fewer nodes and one sample, because larger ones often have too many states
     for a search without reductions.

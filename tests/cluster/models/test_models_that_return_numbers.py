@@ -77,7 +77,7 @@ def test_members_change_where_answers_are_numbers(tmp_path, capsys):
     """A cluster whose models return numbers can change its members.
 
     Nodes vote on a membership change as they do on an input.  In such a cluster the median of the
-    votes decides, so a single liar cannot determine the result.
+    votes decides, so a single liar cannot dictate the result.
     """
     create(tmp_path / "lab", ["127.0.0.1"] * 4, [""] * 4, 1, (), free_port(8), decimals=0)
 
@@ -130,7 +130,10 @@ def test_options_that_contradict_each_other_are_refused(options, reason, tmp_pat
 
 
 def test_only_a_cluster_of_numbers_has_a_newer_format(tmp_path, capsys):
-    """PoQI 0.2.0 refuses the newer format, so it cannot mistake numbers for classes."""
+    """If models return numbers, ``cluster.toml`` has ``format = 2`` instead of ``format = 1``.
+
+    PoQI 0.2.0 refuses format 2, and so cannot mistake the numbers for classes.
+    """
     for kind, line in (("classes", "format = 1"), ("numbers", "format = 2")):
         folder = tmp_path / kind
         assert main(["cluster", "create", str(folder), "--kind", kind, "--model", "a:b"]) == 0

@@ -1,8 +1,9 @@
 """Laws that hold for every variant of the protocol, any number of nodes, and any events.
 
 The function ``step`` never raises an error, and equal arguments give equal results.  If an event
-has no effect, ``step`` returns the same state object and one reason.  The memory of a node has a
-bound that depends only on the number of nodes.
+has no effect, ``step`` returns the state object that it was given, and a single output that says
+why the event was ignored.  The memory of a node has a bound that depends only on the number of
+nodes.
 """
 
 from dataclasses import replace
@@ -147,8 +148,8 @@ def test_law_step_is_pure_and_total(config: Config, seed: int, length: int) -> N
 def perform(config: Config, random: Random, length: int) -> SimulatedNodes:
     """Apply random events to honest nodes, and return the nodes.
 
-    Some runs keep almost all events in their usual order, because otherwise nodes never get far
-    enough to decide conflict samples.
+    The amount of disorder is random too.  Some runs are almost normal, with few reordered messages
+    or arbitrary events, because only such runs get far enough to decide conflict samples.
     """
     random_events = RandomEvents(random, config)
     honest = random.randint(1, config.nodes)
@@ -249,7 +250,10 @@ def whereabouts(state: NodeState) -> tuple[object, ...]:
 def test_law_a_reason_that_lasts_holds_as_long_as_the_node_is_in_that_view(
     config: Config, seed: int
 ) -> None:
-    """If ``Reason.lasts`` is true, a node ignores the same event again later in the same view."""
+    """A node that ignores an event for a lasting reason (``Reason.lasts``) keeps ignoring it.
+
+    This holds until the node changes its view, sample or ballot.
+    """
     random = Random(seed)
     nodes_of_run = perform(replace(config, keep_early=False), random, 120)
     random_events = RandomEvents(random, nodes_of_run.config)

@@ -46,7 +46,7 @@ def test_experts_or_the_most_honest_node_decide(
     rewards: tuple[int, ...],
     decided: tuple[int | None, DecisionRule],
 ) -> None:
-    """In the decision of a conflict sample, only nodes with a known label count.
+    """Nodes whose label is unknown are ignored when a conflict sample is decided.
 
     If several nodes have the highest reward, the one with the lowest number decides.
     """

@@ -56,7 +56,7 @@ def chain(label: int, signers: str, sample: int = 0) -> Relay:
 
 
 def settled(nodes: SimulatedNodes, node: int) -> dict[int, Label]:
-    """Map each node to its label in the evidence that ``node`` has settled on."""
+    """Return the evidence that ``node`` has settled on, as a map from signer to predicted label."""
     (basis,) = nodes.records[node].evidence
     return {signed.node: label for signed in basis.evidence for label in labels_of(signed.label)}
 

@@ -29,7 +29,7 @@ def test_an_equivocating_primary_leaves_one_honest_node_behind() -> None:
 
 
 def test_an_equivocating_vote_makes_honest_nodes_record_different_rewards() -> None:
-    """Node 2 objects to primary 0.  The faulty node 3 objects as well, but only towards node 1.
+    """Node 2 objects to primary 0.  The faulty node 3 also objects, but tells only node 1.
 
     So node 1 counts two objections of four nodes and rejects the primary, while nodes 0 and 2 count
     only one objection.
@@ -68,9 +68,10 @@ def test_random_faults_do_not_break_unanimity_integrity_or_agreement(
 
 
 def test_messages_of_a_faulty_node_fit_the_label_that_it_shows_to_the_receiver() -> None:
-    """Nodes 0 to 2 agree.  The faulty node 3 pretends to agree with them, but only towards node 1.
+    """The faulty node 3 shows node 1 the label that all honest nodes predict.
 
-    So it sends node 1 a prepare and a commit, and nodes 0 and 2 a vote against the primary.
+    Node 3 shows nodes 0 and 2 a different label.  So it sends node 1 a prepare and a commit, but
+    sends nodes 0 and 2 a vote against the primary.
     """
     run = simulate([[1]] * 4, 1, faulty=attack_claiming({3: [[0], [1], [0], [0]]}))
     assert run.sent_by_faulty == 4

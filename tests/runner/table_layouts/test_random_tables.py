@@ -117,7 +117,10 @@ def the_best_first(drawn: RandomOutputs, folder: Path) -> None:
 
 
 def best_answers(drawn: RandomOutputs, folder: Path) -> None:
-    """Write only the best class for each sample, in half of the cases with its probability."""
+    """Write a table for each model with only the most probable class of each sample.
+
+    In half of the calls, the tables also have a column with the probability of that class.
+    """
     has_scores = drawn.random.random() < 0.5
     for name, rows in zip(drawn.models, drawn.vectors, strict=True):
         held = {"image": drawn.samples, "label": np.array(drawn.classes)[rows.argmax(axis=1)]}

@@ -59,9 +59,9 @@ class Partitions(Protocol[Partition_co]):
     """
 
     def renew(self) -> None:
-        """Replace all worker processes by new ones without states.
+        """Replace all worker processes by new ones, whose partitions are empty.
 
-        There may be fewer than before, if not all of them can be started.
+        If some workers cannot be started, there are fewer workers than before.
         """
         ...
 

@@ -120,7 +120,9 @@ class Swap:
         pair: tuple[int, int],
         address: Callable[[int], tuple[int, frozenset[int], object]],
     ) -> None:
-        """Set up the swap of the two processes in ``pair``, and match up the initial states.
+        """Set up the swap of the two processes in ``pair``.
+
+        The initial local states of the two processes become each other's counterparts.
 
         ``address`` maps a message number to ``(sender, recipients, content)``.
 

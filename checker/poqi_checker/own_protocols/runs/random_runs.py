@@ -43,7 +43,10 @@ States from earlier runs are grouped by the values that the properties observe. 
 are drawn at random, and the run starts in the one in which the fewest runs have started.
 """
 _MOST_ALIKE = 50
-"""Maximum number of starting points stored per group of states with the same observed values."""
+"""Maximum number of states that each group keeps as starting points for later runs.
+
+States are in the same group if the properties observe the same values in them.
+"""
 
 
 class _Reached(NamedTuple):
@@ -77,7 +80,10 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
         """Cache: ``id`` of an :class:`.Enabled` -> ``(that object, its state-changing steps)``."""
         self._handlers: dict[ProcessDelivery[int], str] = {}
         self._reached: dict[tuple[int, ...], list[_Reached]] = {}
-        """Starting points for later runs: reached states, grouped by what the properties see."""
+        """Reached states in which later runs can start.
+
+        The states are grouped by the values that the properties observe in them.
+        """
         self._seen: list[tuple[int, ...]] = []
         self._begun: Counter[tuple[int, ...]] = Counter()
         """Key of a group in ``_reached`` -> number of runs that have started in the group."""
@@ -139,8 +145,9 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
         The step is None if no step changes the state.  A run must continue as long as a weakly fair
         step is enabled.
 
-        ``acceptance`` maps each timer and kind of message to the probability of accepting its
-        steps; rejected steps are redrawn.  Missing entries are added.
+        ``acceptance`` maps each timer and each kind of message to a probability.  A drawn step is
+        accepted with this probability, and otherwise redrawn.  A timer or kind of message that is
+        not yet in ``acceptance`` is added, with a random value from :data:`_ACCEPTANCE`.
         """
         for _ in range(_TRIES):
             move, goes_on = self._random_step(world, random)

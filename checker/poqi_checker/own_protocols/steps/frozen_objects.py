@@ -379,8 +379,9 @@ def thaw(
         value: the result of :func:`freeze`.
         shared: an initially empty memo of the objects with several references.  Pass the same
             dictionary for all values from one call of :func:`freeze_together`.
-        reverse_sets: whether to reverse the iteration order of sets and of dictionaries that were
-            frozen without their order, to detect methods that depend on it.
+        reverse_sets: whether to reverse the iteration order of sets, in order to detect methods
+            that depend on this order.  A dictionary is reversed too, if freezing discarded its key
+            order.
     """
     kind = type(value)
     if kind in PLAIN:

@@ -132,7 +132,10 @@ class DirectedSearch:
 
 
 def _decided(instance: Instance, sample: int, evidence: Evidence) -> int | None:
-    """Return the label decided from ``evidence`` with the initial rewards, or None if none is."""
+    """Return the label that nodes decide from ``evidence``, or None if they decide no label.
+
+    All nodes are assumed to still have their initial rewards.
+    """
     state = initial(instance.config, instance.honest[0], instance.start_view)
     outcome = compute_outcome(instance.config, state.view, state.rewards, sample, evidence)
     return next((fact.label for fact in outcome.facts if isinstance(fact, Decided)), None)
@@ -163,7 +166,11 @@ class DirectedSearchSchedule:
         self._search.go_on(min(passed / 2, _MOST + passed * _THEN) - self._search.seconds)
 
     def _slow_properties(self) -> list[Property]:
-        """Return the properties that need the slow exhaustive search of all nodes together."""
+        """Return the properties for the directed search: those that are slow to check exhaustively.
+
+        A property is slow if the ``composed`` engine does not check it.  The list is empty unless
+        the engine is ``auto`` and the network is asynchronous.
+        """
         question = self._question
         if (question.engine, question.network) != ("auto", "asynchronous"):
             return []
@@ -177,8 +184,7 @@ class DirectedSearchSchedule:
         - Every property has a counterexample, from the directed search or from the exhaustive one.
           ``known`` names the properties that have one from the exhaustive search.
         - At least one property has a counterexample only from the directed search.
-        - The :attr:`.Limits.shortest` seconds allowed for finding shorter counterexamples have
-          passed.
+        - The time for finding shorter counterexamples (:attr:`.Limits.shortest`) is up.
         """
         found = self.violations
         return (

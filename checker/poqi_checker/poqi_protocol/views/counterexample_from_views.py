@@ -91,10 +91,10 @@ class ExpandedRun:
     def _senders(
         self, node: int, event: MessageArrival, counted: set[int]
     ) -> Iterator[tuple[int, Message]]:
-        """Yield ``(sender, message)`` for each node that can supply ``event`` to ``node``.
+        """Yield ``(sender, message)`` for each possible sender of the message in ``event``.
 
-        Faulty nodes come first.  Senders in ``counted`` are skipped, since ``node`` has already
-        counted them.
+        ``node`` is the receiver.  Faulty senders come first.  Senders in ``counted`` are skipped,
+        since ``node`` has already counted such a message from them.
         """
         instance, primary = self._instance, self._instance.config.primary(self._view)
         for sender in chain(instance.byzantine, instance.honest):
@@ -112,7 +112,10 @@ class ExpandedRun:
                         yield sender, message
 
     def _can_receive(self, node: int, edge: RoleEdge) -> bool:
-        """Return whether ``node`` has enough available senders for the messages of ``edge``."""
+        """Return whether ``node`` can receive all messages that the step ``edge`` needs.
+
+        Each message needs a different sender, whose message ``node`` has not counted yet.
+        """
         content = edge.guard.content
         used = set() if content is None else set(self._counted.get((node, content), ()))
         for event in edge.events:
@@ -199,7 +202,10 @@ def shorten(run: Run, entry: Property) -> Run:
     assert deliveries is not None
 
     def up_to_violation(fewer: tuple[Delivery, ...]) -> tuple[Delivery, ...] | None:
-        """Replay ``fewer``; return its prefix up to the violation, or None if there is none."""
+        """Replay the shortened run ``fewer``, and return its events up to the violation.
+
+        Returns None if the shortened run does not violate the property.
+        """
         try:
             check_budget()
         except ExhaustedError:
