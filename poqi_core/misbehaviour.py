@@ -4,10 +4,10 @@ A :class:`Misbehaviour` is a message, or a pair of messages, that no honest node
 Checking a proof takes only the configuration and the signed messages.  The reward field of messages
 is ignored, since it has no effect on a receiver.
 
-If nodes agree on evidence with a quorum of more than (N+f)/2, every violation of agreement leaves
-proof against at least f+1 nodes: a ``double-commit``, a ``hidden-lock`` or a
-``commit-against-prepare``.  ``docs/counterexamples.md`` gives the argument and lists all
-misbehaviours.
+Suppose that the protocol agrees on evidence, and that a quorum is more than (N+f)/2 nodes.  Then
+every violation of agreement proves at least f+1 nodes faulty, each by a ``double-commit``, a
+``hidden-lock`` or a ``commit-against-prepare``.  ``docs/counterexamples.md`` gives the argument and
+lists all misbehaviours.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -175,9 +175,9 @@ def _commit_against_prepare(config: Config, one: Message, other: Message) -> boo
 
 
 def _hidden_lock(config: Config, one: Message, other: Message) -> bool:
-    """Return whether a node's ballot change (``other``) hides the lock of its commit (``one``).
+    """Return whether a node committed (``one``), and later failed to report its lock (``other``).
 
-    A node that has committed in a ballot must report that lock, or a newer one, in later ballots.
+    After a node commits in ballot b, its ballot changes must carry a lock from ballot b or later.
     """
     return (
         isinstance(one, EvidenceCommit)
@@ -189,9 +189,10 @@ def _hidden_lock(config: Config, one: Message, other: Message) -> bool:
 
 
 def _other_final(config: Config, node: int, message: Message) -> bool:
-    """Return whether the ``label`` and ``final`` fields of a prepare or commit disagree.
+    """Return whether a prepare or commit is for one label, but carries a prediction of another.
 
-    Always False under readings that let an honest ``node`` send such a message.
+    The prediction is the field ``final``: the average that the primary has computed.  The result is
+    always False under readings that let an honest ``node`` send such a message.
     """
     readings = config.readings  # With ``check_final=no`` only the primary compares the labels.
     match message:

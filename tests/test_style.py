@@ -86,8 +86,9 @@ def python_files() -> Iterator[Path]:
 def habits(path: Path) -> Iterator[str]:
     """Yield a message for each bad sentence in a Python file: its place, and what to change.
 
-    Docstrings must name their subject, and docstrings of functions must begin with a verb.  All
-    texts must avoid phrases such as "is no number", and the paraphrases in :data:`TERMS`.
+    No docstring may begin with a vague word such as "It", and a function's docstring must begin
+    with a verb.  No text may contain a phrase such as "is no number", or a wording that
+    :data:`TERMS` forbids.
     """
     source = path.read_text(encoding="utf-8")
     tree = ast.parse(source)
@@ -122,7 +123,7 @@ def comments(source: str) -> Iterator[tuple[int, str]]:
 def docstrings(tree: ast.Module) -> Iterator[tuple[int, str, bool]]:
     """Yield the line and the text of each docstring, and whether it must begin with a verb.
 
-    Docstrings of functions must, except for tests and properties.
+    A verb is required for functions and methods, but not for tests or a ``@property``.
     """
     for owner in ast.walk(tree):
         body = getattr(owner, "body", None)

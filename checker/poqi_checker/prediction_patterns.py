@@ -27,9 +27,9 @@ def canonical_patterns(nodes: int, placement: tuple[int, ...], *groups: int) -> 
     Args:
         nodes: the number of nodes.
         placement: the faulty nodes.
-        groups: the sizes of groups of interchangeable labels, from label 0 on.  For example, 2 and
-            1 mean that labels 0 and 1 can be swapped, and label 2 is fixed.  If faulty nodes can
-            use only some labels, these labels are a group of their own.
+        groups: the number of labels in each group of interchangeable labels.  For example, the
+            sizes ``2, 1`` give the groups {A, B} and {C}: only A and B can be swapped.  If faulty
+            nodes can use only some labels, these labels are a group of their own.
     """
     honest = [node for node in range(nodes) if node not in placement]
     bounds = [(sum(groups[:index]), sum(groups[: index + 1])) for index in range(len(groups))]
@@ -53,8 +53,8 @@ def count_canonical_patterns(nodes: int, *groups: int) -> int:
 
     Args:
         nodes: the number of honest nodes.
-        groups: the sizes of groups of interchangeable labels, from label 0 on.  For example, 2 and
-            1 mean that labels 0 and 1 can be swapped, and label 2 is fixed.
+        groups: the number of labels in each group of interchangeable labels.  For example, the
+            sizes ``2, 1`` give the groups {A, B} and {C}: only A and B can be swapped.
     """
     # Extend the patterns node by node.  Only the numbers of unused and used labels in each group
     # matter for an extension, so patterns are tallied by these numbers.

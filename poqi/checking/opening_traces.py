@@ -117,7 +117,7 @@ def departure(trace: poqi_traces.Trace) -> dict[str, int | str] | None:
 
 
 def departure_error(name: str, trace: poqi_traces.Trace, error: DepartureError) -> CommandError:
-    """Return the error for a recorded run in which the protocol now behaves differently.
+    """Return the error to report if the protocol no longer behaves as in a recorded run.
 
     ``name`` is the trace file of the run.
     """

@@ -28,15 +28,16 @@ _PAUSE_IN_A_FILE = 30.0
 
 
 _FEW = 100
-"""Maximum total number of steps for which the first step is used to estimate the remaining time.
+"""Maximum number of steps in a task that counts as having few steps.
 
-The first step includes start-up, which would distort the estimate for a task with many short steps.
+A task with more steps ignores its first step when it estimates the remaining time.  The first step
+includes start-up, which would distort the estimate if the steps are short.
 """
 
 
 _ENOUGH_SECONDS, _ENOUGH_STEPS = 10.0, 20
-"""Warm-up before the remaining time is shown: this many seconds, this many steps, or a tenth of all
-steps, whichever comes first."""
+"""Warm-up before the remaining time is shown.  The warm-up ends after ``_ENOUGH_SECONDS`` seconds,
+``_ENOUGH_STEPS`` steps, or a tenth of all steps, whichever comes first."""
 
 
 _SINCE = "POQI_SINCE"

@@ -1,4 +1,4 @@
-"""Make a new cluster from the remaining nodes, if too many were lost.
+"""Make a new cluster from the survivors, if too many nodes were lost.
 
 Examples:
   poqi cluster recover lab

@@ -40,7 +40,8 @@ class AnswerFiles(NamedTuple):
     Attributes:
         given: the answers of each model.
         truth: the true answers, or None if no file contains them; a table for multi-label answers.
-        columns: column name -> role, such as sample names, for the columns that are not answers.
+        columns: column name -> what the column holds, such as the names of the samples.  Columns
+            with a model's answers are omitted.
         are_classes: True if the answers are known to be class numbers, as in mask pictures.
     """
 

@@ -54,7 +54,7 @@ class Rejected:
 
 @dataclass(frozen=True, slots=True)
 class Settled:
-    """The agreement of all nodes on ``evidence``, from which they compute the sample's label."""
+    """The ``evidence`` that the nodes have agreed on; the sample's label is computed from it."""
 
     sample: int
     evidence: Evidence

@@ -2,7 +2,7 @@
 
 - A quorum of identical messages decides: :attr:`Thresholds.quorum`.
 - Half of the votes reject a primary: :meth:`Thresholds.rejects`.
-- The threshold for experts is 0.51 of all rewards: :func:`are_experts`.
+- Nodes that together hold at least 51 % of all rewards are experts: :func:`are_experts`.
 - N-f signed predictions are enough evidence: :attr:`Thresholds.evidence_size`.
 """
 
@@ -50,7 +50,10 @@ class Thresholds:
                 return 2 * self.faults + 1
 
     def rejects(self, objections: int) -> bool:
-        """Return whether ``objections`` votes reject a primary: sum(vo)/N >= 0.5 (III.1)."""
+        """Return whether ``objections`` is at least N/2, which rejects a primary.
+
+        ``objections`` is the number of votes against the primary: sum(vo) in the paper (III.1).
+        """
         return 2 * objections >= self.nodes
 
     @cached_property
@@ -111,7 +114,7 @@ class Thresholds:
 
     @cached_property
     def nodes_to_follow(self) -> int:
-        """The number of nodes that must be in later ballots before a node follows them: f+1."""
+        """The number of peers that must be in later ballots before a node skips ahead: f+1."""
         return self.faults + 1
 
     @cached_property

@@ -18,8 +18,11 @@ from poqi_core.messages.prediction import ABSTAINS, labels_of
 from poqi_core.protocols.ties import is_tie
 
 _MOST_DISTANCE = 5
-"""Outlier threshold for numeric answers: a model counts as outvoted if its distance from the
-decided number exceeds this multiple of the median distance of all models."""
+"""Outlier threshold for numeric answers.
+
+Take the distance of each model's answer from the decided number.  A model counts as outvoted if its
+distance is more than ``_MOST_DISTANCE`` times the median of these distances.
+"""
 
 
 def ties_of(config: Config, decision: DecidedBatch) -> set[int]:
@@ -41,7 +44,8 @@ def ties_of(config: Config, decision: DecidedBatch) -> set[int]:
 def _far_from_others(node: int, decision: DecidedBatch) -> Iterator[bool]:
     """Yield, for each numeric answer of ``node``, whether it is far from the decided number.
 
-    The yardstick is the median distance of all models, which a minority can hardly shift.
+    Far means more than ``_MOST_DISTANCE`` times the median distance between a model's answer and
+    the decided number.  A minority of the models can hardly shift this median.
     """
     said = [labels_of(signed.label) for signed in decision.evidence]
     own = next((labels_of(one.label) for one in decision.evidence if one.node == node), ())
@@ -92,10 +96,10 @@ class AfterDecision:
         self.counts, self.has_voted, self.latest = before.counts, before.has_voted, before.latest
 
     def count_and_sign(self, core: CoreAndJournal, decision: DecidedBatch) -> None:
-        """Update the counters after a decision, sign its labels, and send them to the peers.
+        """Update the counters after a decision, and send the signed labels to the peers.
 
-        The peers need the signature to answer their own clients.  If models abstained and some
-        inputs of a request got no label, the request is retried, within the limits of
+        The peers need this node's signature to answer their own clients.  If models abstained and
+        some inputs of a request got no label, the request is retried, within the limits of
         :func:`.decide_again`.
         """
         self._count(core.config, decision)

@@ -44,9 +44,9 @@ class JournalCheck:
             known[frame.kind] = self._core.wire.signature_of_sender(frame)
 
     def connect(self, peer: int) -> None:
-        """Send a newly connected peer the latest signatures seen from it.
+        """Send a newly connected peer its own latest signatures, as this node has seen them.
 
-        The peer uses them to detect whether its journal is an old copy.
+        If the peer cannot find one of them in its journal, the journal is an old copy.
         """
         if self._connections.understands(peer, THIRD_FORMAT):
             frame = KnownSignaturesFrame(tuple(self._signatures[peer].values()))
@@ -55,7 +55,7 @@ class JournalCheck:
             self._count_answer(peer)
 
     def compare(self, peer: int, frame: KnownSignaturesFrame) -> None:
-        """Check the journal against the signatures of this node that ``peer`` reports."""
+        """Check that this node's journal contains each signature that ``peer`` has seen it make."""
         self._is_outdated |= any(map(self._core.lacks_signature, frame.statements))
         self._count_answer(peer)
 

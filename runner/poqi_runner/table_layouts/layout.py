@@ -28,8 +28,11 @@ Indices: TypeAlias = NDArray[np.int64]
 
 
 _MOST_COLUMNS = 100
-"""Maximum width of :attr:`ModelOutputs.scores` for a label-only model.  Open questions can have
-thousands of distinct answers, and a column for each would need too much memory."""
+"""Maximum number of columns in :attr:`ModelOutputs.scores` if a model gives only labels.
+
+Free-text answers can have thousands of distinct values, and a column for each would need too much
+memory.
+"""
 
 
 @dataclass(frozen=True, eq=False)
@@ -59,10 +62,10 @@ class ModelOutputs:
 
     @property
     def scores(self) -> AnyArray:
-        """Class scores for comparing models; shape (samples, classes).
+        """Class scores for measuring how well models agree; shape (samples, classes).
 
-        The labels of a label-only model are one-hot encoded.  Beyond 100 classes, several classes
-        share a column, which hardly affects the measured agreement.
+        If the model gives only labels, they are one-hot encoded in at most 100 columns.  With more
+        than 100 classes, several classes share a column, which hardly affects the measurement.
         """
         if not self.labels_only:
             return self.values
@@ -150,7 +153,7 @@ class SharedColumns:
     """Context for inferring a layout, shared by tables that have the same columns.
 
     Attributes:
-        labels: the distinct true labels; empty unless they are words.
+        labels: the distinct true labels, such as ``cat``; empty if the labels are numbers.
         label_count: the number of distinct true labels; 0 if there are none.
         equal_columns: the columns that are identical in all files, and so cannot be a model's
             answers.

@@ -146,7 +146,7 @@ class Slotted:
 class Collector(Process):
     """A process that changes objects of many classes in place.
 
-    Its timer changes each object, but only the first two times.
+    The first two times that its timer expires, the process changes every object.
     """
 
     def start(self):
@@ -358,9 +358,9 @@ class Asking(Process):
 
 
 class Serving(Process):
-    """A server that stores its clients in a dictionary, in order of arrival.
+    """An unfair server: it serves the client with the lowest number, not the earliest client.
 
-    The server is unfair: it serves the client with the lowest number first.
+    The server records the order of arrival as the order of the keys in a dictionary.
     """
 
     def start(self):

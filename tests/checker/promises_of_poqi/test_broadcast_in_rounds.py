@@ -86,7 +86,7 @@ def test_nodes_settle_on_exactly_the_evidence_that_the_checker_lists(pattern: st
 
 
 def test_two_samples_of_three_nodes() -> None:
-    """The checker finds no violation if nodes decide two samples one after the other."""
+    """With three nodes and two consecutive samples, the checker finds no violation."""
     question = Question(
         3,
         1,

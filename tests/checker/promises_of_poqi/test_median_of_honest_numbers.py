@@ -1,6 +1,7 @@
 """If answers are numbers, nodes decide a median that lies between two honest answers.
 
-The checker lets faulty nodes send only a few numbers, and a test shows that these are enough.
+In the checker, faulty nodes choose their lies from a small set of numbers.  A test shows that other
+numbers would reveal no further violation.
 """
 
 from collections.abc import Iterable
@@ -29,7 +30,8 @@ def verdict(question: Question) -> tuple[Verdict, int | None]:
 def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says() -> None:
     """With numbers as answers, the checker explores every pattern of predictions.
 
-    Only with classes can it skip patterns that differ by a permutation of labels.
+    With classes, the checker skips patterns that differ only by a renaming of labels.  Numbers
+    cannot be renamed, because the median depends on their order.
     """
     question = Question(4, 1, NUMBERS, properties=(RANGE,))
     assert question.instances_count == len([*question.instances()]) == 4 * 2**3

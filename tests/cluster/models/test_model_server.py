@@ -1,4 +1,4 @@
-"""Models behind the Open Inference Protocol get inputs in the data type that they ask for."""
+"""Each model behind the Open Inference Protocol gets its inputs in the data type it needs."""
 
 import socket
 from threading import Thread
@@ -131,7 +131,10 @@ def test_grey_pictures_get_the_axis_of_their_colour() -> None:
 
 
 def test_records_for_one_tensor_need_the_order_of_its_columns() -> None:
-    """Record fields are unordered, and guessing the column order could give a wrong label."""
+    """If a model takes records as one tensor, the user must list the tensor's columns in order.
+
+    The fields of a record have no order, and a wrong guess could give a wrong label.
+    """
     people = [{"age": 30, "pay": 2.5, "job": 4}, {"age": 50, "pay": 9, "job": 7}]
     with serving({"inputs": [{"name": "x", "datatype": "FP32", "shape": [-1, 3]}]}, SCORES) as one:
         with pytest.raises(ValueError, match=r"takes one tensor, x; list its columns, .*\?fields="):

@@ -53,7 +53,7 @@ def _labels_beside_the_arrays_of_a_folder(folder: Path) -> list[str]:
 
 
 def _a_table_for_each_node_in_orders_of_their_own(folder: Path) -> list[str]:
-    """Write a table for each node, with the classes and samples in a different order.
+    """Write a table for each node; the tables list classes and samples in different orders.
 
     ``poqi evaluate`` must align the classes and samples of the tables by name.
     """

@@ -33,8 +33,8 @@ def test_a_pre_prepare_counts_once_and_in_its_view() -> None:
 def test_a_primary_is_rejected_at_exactly_half(size: int) -> None:
     """If half of all N nodes vote against a primary, it is rejected.
 
-    The primary is one of the N nodes, although it has no vote.  The node that counts the votes
-    needs no prediction of its own.
+    N includes the primary, although the primary has no vote.  A node counts the votes even if its
+    own model has not answered yet.
     """
     nodes = start_nodes("." + "?" * (size - 1), faults=0)
     needed = -(-size // 2)
@@ -78,10 +78,11 @@ def test_a_penalty_rounds_down_after_many_rejections() -> None:
 
 @pytest.mark.parametrize(("value", "after_prepare"), [("decided", 1), ("not_rejected", 2)])
 def test_reading_reward_when(value: str, after_prepare: int) -> None:
-    """With ``reward_when=decided``, a node rewards the primary when it decides the label.
+    """With ``reward_when=decided``, a node rewards the primary on deciding the label.
 
-    With ``not_rejected``, a node gives the reward earlier, when it prepares.  Node 3 votes against
-    the primary and never prepares, so in both cases it gives the reward when it decides.
+    With ``not_rejected``, a node gives the reward earlier, when it sends its prepare.  Node 3 votes
+    against the primary and sends no prepare, so under both readings it gives the reward on
+    deciding.
     """
     nodes = start_nodes("?AAB", reward_when=value)
     nodes.tell(0, PrePrepare(0, A, 0, ONE))

@@ -200,7 +200,10 @@ IMAGES = [f"{row}.png" for row in range(5000)]
 def test_later_rows_are_skipped_only_if_all_belong_to_one_model(
     ending: str, write: Callable[[pd.DataFrame, Path], object], tmp_path: Path
 ) -> None:
-    """The first rows are enough to read ten samples, unless a second model follows further down."""
+    """If only ten samples are wanted, reading stops early, unless the table has several models.
+
+    The rows of a second model can begin far down, so such a table is read to its end.
+    """
     path, of_one = tmp_path / f"m.{ending}", MANY.assign(image=IMAGES)
     of_two = of_one.assign(model=np.repeat(["a", "b"], 2500))
     for frame, rows in ((of_one, 2000), (of_two, 5000)):
@@ -225,7 +228,7 @@ def test_text_that_repeats_takes_little_memory(tmp_path: Path) -> None:
 
 
 def test_parquet_can_have_pictures_and_a_number_for_each_class(tmp_path: Path) -> None:
-    """One column has the probabilities of all classes in each cell; other columns have pictures."""
+    """Picture columns are skipped, and a cell can map each class name to its probability."""
     pictures = pyarrow.array([b"PNG" * 100] * 2, pyarrow.large_binary())
     said = [{"cat": 0.9, "dog": 0.1}, {"cat": 0.3, "dog": 0.7}]
     named = [{"bytes": b"PNG", "path": "a.png"}] * 2

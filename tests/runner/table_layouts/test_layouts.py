@@ -219,7 +219,10 @@ def test_a_column_that_repeats_the_highest_logit_is_no_class(favour: int, tmp_pa
 def test_models_in_a_column_without_a_name_are_not_taken_for_classes(
     lengthened: Callable[[pd.DataFrame], "pd.Series[float]"], tmp_path: Path
 ) -> None:
-    """Two unnamed columns hold the samples and the models; a third holds probabilities."""
+    """A column without a header can name the models, and must not be read as classes.
+
+    The table has three columns: samples and models, both without a header, and probabilities.
+    """
     noise = np.random.default_rng(4).normal(size=(30, 3))
     shares = 1 / (1 + np.exp(noise + 3 - 6 * (TRUE[:, np.newaxis] % 2)))
     table = pd.DataFrame(shares, PICTURES, ["vgg", "vit", "mlp"])

@@ -38,7 +38,10 @@ def _to_3(document: _Object) -> _Object:
 
 
 def _tag_labels(value: _Object) -> _Object:
-    """Tag bare labels as ``Label`` in the fields where format 3 also allows softmax vectors."""
+    """Add the tag ``Label`` to the labels in ``prediction``, ``final`` and ``collected``.
+
+    Format 3 needs the tag because these fields can hold either a label or a softmax vector.
+    """
     for name in ("prediction", "final", "collected"):
         if name in value:
             given = value[name]

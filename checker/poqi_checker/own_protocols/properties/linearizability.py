@@ -126,7 +126,7 @@ class Linearizable(HistoryRule):
         self._kind = kind
 
     def start(self) -> Hashable:
-        """Return the initial set of possible states, which contains only that of a new object."""
+        """Return the states that are possible at first: only the state of a new object."""
         return frozenset([_Possibility(attributes_of(self._kind()), (), frozenset())])
 
     def after(self, remembered: Hashable, process: int, event: Event) -> Hashable:

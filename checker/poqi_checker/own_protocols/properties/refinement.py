@@ -95,8 +95,9 @@ class Refinement(NamedTuple, Generic[Kind]):
     """A check that a protocol does only what an abstract process could do.
 
     Attributes:
-        processes: builds the protocol's process objects from their observed attributes.  Returns
-            None once a method has raised an error; the rest of such a run is not checked.
+        processes: a function that builds the protocol's processes from their observed attributes.
+            It returns None once a method of a process has raised an error; the rest of such a run
+            is not checked.
         known: cache of the mapping: attributes of all processes -> attributes of the abstract one.
     """
 

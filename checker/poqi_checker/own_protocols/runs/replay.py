@@ -79,7 +79,10 @@ def _violates(
     run: ToldRun,
     name: str,
 ) -> bool:
-    """Replay ``run`` on the fresh run ``again``, and return whether that violates ``name``."""
+    """Return whether replaying the recorded ``run`` violates the property ``name``.
+
+    ``again`` is a fresh run, to which the replayed steps are added.
+    """
     if name in again.broken():
         return True
     for step in run.steps:

@@ -1,1 +1,1 @@
-"""The ``reduced``, ``full`` and ``fast`` engines: explore all nodes together, not by view."""
+"""The ``reduced``, ``full`` and ``fast`` engines: search all nodes and views at once."""

@@ -61,9 +61,9 @@ class StateBeforeRound(NamedTuple):
     losses: int
     """How many more messages the network may lose."""
     round: int
-    """The round number, capped at the last round of the network partition.
+    """The round number, which is needed only to tell when a temporary network partition ends.
 
-    It is always 0 if no partition ends during the run.
+    The number stops growing at the partition's last round.  Without a temporary partition it is 0.
     """
     signed: int
     """Bit mask of the statements that honest nodes have signed, which faulty nodes can quote."""
@@ -206,7 +206,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
 
     @property
     def beyond(self) -> bool:
-        """True if a node has left the bounds of the question, such as the highest view."""
+        """True if a node has exceeded a bound of the question, such as the number of views."""
         return self._beyond
 
     def initial(self) -> Sequence[StateBeforeRound]:
@@ -218,7 +218,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     def successors(
         self, global_state: StateBeforeRound, events: int
     ) -> Successors[StateBeforeRound]:
-        """Return the successors of ``global_state`` whose round has exactly ``events`` events."""
+        """Return the global states reachable in one round of exactly ``events`` events."""
         if not events:
             self._beyond = self._beyond or self._is_beyond(global_state)
             ahead = self._ahead[global_state] = {}
@@ -275,9 +275,9 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
             yield name, cost + _events_in(paths)
 
     def _violated(self, global_state: StateBeforeRound) -> dict[str, Sequence[EventPath]]:
-        """Find the properties that are violated in the next round or in a deadlock.
+        """Map each property violated in the next round or in a deadlock to a shortest violation.
 
-        Return a mapping from property name to the shortest paths to the violation, one per node.
+        A violation is given as a list with one sequence of events for each node.
         """
         found: dict[str, Sequence[EventPath]] = {}
         nodes = self._snapshots_in(global_state)
@@ -424,9 +424,9 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     ) -> dict[ObservedNode, EventPath]:
         """Return ``ends`` without the dominated states, which the search can reach later anyway.
 
-        ``ends`` contains the states in which one node can end this round.  Suppose that A and B are
-        two of them, and that messages of faulty nodes can turn A into B in the next round.  Then B
-        is dominated if the path to B via A is no longer than the direct path.
+        ``ends`` maps each state in which one node can end this round to the shortest path there.
+        Suppose that A and B are two such states, and that lies in the next round can turn A into B.
+        Then B is dominated if the path to A plus these lies is no longer than the path to B.
 
         ``signed`` is a bit mask of the statements that honest nodes have signed so far.
         """
@@ -442,9 +442,10 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         return kept
 
     def _silently_reached(self, end: NodeInRound, signed: int) -> dict[int, int]:
-        """Map each state reachable from ``end`` by lies alone to the number of lies needed.
+        """Find the states that the node ``end`` can reach by receiving only silent lies.
 
-        Only silent steps count, in which the node sends nothing and properties observe nothing.
+        A lie is silent if the node sends nothing in response, and properties observe nothing.  The
+        result maps each state to the number of lies needed.
         """
         distances = {end.state: 0}
         queue = [end.state]

@@ -1,8 +1,8 @@
 """Probabilities in random runs: of predictions, faults, delays and lies.
 
-Runs with the same probabilities look alike, so each run draws its own.  For example, one type of
-message may never occur, one node may be slow, or votes may arrive late (A. Groce et al., "Swarm
-testing", 2012).
+Each run draws its own probabilities, because runs with the same probabilities look alike (A. Groce
+et al., "Swarm testing", 2012).  For example, one run lacks a type of message, another has a slow
+node, and in a third the votes arrive late.
 """
 
 from collections.abc import Mapping
@@ -30,9 +30,9 @@ AGAINST_PRIMARY = 0.8
 WITH_LOCK = 0.5
 """Probability that a faulty node shows a lock in a ballot change or a proposal, if it can."""
 BALLOTS_AHEAD = (0, 0, 0, 1)
-"""Offsets from which a faulty node picks at random to choose the ballot of a message.
+"""Random choices for how far the ballot of a lie is ahead of the receiver's current ballot.
 
-0 means the receiver's current ballot, and 1 the next ballot.
+Three times out of four the offset is 0 (the current ballot), and otherwise 1 (the next ballot).
 """
 UNSURE_IS_LOST = 0.5
 """Probability that a message is lost if its sender crashed while sending it."""
@@ -50,9 +50,9 @@ class RunProbabilities(NamedTuple):
     usual_lies: Mapping[int, Label]
     """Honest node -> the label that faulty nodes usually tell it."""
     repeats_own: bool
-    """True if faulty nodes usually tell each honest node the label that it predicts itself.
+    """True if the usual lie to an honest node is that node's own predicted label.
 
-    This label then replaces the one in ``usual_lies``.
+    The label in ``usual_lies`` is then not used.
     """
     consistent: float
     """Probability that a faulty node sends ``usual_lies[receiver]`` rather than a random label."""
@@ -102,8 +102,8 @@ def draw_probabilities(instance: Instance, random: Random) -> RunProbabilities:
 def draw_instance(question: Question, random: Random) -> Instance:
     """Draw the faulty nodes and the honest predictions, unless ``question`` fixes them.
 
-    The faulty nodes are drawn uniformly.  The predictions are biased: near-unanimous runs are about
-    as frequent as split ones, and some runs are unanimous.
+    The faulty nodes are drawn uniformly.  The predictions are biased towards one label, so that
+    honest nodes are nearly unanimous about as often as they are split.  Sometimes they all agree.
     """
     if question.predictions is not None:
         return question.instance(question.predictions)
