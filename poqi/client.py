@@ -1,4 +1,4 @@
-"""Python client of a cluster: request labels, verify proofs, and follow membership changes.
+"""Python client of a cluster: request labels, wait out rate limits, verify proofs.
 
     from poqi.client import Cluster
 

@@ -1,4 +1,4 @@
-"""Validation of evidence: enough signed predictions, at most one per node."""
+"""Validate evidence in messages, for example that no node occurs twice."""
 
 from itertools import pairwise
 

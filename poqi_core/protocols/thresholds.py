@@ -1,4 +1,4 @@
-"""Thresholds for a quorum, for rejecting a primary (half), for experts (0.51) and for evidence.
+"""Thresholds: quorum size, enough evidence, half of the votes reject, 0.51 for experts.
 
 - A quorum of identical messages decides: :attr:`Thresholds.quorum`.
 - Half of the votes reject a primary: :meth:`Thresholds.rejects`.

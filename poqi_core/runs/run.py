@@ -1,4 +1,4 @@
-"""A run: its first sample, predictions, faults, and all events in order.
+"""A run: its first sample, predictions, faults, which nodes take steps, and all events.
 
 Byzantine nodes have no state here, since they can send anything that they can sign.  Nodes that can
 crash run the protocol until they crash.  :func:`poqi_core.runs.possible_events.execute` replays a

@@ -27,9 +27,10 @@ ENGINES = ("full", "reduced", "fast")
 _FIRST_TRY = 0.05
 """Seconds for which the ``reduced`` engine runs before ``full`` or ``fast`` starts."""
 _SECOND_TRY, _LATER_TRIES = 0.6, 4
-"""Schedule of the ``reduced`` engine: seconds until its second try, and the backoff factor.
+"""Seconds until the first retry of the ``reduced`` engine, and the backoff factor.
 
-The tries start after about 0.6, 2.4, 9.6, ... seconds.
+If ``reduced`` does not finish at once, another engine takes over.  ``reduced`` is then retried
+after about 0.6, 2.4, 9.6, ... seconds.
 """
 _SHARE = 0.15
 """Time limit of each retry of the ``reduced`` engine, as a fraction of the search time so far."""

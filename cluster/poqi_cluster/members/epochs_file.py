@@ -85,7 +85,9 @@ def read_epochs(folder: Path) -> Epochs:
 
 
 def cluster_of(path: Path, epoch: int) -> ClusterDescription:
-    """Return the cluster as it was in ``epoch``, or as it is now if the epoch is unknown.
+    """Return the cluster as it was in ``epoch``.
+
+    If the files have no record of that epoch, the current cluster is returned.
 
     ``path`` is the folder of a cluster, node or client, or a ``cluster.toml``.  Earlier epochs are
     found only in a folder.

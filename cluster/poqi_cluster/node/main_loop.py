@@ -1,4 +1,4 @@
-"""Main loop of a node: handling each message, request and decision.
+"""Main loop of a node: handle or refuse each message, request and decision.
 
 1. The leader announces which requests the nodes decide next, as a batch (:class:`.BatchFrame`).
 2. Every node lets its model classify them, and votes with the labels (:mod:`.core_and_journal`).

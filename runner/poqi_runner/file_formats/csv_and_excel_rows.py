@@ -1,4 +1,4 @@
-"""Convert CSV and Excel rows to columns; reject rows with too few cells."""
+"""Convert CSV and Excel rows to columns; reject short rows and text among numbers."""
 
 import csv
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,4 +1,4 @@
-"""Classify the files in a folder: models, true labels, class names, or no data."""
+"""Classify the files in a folder (models, labels, class names); pick one format per model."""
 
 import re
 from collections import Counter

@@ -1,4 +1,4 @@
-"""Candidate layouts of a table, and facts that support them, such as rows summing to 1.
+"""Candidate layouts of a table, their supporting facts, and one-hot scores for votes.
 
 A table can often be read in several ways.  For example, each column can be a class or a model.
 Facts about the numbers decide first, and hints in the column names break ties.

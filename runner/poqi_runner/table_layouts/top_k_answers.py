@@ -1,4 +1,4 @@
-"""Top-k outputs: choose the score for the classes that a file omits."""
+"""Top-k outputs, such as fastText's: read class names, and score the omitted classes."""
 
 from collections.abc import Mapping, Sequence
 

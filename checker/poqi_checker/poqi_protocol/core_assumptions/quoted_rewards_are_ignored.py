@@ -1,6 +1,7 @@
 """Test that nodes ignore the rewards quoted in messages.
 
-Nodes should also ignore the sender's own prediction in a commit.
+A commit contains two labels: the one to decide, and the one that its sender predicted.  The test
+also checks that nodes ignore the second label.
 """
 
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Differential test: a node and its copy must behave alike on slightly different events.
+"""Run a node and its copy on slightly different events, and compare their outputs.
 
 The difference should be irrelevant to the protocol.  For example, the copy receives messages that
 quote other rewards.  Or the copy receives label B wherever the node receives label A.  Then the
