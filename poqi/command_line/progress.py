@@ -28,10 +28,10 @@ _PAUSE_IN_A_FILE = 30.0
 
 
 _FEW = 100
-"""Maximum number of steps in a task that counts as having few steps.
+"""Threshold for leaving a task's first step out of the estimate of the remaining time.
 
-A task with more steps ignores its first step when it estimates the remaining time.  The first step
-includes start-up, which would distort the estimate if the steps are short.
+The first step is left out if the task has more steps than this.  That step includes start-up, which
+would distort the estimate for a task with many short steps.
 """
 
 

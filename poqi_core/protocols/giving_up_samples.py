@@ -11,10 +11,11 @@ from poqi_core.node.rule_names import Clause
 from poqi_core.node.step_outputs import Undecided
 from poqi_core.protocols.published import reward_primary
 
-# This bounds the time that a step can take.
 _MOST_SAMPLES = 1 << 16
-"""The maximum number of samples that one ``NextSample`` event can make a node give up.  The limit
-applies only if the number of samples is unbounded."""
+"""Maximum number of samples that a ``NextSample`` event may skip; a larger jump is ignored.
+
+The limit bounds the time that one step can take.  It applies only if ``config.samples`` is None.
+"""
 
 
 def on_next_sample(node: Node, event: NextSample) -> Reason | None:

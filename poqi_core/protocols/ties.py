@@ -7,13 +7,14 @@ from poqi_core.messages.prediction import ABSTAINS, Label
 
 
 def is_tie(config: Config, labels: Sequence[Label], decided: Label) -> bool:
-    """Return whether voting again on the same input could decide another label, or none.
+    """Return whether a vote was so close that repeating it could give another label or no label.
 
-    A decision can be made without the predictions of up to f nodes.  Next time, different nodes
-    could be missing, so the decision can change even if no prediction does.  Always False if labels
-    encode numbers (``config.decides_numbers``).
+    ``labels`` contains the predictions that were counted in the vote, and ``decided`` is the label
+    that won.
 
-    ``labels`` contains the labels counted in the first vote, and ``decided`` is the winner.
+    A vote can end without the predictions of up to f nodes.  Next time, different nodes could be
+    missing, so the decision can change even if no prediction does.  The result is always False if
+    labels encode numbers (``config.decides_numbers``).
     """
     if config.decides_numbers:
         return False

@@ -12,9 +12,9 @@ import poqi_traces
 from poqi_core.runs.possible_events import DepartureError
 
 SLOW = ("dead zone", "termination")
-"""The names of traces that take long to shrink.
+"""The names of the traces whose test is marked ``long``, because they are slow to shrink.
 
-Their violation is that the run is stuck, so every possible next step has to be tried.
+These traces end in a stuck run.  To confirm that a run is stuck, every next step has to be tried.
 """
 
 

@@ -15,8 +15,8 @@ class GraphEdge(NamedTuple, Generic[Vertex]):
 
     Attributes:
         event: the number of the event; edges from other vertices can have the same event.
-        occurrence: the number of the choice that this event is an outcome of.  For example, heads
-            and tails of one coin toss are two events with the same ``occurrence``.
+        occurrence: a number shared by events that are alternative results of one step.  For
+            example, heads and tails of one coin toss are two events with the same ``occurrence``.
         progress: whether weak fairness applies: if events with this ``occurrence`` stay enabled
             forever, one of them must happen.
         target: the vertex to which the edge leads.

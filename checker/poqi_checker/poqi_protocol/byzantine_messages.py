@@ -38,7 +38,11 @@ from poqi_core.messages.quoted_signatures import Statement, quoted
 from poqi_core.messages.valid_evidence import is_valid_evidence
 
 QUOTED_REWARDS = (Fraction(0), Fraction(1), Fraction(1000))
-"""The reward values that liars try in messages, if the protocol does not ignore that field."""
+"""The values that liars put into the ``reward`` field of their messages.
+
+Nodes normally ignore that field, so the checker tries these values only if :func:`ignores_quotes`
+returns False.
+"""
 
 
 class QuotingMessage(NamedTuple):

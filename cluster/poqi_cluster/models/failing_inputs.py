@@ -16,16 +16,23 @@ from poqi_cluster.models.process_with_timeout import FunctionProcess, ProcessEnd
 from poqi_core.messages.prediction import ABSTAINS
 
 _PARTS, _SHARE = 32, 0.1
-"""Number of parts into which inputs are split after the model hangs or crashes, and the fraction of
-the usual timeout that each part gets."""
+"""Settings for finding the inputs that make a model hang or crash.
+
+The inputs are split into up to ``_PARTS`` parts.  The timeout for one part is ``_SHARE`` times the
+timeout for all inputs.
+"""
 
 _MOST_CRASHES, _MOST_CRASHES_AT_FIRST = 8, 3
-"""Number of times that the model can hang or crash before :func:`answer_despite_crashes` gives up.
-The second, lower limit applies as long as none of the inputs has got a label."""
+"""Numbers of hangs or crashes after which :func:`answer_despite_crashes` gives up.
+
+The limit is ``_MOST_CRASHES_AT_FIRST`` until the model has answered once, then ``_MOST_CRASHES``.
+"""
 
 _MOST_FAILURES = 8
-"""Limit for a model that fails on everything: :func:`answer_in_parts` gives up if this many inputs
-have failed individually and none has succeeded."""
+"""Threshold at which :func:`answer_in_parts` gives up, as the model seems to fail on everything.
+
+The function gives up once this many inputs have each failed alone, unless some input has succeeded.
+"""
 
 
 def answer_in_parts(
@@ -69,9 +76,9 @@ async def answer_despite_crashes(
 ) -> ModelAnswer:
     """Return labels for ``inputs``, even if some make the model hang or crash.
 
-    The model gets the inputs in small parts.  After a hang or crash, the process is restarted and
-    that part is split again, until the offending inputs are isolated.  ``seconds`` is the time
-    budget for all calls together, excluding restarts.
+    The model gets the inputs in small parts.  If a part makes it hang or crash, its process is
+    restarted, and the part is split into smaller ones.  Inputs that remain unanswered get the label
+    -1.  ``seconds`` is the time budget for all calls together, excluding restarts.
 
     Raises:
         ClusterError: the model answered for none of the inputs, or could not be loaded again;

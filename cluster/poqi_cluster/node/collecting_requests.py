@@ -9,7 +9,10 @@ import time
 from poqi_cluster.node.speed_of_nodes import SpeedOfNodes
 
 _LONGEST_PAUSE = 0.025
-"""Maximum time in seconds for which a node collects requests of its clients after a decision."""
+"""Maximum time in seconds after a decision for which a node delays forwarding new requests.
+
+The delay lets more of its clients' requests join the next batch.
+"""
 
 
 class RequestPause:

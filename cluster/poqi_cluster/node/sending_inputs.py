@@ -31,10 +31,10 @@ class InputSender:
 
     Attributes:
         unsent: new requests of up to 64 KiB, which :meth:`send_short` will forward together.
-        relayed: names of the requests in the current batch, if this node chose the batch itself
-            because the leader was late.  The node announces these requests, as peers may lack them.
-        must_update: True if a client has given up, so the peers need a new list of waiting
-            requests.
+        relayed: names of the requests in a batch that this node began without the leader, because
+            the leader was late.  Peers may lack these requests, so :meth:`announce` lists them too.
+        must_update: True if a client has stopped waiting for its answer, so the peers need a new
+            list of waiting requests.
     """
 
     def __init__(
@@ -48,8 +48,8 @@ class InputSender:
     ) -> None:
         """Create a sender that has nothing to send yet.
 
-        A request above 64 KiB can be decided only after ``needed`` peers have received it.
-        ``wake`` is called whenever such a request has reached enough peers.
+        A long request (above 64 KiB) is kept out of batches until ``needed`` peers have received
+        it.  The sender then calls ``wake``.
         """
         self._peers, self._needed = peers, needed
         self._connections, self._requests, self._answers = connections, requests, answers
@@ -65,9 +65,9 @@ class InputSender:
     def send_request(self, name: bytes, forwarded: ForwardedFrame, is_new: bool) -> None:
         """Forward a client's request to the peers.
 
-        A request of up to 64 KiB is queued for :meth:`send_short`.  A larger request is announced
-        at once.  Its inputs are sent only if ``is_new`` is True, meaning that the request was not
-        already waiting or answered at this node.
+        A short request (up to 64 KiB) is queued for :meth:`send_short`.  For a long request, the
+        peers at once get a new list of waiting requests.  They also get the long request's inputs
+        if ``is_new`` is True, which means that it was not already waiting or answered at this node.
         """
         if len(forwarded.inputs) <= PIECE:
             self.unsent.append(forwarded)

@@ -12,8 +12,11 @@ A file without a number has format 1.  Later releases can add fields to a format
 """
 
 FORMAT_OF_NUMBERS = 2
-"""Format of a ``cluster.toml`` whose models answer with numbers instead of classes.  PoQI 0.2.0
-refuses this format, because it would take the numbers for classes."""
+"""The ``format`` value in ``cluster.toml`` if the models answer with numbers instead of classes.
+
+The higher value makes PoQI 0.2.0 refuse the file.  That release would mistake the numbers for
+classes.
+"""
 
 
 def check_format(document: Mapping[str, object], newest: int = FORMAT) -> None:

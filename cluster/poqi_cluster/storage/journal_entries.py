@@ -85,7 +85,7 @@ class FlushedEntry(Struct, array_like=True, frozen=True, tag=105):
     bytes: int
     """How many bytes of the journal file were safely on disk when this entry was written."""
     unsigned_ballot: UnsignedBallotEntry | bool = False
-    """First ballot in which the node has signed nothing.
+    """Ballot in which the node can continue after an upgrade, as it has signed nothing there yet.
 
     True means that the ballot is the same as in the previous :class:`FlushedEntry`.  False means
     that no ballot was recorded; old releases record none.

@@ -238,12 +238,12 @@ def _trace(cluster: ClusterDescription, histories: Mapping[int, _NodeHistory]) -
 def _merged(
     cluster: ClusterDescription, histories: Mapping[int, _NodeHistory], first: int
 ) -> tuple[Run, int, str | None]:
-    """Interleave the events of all nodes into one run, starting at the vote on input ``first``.
+    """Interleave the events of all nodes into one run, which starts at sample number ``first``.
 
-    The run ends when a property is violated.
+    The run ends early if a property is violated.
 
     Returns:
-        The run, the number of its last input, and the name of the violated property or None.
+        ``(run, number of its last sample, name of the violated property or None)``.
 
     Raises:
         ClusterError: the journals contradict each other, and no single sender can be blamed.

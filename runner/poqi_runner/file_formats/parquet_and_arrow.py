@@ -21,8 +21,11 @@ _ROWS = 1 << 14
 """Number of cells of a column that are read at a time."""
 
 _HEAD = 1000
-"""Number of leading rows that are searched for duplicates.  A duplicate, such as a repeated sample
-name, suggests that several rows belong to one sample."""
+"""Number of leading rows inspected to decide whether the whole file must be read.
+
+A repeated value in these rows, such as a sample name, suggests that a sample has several rows.  The
+whole file is then read, even if only the first samples are needed.
+"""
 
 
 class _Source(NamedTuple):

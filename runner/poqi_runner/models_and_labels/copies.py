@@ -16,11 +16,17 @@ _LARGEST_DIFFERENCE = 1e-3  # A copy can have fewer decimals.
 """Largest difference between two probabilities that count as equal."""
 
 _LEAST_EQUAL_DECIMALS = 12
-"""Minimum number of matching decimal digits, summed over the rows, for two files to count as
-copies: for example, 4 rows with 3 decimals each."""
+"""Threshold for reporting two files with equal outputs as copies, whatever their names.
+
+Rows times decimals per number must reach this value, as with 4 rows of 3 decimals.  Fewer digits
+can be equal by chance.
+"""
 
 SAME_LABELS = 0.98
-"""Fraction of matching labels above which a column counts as a copy of a model's answers."""
+"""Threshold for deciding that a column holds a model's answers rather than the true labels.
+
+The column must match the model's answers on more than this fraction of the samples.
+"""
 
 _COPY = re.compile(r"\(\d+\)|\b(copy|kopie)\b", re.I)
 """Pattern for what browsers and file managers add to the name of a copy."""

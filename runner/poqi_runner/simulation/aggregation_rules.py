@@ -93,15 +93,20 @@ def majority_vote(vectors: NDArray[np.float64]) -> NDArray[np.int64]:
 
 
 _SMOOTHED = (1e-2, 1e-4, 1e-7)
-"""Successive lower bounds on distances in the smoothed Weiszfeld iteration for the geometric
-median.  Each pass starts from the result of the previous one."""
+"""Minimum distance used in each pass of Weiszfeld's iteration for the geometric median.
+
+The iteration divides by the distance from its estimate to each node's output, so its steps get tiny
+near an output.  A large minimum avoids this in the first pass.  Later passes refine the result.
+"""
 
 _TOLERANCE = 1e-7
-"""Step size, relative to the outputs, at which the iteration for a geometric median has
-converged."""
+"""Threshold for ending a pass of the iteration for the geometric median.
+
+The pass ends once a step moves the estimate by at most this fraction of a typical output's size.
+"""
 
 _TIE = 1e-5
-"""Relative difference up to which the scores of two classes in a geometric median count as equal.
+"""Relative tolerance for ties when the highest-scoring class of a geometric median is chosen.
 
 The iteration that computes the median is too imprecise to resolve smaller differences.
 """

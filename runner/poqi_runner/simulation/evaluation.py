@@ -100,15 +100,15 @@ class Evaluation:
     """Result of an evaluation.
 
     Attributes:
-        sources: the file of each node.
-        left_out: the names of files in the same folder that are not used.
+        sources: for each node, the file that contains its network's outputs.
+        left_out: the names of files and models that were found but not used.
         labels: the file of the true labels; None if there are none.
-        columns: column name -> its inferred role, such as true labels.
+        columns: the inferred role of each table column, such as true labels, by column name.
         layouts: descriptions of the tables' layouts, such as ``a column for each class``.
-        other_files: the names of files in the same folder that have no data, such as ``README.md``.
+        other_files: the names of non-data files beside the outputs, such as ``README.md``.
         quorum: the number of matching votes needed to decide a label.
-        accuracy: the accuracies.  If the true labels are unknown, the majority vote of all networks
-            takes their place.
+        accuracy: the accuracy of the protocol and of other rules.  If the true labels are unknown,
+            it is measured against the majority vote of all networks.
         differing: the fraction of samples for which two honest nodes get different labels, under
             the protocol and under each aggregation rule, such as a majority vote.
         histories_identical: True if all honest nodes decided the same labels in the same order.

@@ -58,7 +58,7 @@ class RenumberedStates(NamedTuple):
     order: tuple[RunningNode, ...]
     """All nodes, beginning with the node that proposes first."""
     key: StateKey
-    """Cache key: the sample's new number, followed by the ``id()`` of each entry in ``states``."""
+    """Cache key: the sample's number after renumbering, then the ``id()`` of each state."""
 
 
 class MessageExchange:
@@ -305,10 +305,11 @@ class MessageExchange:
                 )
 
     def _undo_first_step(self, sample: int) -> bool:
-        """Roll all nodes back to the start of a new view; return True if this was possible.
+        """Roll all nodes back to the start of their current view; return whether this was possible.
 
-        A rollback is possible only if the nodes have taken just their first step in the view.
-        Afterwards ``sample`` restarts like a new sample, so the cache can supply the result.
+        The nodes then look as if ``sample`` were new, so the rest of the sample can be looked up
+        in the cache.  A rollback is possible only if each node has done nothing in this view but
+        handle its own prediction.
         """
         view = self._all[0].cached.state.view
         if view < 0:  # Views are renumbered, and no sample begins in a negative one.
@@ -362,7 +363,10 @@ class MessageExchange:
         return True
 
     def _run_out_timers(self, sample: int) -> bool:
-        """Fire the next timer at all nodes; return whether this had an effect.
+        """Let the nodes' timers expire; return whether this had an effect on any node.
+
+        First the timers for collecting votes expire.  If that has no effect, the undecided nodes
+        time out on their primary or leader.
 
         With the reading ``agree_on=broadcast``, tell all nodes instead that the round has ended.
         """

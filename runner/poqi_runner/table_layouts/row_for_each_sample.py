@@ -37,9 +37,10 @@ def layouts_with_row_for_each_sample(
     other_columns: Mapping[str, AnyArray],
     shared: SharedColumns,
 ) -> Iterator[TableLayout]:
-    """Yield the wide-format layout for ``grouping``, in which each group of columns is a model.
+    """Yield the layout of a table that has one row per sample and a group of columns per model.
 
-    ``other_columns`` contains the columns that are not scores.
+    ``grouping`` says which columns belong to each model.  ``other_columns`` contains the columns
+    that are not scores.
 
     Raises:
         DataError: the column names say that lower is better, as for distances.

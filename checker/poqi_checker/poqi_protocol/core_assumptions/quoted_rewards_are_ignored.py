@@ -1,7 +1,7 @@
 """Test that nodes ignore the rewards quoted in messages.
 
-A commit contains two labels: the one to decide, and the one that its sender predicted.  The test
-also checks that nodes ignore the second label.
+The test covers one more field that nodes should ignore: the sender's own prediction, which a commit
+carries in addition to the label to decide.
 """
 
 from dataclasses import replace

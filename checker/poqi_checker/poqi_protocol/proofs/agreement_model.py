@@ -123,8 +123,8 @@ class Action:
     Attributes:
         parameters: the variables of the action, such as the node, the ballot and the evidence.
         guard: the precondition.
-        additions: relation -> a formula that holds for the tuples that the action adds to it.  For
-            example, a commit adds ``(node, ballot, evidence)`` to :data:`COMMITTED`.
+        additions: for each relation that the action changes, a formula that describes the added
+            tuples.  For example, a commit adds ``(node, ballot, evidence)`` to :data:`COMMITTED`.
     """
 
     name: str

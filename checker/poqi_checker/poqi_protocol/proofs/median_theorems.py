@@ -31,9 +31,10 @@ z3's integer division rounds down.
 """
 MEDIAN = (LOW + HIGH) / 2
 IS_SUPPORTED = ASCENDING(SUPPORT - 1) <= ASCENDING(COUNT - SUPPORT)
-"""The condition that the median has enough support to be decided.
+"""The condition under which the protocol decides the median.
 
-With k = :data:`SUPPORT`, the k-th lowest prediction must not exceed the k-th highest.
+With k = :data:`SUPPORT`, the k-th lowest prediction must not exceed the k-th highest.  Then at
+least k predictions are at or below the median, and at least k are at or above it.
 """
 
 _PLACES = (

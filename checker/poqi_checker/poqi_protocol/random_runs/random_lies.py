@@ -69,8 +69,8 @@ class Forger:
     def draw(self, state: NodeState) -> Received | None:
         """Return a random message that a faulty node sends to the node whose state is ``state``.
 
-        Return None if no faulty node can send the chosen type of message.  The message may quote
-        signatures that honest nodes never made, in which case the caller must drop it.
+        The type of message is drawn first; return None if no faulty node can send that type.  The
+        caller must drop the message if it quotes a signature that an honest node never made.
         """
         (kind,) = self._random.choices(self._kinds, self._weights)
         sender = self._random.choice(self._instance.byzantine)

@@ -34,10 +34,10 @@ from poqi_core.runs.run import Delivery, Run
 _LAST = 1_000.0
 """Delay that makes a message arrive after all others."""
 _DRAWS = 8
-"""The number of random draws that faulty nodes get for each message that they are allowed to send.
+"""Limit on the liars' attempts to send a random message, as a multiple of their message budget.
 
-A drawn message counts as sent only if it has an effect.  The draws are pooled: with 5 allowed
-messages in a run, faulty nodes get ``5 * _DRAWS`` draws in total.
+For example, with a budget of 5 messages in a run, the liars stop after ``5 * _DRAWS`` attempts in
+total.  The limit is needed because a message that has no effect does not use up the budget.
 """
 _QUIET_ROUNDS = 3
 """The number of empty rounds in a row after which a run ends.
@@ -208,11 +208,13 @@ class _Schedule(ABC):
         return True
 
     def check_end(self) -> Delivery | None:
-        """Record violations of properties about the end of runs, such as termination.
+        """Check end-of-run properties, such as termination, as if the run ended now.
 
-        The properties are checked as if the run ended now.  If one fails while an honest node can
-        still take a step, nothing is recorded, and that step is returned.  In all other cases the
-        result is None.
+        A violation is recorded only if no honest node can take another step.
+
+        Returns:
+            A step that an honest node can still take, if a property fails but the run is not over.
+            None if no property fails, or if the violations were recorded.
         """
         suspects = [
             entry
