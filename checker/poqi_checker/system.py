@@ -128,7 +128,8 @@ class System(ABC, Generic[State, Event, Message, Shown]):
     needs_one_message = False
     """True if :meth:`needs` never returns more than one message.
 
-    The search is then faster, because it passes only the new messages to :meth:`events`.
+    The search is then faster: it passes each message to :meth:`events` only once per process,
+    instead of passing all known messages in every call.
     """
 
     @property
@@ -344,9 +345,9 @@ its decisions."""
 class Observer(Protocol[ShownIn, Seen]):
     """The interface of the object that checks the properties during a search.
 
-    A step can show a value to the observer, such as a decision.  For each process, the observer
-    keeps an *observation*, such as the set of all decisions so far, and it evaluates the properties
-    on these observations alone.
+    In each step, a process can report (*show*) a value, such as a decision.  The observer sums up
+    the values of each process in an *observation*, such as the set of its decisions so far.
+    Properties are evaluated on the observations alone.
 
     Observations are part of the search state, so the less an observer remembers, the fewer states
     there are.

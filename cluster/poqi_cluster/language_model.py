@@ -22,8 +22,11 @@ MODEL_SECONDS = "POQI_MODEL_SECONDS"
 """Environment variable through which a node passes its model's timeout per call, in seconds."""
 
 _SECONDS, _SHARE = 25.0, 0.8
-"""Default for :data:`MODEL_SECONDS`, and the fraction of that timeout that :func:`choose` uses to
-wait for the API."""
+"""How long :func:`choose` waits for the API by default.
+
+The wait is the fraction ``_SHARE`` of the time that the node allows for one call of its model.  If
+the node does not pass that time in :data:`MODEL_SECONDS`, it is assumed to be ``_SECONDS``.
+"""
 
 _AT_ONCE = 8
 """Number of questions that are sent in parallel."""

@@ -17,8 +17,10 @@ REFUSAL = re.compile(
 """Broader pattern than ``NO_ANSWER``: also matches apologies, "n/a" and error messages."""
 
 _MOST_WORDS = 3
-"""Maximum number of words in a class name.  A longer text counts as a sentence, and may be a
-refusal such as "this cannot be determined"."""
+"""Number of words above which a vote is treated as a sentence rather than a class name.
+
+Class names are short, so a longer vote might be a refusal, such as "this cannot be determined".
+"""
 
 
 def without_thoughts(text: str) -> str:

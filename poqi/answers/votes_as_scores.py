@@ -8,8 +8,11 @@ from numpy.typing import NDArray
 from poqi_core.messages.prediction import ABSTAINS
 
 _MOST_CLASSES = 100
-"""Maximum number of classes for full one-hot encoding.  With more classes, as in open questions,
-each sample keeps only the classes that received votes, plus a few that liars could choose."""
+"""Number of classes up to which one-hot vectors have an entry for every class.
+
+With more classes, as with free-text answers, such vectors would waste memory.  A sample's vectors
+then have entries only for the classes that received votes, plus a few that liars could choose.
+"""
 
 _MOST_SCORES = 1 << 28
 """Maximum total number of one-hot scores, which amounts to 2 GB."""
@@ -21,9 +24,9 @@ class VoteScores(NamedTuple):
     Attributes:
         vectors: one-hot rows, or uniform rows for missing votes; float64, shape (models, samples,
             classes).
-        kept: for each sample, the classes that have a score, in ascending order; shape (samples,
-            classes).  If there are many classes, each sample has scores for only a few.  None if
-            every class has a score.
+        kept: None if ``vectors`` has a score for every class.  If there are too many classes, each
+            sample has scores for only a few, and ``kept`` lists their class numbers in ascending
+            order; shape (samples, classes per sample).
     """
 
     vectors: NDArray[np.float64]
@@ -77,7 +80,7 @@ def scores_of_votes(
 
 
 def _kept_classes(labels: NDArray[np.int64]) -> NDArray[np.int64]:
-    """Choose for each sample the classes that get a score.
+    """Choose for each sample the classes that its one-hot vectors have entries for.
 
     Every class with a vote is chosen.  A few spare classes without votes are added, so that liars
     can vote for a class that no model has named.

@@ -63,7 +63,8 @@ class CertificationRequest:
 class PossibleHarm:
     """Worst-case harm by liars, as boolean arrays of shape (placements, samples).
 
-    ``blocked`` and ``conflict`` are None for a central vote on one machine.
+    The baselines, in which one machine aggregates all answers, run no protocol.  For them,
+    ``blocked`` and ``conflict`` are None.
 
     Attributes:
         certified: the sample can only get its true label.

@@ -1,7 +1,8 @@
 """Compare messages of the published protocol, ignoring sender, view and reward.
 
-The checker, random runs, traces and tests build and compare messages generically, by field name.  A
-field name means the same in every message, so a new type of message needs no code here.
+The checker, random runs, traces and tests use this module to build and compare messages of any
+type.  The functions access fields by name, and each name means the same in every type of message.
+So adding a type of message requires no change to this module.
 """
 
 from collections.abc import Iterator, Mapping

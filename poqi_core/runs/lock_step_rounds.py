@@ -182,8 +182,8 @@ class RoundRules:
         """Return the numbers of the events that the node must still handle in this round.
 
         ``RoundEnded``, if present, comes last.  ``losses`` is how many more messages the network
-        can lose.  If at most ``losses`` messages remain for the node, the result omits them,
-        because they could all be lost.
+        can lose.  If the network could lose all of the node's remaining messages, the result
+        contains no messages.
         """
         pending = self.effective(here, here.due)
         messages = [event for event in pending if self._is_message(event)]
@@ -282,7 +282,7 @@ class RoundRules:
     ) -> tuple[NodeInRound, ...]:
         """Schedule retransmissions in the idle round ``number``, and return the updated nodes.
 
-        A node resends its messages only if a recipient would change its state or reply.
+        A node resends its messages only if they would make some recipient change state or reply.
         ``begun`` contains the nodes at the start of the round.
         """
         config = self._run.config
@@ -310,8 +310,8 @@ class RoundRules:
     def are_busy(self, nodes: Iterable[NodeInRound]) -> bool:
         """Return whether any node can still change its state or send a message in this round.
 
-        The check covers all due events, and also messages that may never arrive because their
-        sender crashed.
+        Every due event is tried.  So is every message whose sender crashed while sending it, even
+        though such a message might never arrive.
         """
         return any(self.effective(here, here.due | here.uncertain) for here in nodes)
 

@@ -41,7 +41,8 @@ class ModelResult:
             name: the name of the property.
             run: a counterexample; None if none was found.
             complete: whether the search visited all states.
-            unknown: why even a complete search may have missed a violation; None if it cannot have.
+            unknown: the reason why even a complete search might miss a violation; None if a
+                complete search is conclusive.
         """
         if run is not None:
             return ModelResult(name, Verdict.VIOLATED, run)
@@ -68,11 +69,12 @@ class Findings:
     """The verdicts on all properties of a user's own protocol, and the size of the search.
 
     Attributes:
-        states: the number of distinct states visited; lower with the ``reduced`` engine.
+        states: the number of distinct states visited.  The ``reduced`` engine visits fewer.
         transitions: the number of steps from these states.
         depth: the maximum distance of a state from an initial state, in steps.
         complete: whether the search finished, so that the verdicts are final.
-        covered: a number of steps.  All shorter runs were checked, even in an incomplete search.
+        covered: how far the search got.  Every run with fewer than ``covered`` steps was checked,
+            even if the search did not finish.
         exhausted: the resource that ran out before the search could finish; None if none did.
         notes: caveats about the verdicts, such as that some run leaves the bounds.
         instances: the number of choices of faulty processes, each of which is searched separately.

@@ -27,9 +27,9 @@ class Turn:
 
     Attributes:
         me: the number of the process.
-        chosen: ``(index of the returned option, number of options)`` for each call of
-            :meth:`Process.choose`.
-        options: the option returned by each call of :meth:`Process.choose`.
+        chosen: an ``(index, number of options)`` pair for each call of :meth:`Process.choose`.  For
+            example, ``(0, 3)`` means that the call returned the first of three options.
+        options: the value that each of these calls returned.
         in_order: whether dictionaries in sent messages and recorded events keep their key order.
     """
 

@@ -23,8 +23,11 @@ _HEADERS = {"host", "authorization", "content-type", "content-length"}
 """Exact set of HTTP headers that PoQI 0.1 clients send."""
 
 _AT_ONCE = 0.9
-"""Window in seconds for detecting a PoQI 0.1 client's retry: the maximum time from a forwarded
-request to the same request arriving directly from the client."""
+"""Seconds within which a repeated request is taken for the retry of a PoQI 0.1 client.
+
+Such a client retries immediately.  So a node receives the request first from a peer that forwards
+it, and just afterwards from the client itself.
+"""
 
 _MOST_FORWARDED = 1_000
 

@@ -1,8 +1,8 @@
 """What a node does when votes, its model, the leader or inputs take too long.
 
 For example, a node votes without its model if the model takes too long, and asks the leader for
-inputs that have not arrived.  No timeout can lead to a wrong answer: when the protocol was
-checked, timers could expire at any moment.
+inputs that have not arrived.  No timeout can lead to a wrong answer, because the protocol was
+model-checked with timers that can expire at any moment.
 """
 
 import asyncio
@@ -35,7 +35,10 @@ _ASK_FOR_DECISIONS_AFTER = 0.1
 """Seconds to wait before asking peers for missed decisions, and between retries."""
 
 _ASK_FOR_PROOF_AFTER = 0.3
-"""Seconds to wait for the peers to sign a decided membership change, before asking them to."""
+"""Seconds after which a node asks its peers for their signatures on a decided membership change.
+
+The node needs these signatures to prove the change.
+"""
 
 _LIST_EVERY = 5.0
 """Maximum seconds between two announcements to the peers.

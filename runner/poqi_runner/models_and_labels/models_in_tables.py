@@ -186,9 +186,9 @@ def _is_like(table: Table, others: Sequence[Table]) -> bool:
 
 
 def _check_one_place(names: Sequence[Sequence[str]], first: Path) -> None:
-    """Refuse ambiguous files, where a model could be either a whole file or one column.
+    """Raise an error if it is unclear whether the files or their columns are the models.
 
-    ``names`` contains the names of the models in each file.
+    For each file, ``names`` lists the models that the file seems to contain.
 
     Raises:
         DataError: several files have the same columns, and each column looks like a model.

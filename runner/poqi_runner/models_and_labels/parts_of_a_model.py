@@ -29,8 +29,11 @@ _PART = re.compile(
 
 
 _MANY_FILES = 10
-"""File count at or above which a folder is one partitioned table, whatever the file names.  With
-fewer files, the names must differ only in numbers, as in ``part-0`` and ``part-1``."""
+"""Threshold for accepting the files in a folder as parts of one table.
+
+With at least this many files, any file names are accepted.  Fewer files might be different tables,
+so they are accepted only if their names differ just in numbers, as in ``part-0`` and ``part-1``.
+"""
 
 
 def check_parts(folder: Path, files: Sequence[Path]) -> None:

@@ -2,10 +2,10 @@
 
 To add an attack, write a subclass of :class:`Attack` and register it in :data:`ATTACKS`.
 
-Every node runs a neural network, and the nodes vote on the label of each sample.  Before they
-exchange messages about a sample, the attack chooses an output for each faulty node and each
-receiver.  The faulty node pretends to this receiver that its network gave this output.  Otherwise
-it acts like an honest node: it proposes the label, and accepts or rejects the proposals of others.
+Every node runs a neural network, and the nodes vote on the label of each sample.  Before each
+vote, the attack chooses which output each faulty node claims to have got from its network.  The
+claimed output can be different for each receiver.  Apart from this lie, the faulty node acts like
+an honest node: it proposes the claimed label, and accepts or rejects the proposals of others.
 
 So a faulty node can equivocate, and honest nodes can count different votes.  This is a Byzantine
 fault, but Byzantine nodes could do worse.  For example, they could send one receiver a vote against
@@ -171,12 +171,12 @@ class Colluding(_VoteAwareAttack):
 class Equivocating(_VoteAwareAttack):
     """Attack in which faulty nodes equivocate to split the honest nodes.
 
-    If the honest nodes predict different labels, faulty nodes tell each honest node its own label.
+    If the honest nodes predict different labels, faulty nodes pretend to agree with each of them.
     So the supporters of each label may count enough votes to decide it.
 
     If all honest nodes predict the same label, faulty nodes confirm it to a random half of them,
-    and tell the other half the second most likely label.  So a proposal may get too few votes
-    either to be accepted or to be rejected.
+    and tell the other half the second most likely label.  So the votes may split, with no quorum
+    for a proposal and no quorum against it.
     """
 
     def show(self, view: AttackView) -> NDArray[np.float64]:

@@ -30,16 +30,17 @@ from poqi_runner.table_layouts.voters import (
 )
 
 _MOST_MODELS = 100
-"""Maximum plausible number of models in a table.
+"""Limit for reading the columns or rows of a table as models.
 
-A table with more than this many columns and more than this many distinct labels is assumed to hold
-measurements, such as pixels.
+If the number of columns and the number of distinct values both exceed the limit, the columns are
+taken for measurements, such as pixels.  So many models would be implausible.
 """
 
 _MANY = 20
-"""Row threshold for telling sample names from labels.
+"""Number of rows above which a column's texts must repeat to be read as labels.
 
-In a table with more rows than this, a column of mostly distinct texts is read as sample names.
+In a longer table, a column of labels may have at most half as many distinct texts as rows.  A
+column with more distinct texts probably contains sample names.
 """
 
 ONLY_LABELS = "labels without numbers"
@@ -135,7 +136,8 @@ def layouts_of_labels(
 def _ask_for_true_labels(group: Sequence[str], compared: Mapping[str, Sequence[str]]) -> None:
     """Raise an error if it is unclear which of two columns contains the true labels.
 
-    This happens if a column such as ``correct`` says in which rows the two columns are equal.
+    For example, a column ``correct`` marks the rows in which the columns ``a`` and ``b`` are equal.
+    Then either ``a`` or ``b`` contains the true labels, but the table does not say which.
 
     Args:
         group: the columns that look like answers of models.
@@ -229,10 +231,11 @@ def _in_columns_or_rows(
 ) -> Iterator[TableLayout]:
     """Yield the layout with one model per column, followed by plausible alternatives.
 
-    The alternatives are that one column is not a model, or that each row is a model.
+    One alternative leaves out a column that seems to contain the true labels or a majority vote.
+    The other alternative has one model per row.
 
     Args:
-        models: the outputs of the models, if each column is a model.
+        models: the columns of the table, each read as the outputs of one model.
         hints: the number of clues that support these layouts, such as labels that are words.
         option: the command-line option that selects the first layout.
         shared: the user's options, and facts about all tables that have these columns.

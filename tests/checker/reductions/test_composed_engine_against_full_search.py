@@ -250,7 +250,7 @@ def test_the_search_goes_as_the_example_in_several_samples_says() -> None:
 def test_all_that_two_nodes_can_do_is_found_without_records_of_the_others(
     nodes: int, samples: int, seeds: Sequence[int]
 ) -> None:
-    """The engine finds all behaviours of a pair of nodes without the other nodes' full records.
+    """Even if the engine keeps full records of only two nodes, it finds all that these two can do.
 
     A full search would take too long here.  The reference is therefore the same engine, set to keep
     the full record of every honest node.

@@ -40,8 +40,9 @@ def test_timers_turn_a_sample_without_a_quorum_into_a_conflict(network: str) -> 
     When the timers expire, the nodes reject every primary.  So sample 0 is a conflict sample, and
     every reward is halved to 1/2.
 
-    Node 0 then earns a reward of 1 for sample 1.  The rewards of nodes 0 to 3 now add up to 3, out
-    of a total of 4.5.  Their share exceeds the threshold of 0.51, so sample 0 gets their label.
+    Sample 1 then raises the reward of node 0 to 1.5.  Nodes 0 to 3 now have 3 together, and the
+    other three nodes have 1.5.  A share of 2/3 exceeds the threshold of 0.51, so sample 0 gets the
+    label of nodes 0 to 3.
     """
     labels = [[1, 2]] * 4 + [[0, 2]] * 3
     run = simulate(labels, 2, readings=replace(PAPER, timeout="vote"), network=network)

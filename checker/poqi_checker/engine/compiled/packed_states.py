@@ -28,8 +28,8 @@ class Field(NamedTuple):
         word: the index of the 64-bit word that contains the bits.
         shift: the position of the lowest bit in this word.
         bits: the number of bits.
-        first_row: the number of the row in :attr:`StepArrays.rows` for local state 0 of the
-            process.
+        first_row: the index at which the process's rows begin in :attr:`StepArrays.rows`.  Local
+            state ``n`` is described in row ``first_row + n``.
     """
 
     word: int

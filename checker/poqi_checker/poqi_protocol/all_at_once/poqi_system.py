@@ -74,10 +74,10 @@ def _slot_of(message: Message) -> Hashable:
 
 
 class HonestMessage(NamedTuple):
-    """A message that an honest node has sent.
+    """A message that an honest node has sent, or a statement that it has signed.
 
-    If ``recipients`` is empty, the object represents a statement that the node has signed.  Faulty
-    nodes can quote such statements.
+    For a statement, ``recipients`` is empty.  Statements are recorded because faulty nodes can
+    quote them.
     """
 
     sender: int

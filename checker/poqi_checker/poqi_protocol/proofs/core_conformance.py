@@ -99,7 +99,10 @@ _OPERATORS = {
 """The Python operator for each z3 operator."""
 
 _ORDER = (BallotChange, EvidencePrepare, EvidenceCommit, DecisionProof)
-"""The message types that the proof covers, in the order in which one step can sign them."""
+"""The message types that are checked against the abstract model.
+
+If a node signs several messages in one step, they are checked in this order.
+"""
 
 _STEPS = {
     action.name: (

@@ -102,7 +102,10 @@ class ComposedEngine:
         self.explored_views = ExploredViews(config, labels)
         self._undecided = BlockedNodes(self.explored_views)
         self._records: dict[tuple[int, Ending], Record] = {}
-        """Cache of node records, keyed by ``(first view, how the node finished the sample)``."""
+        """Cache of node records.
+
+        The key is the view in which the run starts, and how the node finished the sample.
+        """
         self._judged: dict[tuple[int, Ending, Ending | None, frozenset[Label], str], Judged] = {}
 
     def explore(

@@ -47,7 +47,7 @@ def _least(explored: ExploredView) -> Mapping[Leaving, int]:
     """Map each reachable result of a view to the minimum number of events that lead to it.
 
     A result (:data:`Leaving`) is, for example, that one node decides A and another rejects the
-    primary.  It covers at most two nodes, since no property compares more.
+    primary.  Each result describes at most two nodes, since no property compares more than two.
     """
     found: dict[Leaving, int] = {(): 0}
     costs = {explored.start: 0}
@@ -90,7 +90,10 @@ class _LeastLengths:
         self._least: dict[ExploredView, Mapping[Leaving, int]] = {}
 
     def until(self, instance: Instance, pair: EndingPair) -> int:
-        """Return a lower bound on the events until nodes finish the sample as in ``pair``."""
+        """Return a lower bound on the number of events in a run that ends as ``pair`` describes.
+
+        ``pair`` says how one or two nodes finish the sample, for example by deciding A and B.
+        """
         views = OneSampleViews(self._explored_views, instance)
         everybody = sum(1 << node for node in instance.honest)
         endings = [ending for ending in (pair.first, pair.second) if ending is not None]
@@ -147,10 +150,10 @@ def least_length(instances: Iterable[Instance], entry: Property) -> int:
 
 
 def with_shortest_runs(instances: Iterable[Instance], entry: Property, most: int) -> list[Instance]:
-    """Select instances that might have a counterexample to ``entry`` of at most ``most`` events.
+    """Select the instances in which a short run might violate the property ``entry``.
 
-    Some duplicates are omitted: instances that have the same counterexamples as an earlier
-    instance, up to renaming of nodes.
+    A run is short if its number of events does not exceed ``most``.  An instance can be omitted if
+    an earlier instance has the same short counterexamples, up to renaming of nodes.
     """
     found: list[Instance] = []
     first_views: set[Participants] = set()
