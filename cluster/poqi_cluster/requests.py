@@ -15,8 +15,11 @@ from poqi_cluster.node.kept_for_others import KeptForOthers
 from poqi_core.messages.prediction import ABSTAINS
 
 _MOST_BYTES, _LEAST_BYTES = 1 << 26, 1 << 13
-"""Size limits in bytes.  The waiting requests from one node's clients total at most
-``_MOST_BYTES``.  Each request adds at least ``_LEAST_BYTES`` to this total, however small it is."""
+"""Sizes that decide when a new request is refused, so that waiting requests cannot fill the memory.
+
+The waiting requests from one node's clients total at most ``_MOST_BYTES``.  Even a tiny request is
+counted as ``_LEAST_BYTES``, which also limits the number of requests.
+"""
 
 
 class BusyError(Exception):

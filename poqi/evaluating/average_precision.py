@@ -31,7 +31,8 @@ class TrueBoxes:
     def __init__(self, path: Path, *, with_ids: bool) -> None:
         """Read the true boxes.
 
-        With ``with_ids``, the models identify classes by COCO id only; otherwise by id or name.
+        Set ``with_ids`` if the models' outputs refer to classes by COCO id.  If it is False, the
+        outputs can use either ids or class names.
 
         Raises:
             DataError: the file is not in COCO format, pycocotools is not installed, or a number is

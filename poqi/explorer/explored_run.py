@@ -24,9 +24,10 @@ MOST_NODES = 16
 """Maximum number of nodes that ``poqi explore`` accepts; more would make a page too long."""
 
 MOST_MESSAGES = 50_000
-"""Maximum number of distinct messages that faulty nodes can send in ``poqi explore``.
+"""Limit on the distinct messages of faulty nodes, above which ``poqi explore`` refuses a scenario.
 
-Above this limit, the user must restrict the messages, for example with ``--views``.
+More messages would be too many to explore by hand.  The user must then allow fewer, for example
+with ``--views``.
 """
 
 
@@ -193,8 +194,9 @@ class ExploredRun:
     def _beyond_bounds(self) -> bool:
         """Return whether a node has stopped only because it has used up its views or ballots.
 
-        The result is always False for ballots in lock-step rounds.  There the protocol promises a
-        decision before the ballots run out, so an undecided node is a real violation.
+        If the protocol uses ballots and the network is lock-step, the result is always False.  The
+        protocol then promises a decision before the ballots run out, so an undecided node is a real
+        violation.
         """
         execution = self.execution
         if execution.rounds is not None and self.scenario.instance.config.has_ballots:

@@ -154,7 +154,7 @@ def _own_label(node: Node) -> LabelOrBatch:
 def _collect(node: Node, signed: SignedPrediction) -> None:
     """Store a signed prediction at the leader, to be proposed as part of the evidence.
 
-    Stored predictions are discarded unless they are about the same inputs as ``signed``.
+    If the leader has stored predictions about other inputs than ``signed``, it discards them.
     """
     log = node.state.ballots
     others = [known for known in log.collected if same_inputs(known.label, signed.label)]
@@ -267,10 +267,11 @@ def _is_lock(node: Node, lock: PreparedCertificate, ballot: int) -> bool:
 def _respects_locks(node: Node, ballot: int) -> bool:
     """Return whether the locks reported in ballot changes allow the node to prepare a proposal.
 
-    Each node reports its lock on entering the current ballot.  The proposal is allowed if a quorum
-    of these reports contains no lock that is newer than the proposal's own lock.
+    The leader can attach a lock to justify its proposal.  ``ballot`` is the ballot in which that
+    lock was signed, or -1 if the leader attached none.
 
-    ``ballot`` is the ballot in which the proposal's lock was signed; -1 if there is no such lock.
+    Each node reports its own lock on entering the current ballot.  The proposal is allowed if a
+    quorum of nodes has reported either no lock, or a lock from ``ballot`` or earlier.
     """
     changes = _changes(node.state.ballots)
     within = [change for change in changes if _ballot_of(change.lock) <= ballot]
@@ -293,9 +294,10 @@ def _prepare(node: Node, evidence: Evidence) -> None:
 
 
 def _prepared(node: Node, message: EvidencePrepare | EvidenceCommit) -> Candidate | Reason:
-    """Return the evidence that the node has prepared, with its votes, if ``message`` is about it.
+    """Check that ``message`` is a vote for the evidence that the node has prepared in this ballot.
 
-    Otherwise, return the reason to ignore the message.
+    If so, return that evidence and the votes counted so far.  Otherwise, return the reason to
+    ignore the message.
     """
     misplaced = _misplaced(node, message.ballot)
     if misplaced is not None:

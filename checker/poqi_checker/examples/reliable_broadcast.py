@@ -64,15 +64,20 @@ class Reception(NamedTuple):
 Step: TypeAlias = Outcome[Local, Echo, str]
 
 ACTIONS = ("UponV1", "UponNonFaulty", "UponAcceptNotSentBefore", "UponAcceptSentBefore")
-"""The names of the steps in the specification: what a process does after it has received echoes."""
+"""The ways in which a process can react to echoes: send its own echo, accept, or both.
+
+The names are those of the actions in the TLA+ specification.
+"""
 
 
 class ReliableBroadcast(System[Local, Reception, Echo, str]):
     """A broadcast among ``processes`` processes, of which those in ``faulty`` are Byzantine.
 
-    ``first`` lists the possible initial states of a correct process: V0 without the initial
-    message, V1 with it.  With the mistake ``credulous``, a process sends its own echo too early:
-    after receiving one echo fewer than the protocol requires.
+    The argument ``first`` lists the states in which a correct process can start: "V1" if it has
+    received the message that is being broadcast, "V0" if it has not.
+
+    ``mistake="credulous"`` adds a deliberate bug: a process sends its own echo after receiving one
+    echo fewer than the protocol requires.
     """
 
     def __init__(

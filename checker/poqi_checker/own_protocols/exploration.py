@@ -90,7 +90,8 @@ class _Facts(NamedTuple):
         read: for each process, the attributes that properties read.
         in_order: whether some step depends on the order of keys in a dictionary.
         failure: the first error that a method raised, as text; empty if there was none.
-        results: the maximum number of results of a method that calls ``choose``.
+        results: the largest number of branches found so far in one method call.  For example, a
+            method that calls ``choose`` once with three options has three branches.
     """
 
     order: tuple[tuple[str, ...], ...]
@@ -177,8 +178,8 @@ class ProtocolRuns(Generic[Kind]):
     def run_setup(self) -> ProcessRunSetup:
         """Return the system and the properties, bundled for executing a single run.
 
-        Call this method and execute the run in a function that you pass to
-        :func:`.repeat_while_learning`, because both can raise :class:`LearnedError`.
+        This method can raise :class:`LearnedError`, and so can the run.  So put both in one
+        function, and pass that function to :func:`.repeat_while_learning`.
         """
         observer = self._observer()
         return self._run_setup(self._honest_system(), observer)
@@ -389,9 +390,9 @@ def explore_every_choice(
 ) -> Findings:
     """Search all runs for each choice of faulty processes, and merge the verdicts.
 
-    ``lies`` contains the messages that liars can send.  Every message that a search finds in a run
-    is added to ``lies``.  Whenever ``lies`` grows, each choice that includes a liar is searched
-    again.
+    ``several`` has one entry per choice.  ``lies`` contains the messages that liars can send.  A
+    liar can imitate any message that was sent in some run, so each search can add to ``lies``.  The
+    searches with liars are repeated until ``lies`` stops growing.
 
     The search ends early once all ``properties`` are violated.  ``folder(name)`` opens the
     checkpoint folder for one part of the search; None disables checkpoints.

@@ -14,10 +14,10 @@ _FEW = 3
 """Tables with up to this many rows are not checked by :func:`check_for_accuracy`."""
 
 _FEW_POSSIBLE_ROWS = 1000
-"""Threshold for accepting a last row that equals the column means, as a coincidence.
+"""Threshold that decides whether a table is rejected because its last row equals the column means.
 
-The row is accepted if the values in the columns can form at most this many different rows.  For
-example, two columns of single digits can form only 100 different rows.
+If the columns allow at most this many different rows, an ordinary row can equal the means by
+chance, so the table is accepted.  For example, two columns of single digits allow only 100 rows.
 """
 
 _LOOKED_AT = 1000

@@ -17,10 +17,11 @@ from poqi_runner.simulation.whole_sample_cache import SentCounts
 LiePattern: TypeAlias = tuple[tuple[int, ...], ...]
 """Pattern of lies: which nodes hear the same label from a liar.
 
-There is one tuple per faulty node.  Its entry for each receiver is the lowest-numbered receiver
-that hears the same label.  For example, if node 3 is the only liar, ((0, 0, 2, 0),) means that
-nodes 0 and 1 hear one label, and node 2 another.  The last entry is unused, because node 3 sends
-itself nothing.
+Receivers that hear the same label form a group, which is named after its lowest node number.  The
+pattern has one tuple per faulty node, and entry i of that tuple is the group of receiver i.
+
+For example, if node 3 is the only liar, ((0, 0, 2, 0),) means that nodes 0 and 1 hear one label,
+and node 2 another.  The last entry is unused, because node 3 sends itself nothing.
 """
 
 

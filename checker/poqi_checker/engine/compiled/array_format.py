@@ -29,14 +29,14 @@ numbered, too.
 - the index of its first edge in ``edges``, plus the bit :data:`IN_SCOPE` if the local state is
   within the bounds of the search
 - the number of its weakly fair edges (lower 32 bits) and of its other edges (upper 32 bits)
-- the number of its observation, shifted to the process's field, so that the sum over all processes
-  packs all observations into ``words`` words
+- the number of its observation, shifted left to the position of the process's field.  Adding up
+  these values packs the observations of all processes in the same format as a global state.
 - the mask of the messages that the process has sent
 
 ``edges`` contains the steps from each local state, the weakly fair ones first.  Each consists of:
 
 - the mask of the messages that must have been sent before the step
-- the number that the step adds to the word with its process's field
+- the change of the local state, as a number to add to the word that contains the process's field
 
 ``to_judge`` contains the global states in which Python must check the properties.
 
@@ -59,18 +59,20 @@ STUCK = np.uint64(1 << 62)
 IN_SCOPE = np.uint64(1 << 63)
 
 FIELD = 4
-"""The number of integers per process in the array ``fields``, which locates each process's local
-state within a packed global state."""
+"""The stride of the array ``fields``: the entry of process p starts at index ``p * FIELD``.
+
+Each entry has four integers, which locate the process's local state within a packed global state.
+"""
 
 COUNTS, SEEN, SENT = 1, 2, 3
-"""Offsets within a row of the array ``rows``, which describes one local state of a process.
+"""Column indices of the array ``rows``.  Each row describes one local state of a process.
 
 - ``COUNTS``: the number of outgoing edges: weakly fair ones in the lower 32 bits, others in the
   upper 32
 - ``SEEN``: an ID of what the properties can see of the process, such as its past decisions
 - ``SENT``: the first word of the bit mask of the messages that the process has sent
 
-Offset 0 holds the index of the state's first edge in the array ``edges``.
+Column 0 holds the index of the state's first edge in the array ``edges``.
 """
 
 TAKEN, LAST, WRITTEN, TO_JUDGE, JUDGED, ENTERED, LIMIT, TRANSITIONS, SHARED, MOVER_BITS = range(10)
@@ -82,7 +84,8 @@ A call of ``expand`` computes the successors of a range of frontier states.
 - ``LAST``: the end of the range (exclusive)
 - ``WRITTEN``: the number of states in the output array
 - ``TO_JUDGE``: the number of states in which Python must check the properties
-- ``JUDGED``: the number of entries in the hash table that prevents checking the properties twice
+- ``JUDGED``: the number of entries in ``judged``, the hash table that remembers which combinations
+  of observations were already checked
 - ``ENTERED``: the number of states that ``expand`` has added to the table of visited states
 - ``LIMIT``: the maximum for ``ENTERED``
 - ``TRANSITIONS``: the number of transitions that ``expand`` has found

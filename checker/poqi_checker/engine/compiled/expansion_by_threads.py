@@ -89,11 +89,11 @@ class Worker:
     """The buffers and counters with which one thread or process expands states.
 
     Attributes:
-        expanded: the number of states that it has expanded in the current level.
-        entered: the number of new states among their successors.
+        expanded: the number of states that the worker has expanded in the current level.
+        entered: the number of successors that had not been visited before.
         transitions: the number of transitions from the expanded states.
-        occurs: for each local state of each process, whether a new global state contains it.
-            Indexed like :attr:`StepArrays.rows`.
+        occurs: one flag per local state, set if that local state is part of a newly found global
+            state.  Indexed like :attr:`StepArrays.rows`.
         to_judge: the states in which the caller must check the properties.
     """
 
@@ -248,8 +248,8 @@ class LevelResult(NamedTuple):
     Attributes:
         states: the number of new states among the successors.
         transitions: the number of transitions to the successors.
-        occurs: for each local state of each process, whether a new global state contains it.
-            Indexed like :attr:`StepArrays.rows`.
+        occurs: one flag per local state, set if that local state is part of a newly found global
+            state.  Indexed like :attr:`StepArrays.rows`.
         to_judge: the states in which the caller must check the properties.
         complete: whether every state of the level was expanded.
     """

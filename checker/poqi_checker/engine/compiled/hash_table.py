@@ -25,8 +25,11 @@ _FILLED = 0.75
 _FAST_GROWTH = 4.0
 _SLOW_GROWTH = 1.6
 _FAST_UP_TO = 1 << 24
-"""The table size, in slots, at which the growth factor drops from ``_FAST_GROWTH`` to
-``_SLOW_GROWTH`` to save memory."""
+"""The size, in slots, from which a full hash table grows slowly instead of quickly.
+
+Smaller tables grow by the factor ``_FAST_GROWTH``, so that they are rarely rebuilt.  Larger ones
+grow by ``_SLOW_GROWTH``, to save memory.
+"""
 _MOST_SLOTS = 1 << 32
 _BYTES = 8
 _READ_AT_ONCE = 1 << 16

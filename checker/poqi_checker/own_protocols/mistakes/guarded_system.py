@@ -320,7 +320,10 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         return self._system.in_scope(process, self._states.values[state])
 
     def alike(self) -> Alike[int] | None:
-        """Return which processes may be interchangeable, for symmetry reduction; or None."""
+        """Return the candidates for symmetry reduction: processes that might be interchangeable.
+
+        Return None if the user's system names no candidates.
+        """
         its = self._system.alike()
         if its is None:
             return None
@@ -465,8 +468,8 @@ class GuardedObserver(Generic[Shown, Seen]):
 
     @property
     def only_grows(self) -> bool:
-        """True if no cycle has been found among the changes of observations so far.
+        """True if the observer's memory of a process can never return to an earlier value.
 
-        An observation is what the observer remembers of a process.
+        The answer is based on the changes of that memory that the search has seen so far.
         """
         return acyclic(self._moves)

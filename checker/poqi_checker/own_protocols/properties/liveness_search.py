@@ -54,7 +54,7 @@ class AllLivenessResults(NamedTuple, Generic[Event]):
 
 
 _CAUSE, _EFFECT = "cause of ", "effect of "
-"""Name prefixes for the pseudo-properties that mark where liveness conditions are true.
+"""Prefixes that tell apart the two conditions of a liveness property when states are labelled.
 
 For ``leads_to={"an answer": (asked, answered)}``, the search labels each state in which ``asked``
 is true with "cause of an answer", and each in which ``answered`` is true with "effect of an
@@ -117,8 +117,8 @@ def search_with_liveness(
         engine: one of :data:`.ENGINES`, or ``auto``.
         on_violation: called with each counterexample as soon as it is found.
         saved: where the ``fast`` engine checkpoints the search; None for no checkpoints.
-        state_space_of: builds the state space, given an observer.  None unless states include
-            messages in transit or a history.
+        state_space_of: builds the state space, given an observer.  Needed only if global states
+            include messages in transit or a history of events.
 
     Raises:
         EngineError: there is no such engine, or it cannot search this protocol.

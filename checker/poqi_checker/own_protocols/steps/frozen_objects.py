@@ -52,9 +52,10 @@ _BASES: tuple[type, ...] = (
 """Standard types whose instances the checker can copy, including instances of subclasses."""
 
 _IN_PYTHON = 1 << 9
-"""The bit of ``__flags__`` that is set for classes written in Python.
+"""Flag that decides whether an object can be frozen by copying its attributes.
 
-Instances of C classes can hold data outside their attributes, and such data cannot be copied.
+This bit of ``__flags__`` is set for classes written in Python.  Instances of C classes can hold
+data outside their attributes, and the copy would miss that data.
 """
 
 
@@ -63,9 +64,10 @@ class Frozen(NamedTuple):
 
     Attributes:
         content: the elements of a container, or the items of a dictionary.
-        made_with: any extra constructor argument: the factory of a ``defaultdict``, the ``maxlen``
-            of a ``deque``, the type code of an ``array``, or the plain value for a subclass of a
-            type in :data:`_PRIMITIVES`.
+        made_with: an extra argument that is needed to rebuild the object, such as the factory of a
+            ``defaultdict``, the ``maxlen`` of a ``deque`` or the type code of an ``array``.  If the
+            object's class extends ``int`` or another of the :data:`_PRIMITIVES`, the argument is
+            the underlying value, such as 5.
         attributes: the instance attributes, as ``(name, frozen value)`` pairs.
     """
 
@@ -90,16 +92,16 @@ class Shared(NamedTuple):
 
 
 class _Freezing:
-    """One traversal of an object graph, which makes immutable copies.
+    """One pass over an object graph, which makes an immutable copy of each object.
 
-    The first pass detects objects with several references.  If there are any, a second pass numbers
-    them.
+    The first pass also detects shared objects: mutable objects that are referenced more than once.
+    If there are any, a second pass copies the graph again and gives each shared object a number.
 
     Attributes:
         in_order: whether to preserve the order of keys in dictionaries.
         met: the ``id`` of each mutable object, once per reference to it.
-        shared: None in the first pass.  In the second, ``id`` -> :attr:`Shared.number` for each
-            object with several references; the number is None until the object is visited.
+        shared: None in the first pass.  In the second, maps the ``id`` of each shared object to its
+            :attr:`Shared.number`, or to None until the object is visited.
     """
 
     __slots__ = ("in_order", "met", "shared")

@@ -275,9 +275,10 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
             yield name, cost + _events_in(paths)
 
     def _violated(self, global_state: StateBeforeRound) -> dict[str, Sequence[EventPath]]:
-        """Map each property violated in the next round or in a deadlock to a shortest violation.
+        """Find the properties that can be violated in the round that starts in ``global_state``.
 
-        A violation is given as a list with one sequence of events for each node.
+        If the state is a deadlock, the properties about the end of a run are checked too.  The
+        result maps each violated property to a shortest violation: one sequence of events per node.
         """
         found: dict[str, Sequence[EventPath]] = {}
         nodes = self._snapshots_in(global_state)
@@ -425,8 +426,10 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         """Return ``ends`` without the dominated states, which the search can reach later anyway.
 
         ``ends`` maps each state in which one node can end this round to the shortest path there.
-        Suppose that A and B are two such states, and that lies in the next round can turn A into B.
-        Then B is dominated if the path to A plus these lies is no longer than the path to B.
+        Such a state B is dominated by another one, A, if both conditions hold:
+
+        - In the next round, faulty nodes can move the node from A to B by sending it lies.
+        - The path to A plus these lies has at most as many events as the path to B.
 
         ``signed`` is a bit mask of the statements that honest nodes have signed so far.
         """
@@ -442,10 +445,10 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         return kept
 
     def _silently_reached(self, end: NodeInRound, signed: int) -> dict[int, int]:
-        """Find the states that the node ``end`` can reach by receiving only silent lies.
+        """Map each state that a node can reach through silent lies to the number of lies needed.
 
-        A lie is silent if the node sends nothing in response, and properties observe nothing.  The
-        result maps each state to the number of lies needed.
+        The search starts from ``end``, the node at the end of a round.  A lie is silent if the node
+        sends nothing in response, and does nothing that a property can observe.
         """
         distances = {end.state: 0}
         queue = [end.state]

@@ -68,10 +68,10 @@ class Stage:
 
 @dataclass(frozen=True)
 class NumberedResult:
-    """One possible end of a view, which says by node number who can decide or reject the primary.
+    """One possible end of a view: which nodes can decide a label, and which can reject the primary.
 
-    For example, ``result`` only says that two nodes can decide.  This class adds that they are
-    nodes 1 and 3.
+    A :class:`.ViewResult` only counts nodes, as in "two nodes can decide".  This class adds their
+    numbers: "nodes 1 and 3 can decide".
 
     Attributes:
         result: the same end without node numbers.
