@@ -33,8 +33,11 @@ AROUND = " .,;:!?()[]{}"
 """Spaces and punctuation that are ignored before and after an answer."""
 
 _SHORT = 2
-"""Maximum length of options that could be mistaken for ordinary words, such as ``A`` or ``no``.
-Such options match only between punctuation marks, as in "My answer: A."."""
+"""Limit that decides whether an option is recognised only between punctuation marks.
+
+Options with at most this many letters, such as ``A`` or ``no``, are also ordinary words.  So the
+option ``A`` is found in "My answer: A.", but not in "It is a cat."
+"""
 
 
 def match_option(answer: str, options: Sequence[str]) -> str | None:

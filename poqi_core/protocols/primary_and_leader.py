@@ -28,8 +28,9 @@ class Turns(Thresholds):
     def next_sample(self, sample: int, inputs: int) -> int:
         """Return the number of the sample that follows a batch of ``inputs`` inputs.
 
-        Numbers are skipped so that the next node in the rotation leads.  For example, with four
-        nodes, node 0 leads the batch of samples 0 to 9.  The next sample is 13, which node 1 leads
-        (13 mod 4 = 1).
+        The number of a batch's first sample determines its leader.  Some numbers are skipped, so
+        that the nodes lead batches in turn.  For example, with four nodes, node 0 leads the batch
+        of samples 0 to 9.  Node 1 is next in turn, so the next sample is not 10 but 13 (13 mod 4 =
+        1).
         """
         return sample + inputs + (1 - inputs) % self.nodes

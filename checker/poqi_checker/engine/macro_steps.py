@@ -283,6 +283,9 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
         ``cost`` is the number of events that lead to ``vector``.  Some properties, such as
         termination, are violated only once a run has ended.  Their counterexamples also include the
         invisible events from ``vector`` to the end of the run.
+
+        ``bounds`` maps property names to lengths.  A counterexample of that length or longer may be
+        omitted.
         """
         broken = self.processes.broken(vector)
         for name in broken.always:
@@ -293,11 +296,12 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
                 yield name, total
 
     def _cost_to_end(self, vector: Vector, cost: int, bound: int | None) -> int | None:
-        """Return ``cost`` plus the fewest invisible events from ``vector`` to an end state.
+        """Return the length of the shortest run that continues from ``vector`` to an end state.
 
-        ``cost`` is the number of events that lead to ``vector``.  In an end state, every process
-        can stay forever.  Returns None if invisible events lead to no end state, or if the sum is
-        ``bound`` or more.
+        The run has taken ``cost`` events to reach ``vector``, and continues with invisible events
+        only.  An end state is one in which every process can wait or cycle forever.
+
+        Returns None if there is no such run, or if its length would be ``bound`` or more.
         """
         available = self.processes.sent(vector)
         for macros, local in zip(self._macros, vector, strict=True):

@@ -16,15 +16,21 @@ LARGEST_BODY = 1 << 25
 """Maximum size of a request body in bytes, both before and after decompression."""
 
 _AT_ONCE = 1 << 16
-"""Size threshold in bytes.  A JSON body of at least this size is parsed in a subprocess, so that
-parsing does not block the node."""
+"""Limit that decides whether a JSON body is parsed in a subprocess.
+
+A body of at least this many bytes goes to the subprocess, so that parsing does not block the node.
+"""
 
 _PATIENCE = 60.0
 """Timeout in seconds for starting the JSON subprocess, and for parsing one body in it."""
 
 _CHUNK, _MOST_MEMBERS = 1 << 16, 10_000
-"""Bytes decompressed at a time, and maximum number of concatenated gzip files in one body (as
-written by ``cat a.gz b.gz``)."""
+"""Limits on the work of decompressing a request body.
+
+- ``_CHUNK``: the number of compressed bytes that are processed at a time.
+- ``_MOST_MEMBERS``: a body is rejected if it consists of more gzip files than this.  A body can
+  hold several files in a row, as written by ``cat a.gz b.gz``.
+"""
 
 _GZIP = b"\x1f"
 """First byte of a body that is compressed with gzip."""

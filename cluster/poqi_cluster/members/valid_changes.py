@@ -23,10 +23,12 @@ ACCEPTED = LARGEST_LABEL
 (:func:`.read_answer`)."""
 
 _KIND, _AXES = "<u1", (1, 1, 1, 1, 1)
-"""Pseudo dtype and dummy axes that mark an :class:`.InputsFrame` as a membership change.
+"""Dtype and dummy axes that mark an :class:`.InputsFrame` as a membership change.
 
-NumPy always writes ``<u1`` as ``|u1``, so real inputs never have this dtype.  PoQI 0.1 nodes
-mistake such a frame for inputs; the dummy axes make their models fail, so they abstain.
+Real inputs never have the dtype ``<u1``, because NumPy spells that type ``|u1``.
+
+The dummy axes are for nodes that run PoQI 0.1.  Such a node mistakes the change for inputs, and
+passes it to its model.  The extra axes make the model fail, so the node abstains.
 """
 
 

@@ -25,22 +25,25 @@ from poqi_core.messages.prediction import ABSTAINS
 LOG = logging.getLogger("poqi.cluster")
 
 _SOON = 2.0
-"""Limit on the model's expected response time, in seconds.
+"""Limit that decides whether the nodes start on a request before the model has answered it.
 
-If the model is expected to answer a request within this time, the nodes start deciding the request
-without waiting for that answer.
+They start early if the model is expected to answer within this many seconds.  The answer will then
+probably arrive in time for the vote.
 """
 
 _QUICK = 0.02
-"""Threshold for batching, in seconds of the model's expected running time.
+"""Limit that decides whether a new request goes to the model at once, or waits to be batched.
 
-A new request that needs more time than this goes to the model at once.  A quicker request waits to
-be batched with others.
+The request goes at once if the model is expected to need more than this many seconds for it.
+Quicker requests wait, so that several of them can share one model call.
 """
 
 _LONG, _TIMES_LONGER = 1.0, 4.0
-"""Thresholds for a slow model call, which must exceed both: a duration in seconds, and a multiple
-of the usual duration."""
+"""Limits that decide when a model call counts as slow, so that a second process can take over.
+
+A call is slow once it has lasted more than ``_LONG`` seconds, and also more than ``_TIMES_LONGER``
+times its expected duration.
+"""
 
 _LEAST_SECONDS, _HANDICAP = 0.0002, 4.0
 """Parameters that let small requests overtake large ones in the queue.
@@ -71,8 +74,9 @@ class Request:
         queue_time: the queue priority, as a time in seconds; the earliest goes first.  A small
             request can overtake a large one.
         received_by: the peers that have received the request; tracked only for large requests.
-        labels: the labels of this node's model; None until the model has answered.
-        tries: how often the nodes had to decide again because models had not answered.
+        labels: the label that this node's model gave each input; None until the model has answered.
+        tries: the number of retries so far.  The nodes retry a request if some of its inputs got no
+            label, because too few models answered.
         must_be_alone: True if the request must not share a model call with others.
         in_parts: True if the model must get the inputs a few at a time, because some of them may
             make it hang or crash.
@@ -206,10 +210,11 @@ class ModelQueue:
         return self._seconds * max(1, inputs / self._inputs)
 
     def queue_time(self, inputs: int) -> float:
-        """Return a new request's sort key in the queue: the current time plus a delay, in seconds.
+        """Return the time by which a new request is sorted in the queue; the earliest goes first.
 
-        The request with the earliest time is served first.  ``inputs`` is the client's total number
-        of waiting inputs.  More inputs give a later time, so that other clients can go first.
+        The result is the current time plus a delay, in seconds.  The delay grows with ``inputs``,
+        the number of inputs that the request's client has waiting.  So clients with few inputs can
+        overtake a client with many.
         """
         seconds = max(_LEAST_SECONDS, self._seconds / self._inputs)
         return time.monotonic() + _HANDICAP * seconds * inputs
@@ -321,10 +326,13 @@ class ModelQueue:
         return alike
 
     async def _takes_long(self, call: _Call) -> bool:
-        """Wait for a model call, and return whether the second model process should take over.
+        """Wait until a model call ends (return False) or the second process must step in (True).
 
-        Return False when the call ends.  Return True before that if the call takes much longer than
-        usual, other clients are waiting, and the second process is ready to serve them.
+        The second model process must step in if all of these hold:
+
+        - The call is taking much longer than usual.
+        - Other clients are waiting.
+        - The second process is ready to serve those clients.
         """
         patience = self._patience(call)
         while not (await asyncio.wait({call.answer}, timeout=patience))[0]:

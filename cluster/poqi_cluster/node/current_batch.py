@@ -23,7 +23,8 @@ class _BatchInProgress:
         parts: the requests of the batch; empty until the node knows the batch.
         digest: the hash of the batch (:func:`.batch_digest`).
         followed_ballot: the last ballot in which the node adopted the leader's batch; -1 if none.
-        began: the time at which the node got its first batch since the last decision.
+        began: the time at which the node first had a batch to decide, after the previous decision.
+            The time stays the same if another batch replaces that one.
     """
 
     parts: tuple[BatchPart, ...] = ()

@@ -93,10 +93,10 @@ class Outputs:
         left_out: the names of files and models that are not used.
         class_names: the class names; empty if no file has them.
         sample_names: the sample names; empty if no file has them.
-        columns: column name -> its role.
+        columns: for each column name, what the column holds, such as the true labels.
         warnings: messages about files that may have been misread.
-        layouts: the distinct descriptions of the tables' layouts, such as
-            ``a column for each model``.
+        layouts: how the tables are arranged, such as ``a column for each model``.  Each layout is
+            listed once.
         other_files: the names of files without data, such as ``README.md``.
     """
 
@@ -136,15 +136,15 @@ class StoredOutputs:
     """Raw outputs of all networks as stored in the files, before conversion to probabilities.
 
     Attributes:
-        class_axis: the common order of the classes.
-        sample_axis: the common order of the samples.
+        class_axis: one order of the classes for all files, and how each file's order maps to it.
+        sample_axis: one order of the samples for all files, and how each file's order maps to it.
         plan: the files and options with which the outputs were read.
         truth: the table of true labels, named in ``plan`` or found among the files; None if there
             is none.
         left_out: the names of files and models that are not used.
         warnings: messages about files that may have been misread.
-        layouts: the distinct descriptions of the tables' layouts, such as
-            ``a column for each model``.
+        layouts: how the tables are arranged, such as ``a column for each model``.  Each layout is
+            listed once.
         other_files: the names of files without data, such as ``README.md``.
         unread: the number of trailing samples that were skipped, because the user needs only the
             first ones.
@@ -370,7 +370,7 @@ def _opened(plan: OutputsPlan, progress: ReadProgress) -> tuple[StoredOutputs, s
     """Read the files of ``plan``, or only their first rows if the user needs no more.
 
     Returns:
-        ``(outputs, unread)``.  ``unread`` contains the distinct counts of unread rows per table.
+        ``(outputs, unread)``.  Each table adds its number of unread rows to the set ``unread``.
         For example, {0, 50} means that some tables were read to the end, and that each of the
         others has 50 unread rows.
     """

@@ -13,21 +13,33 @@ from poqi_runner.table_layouts.layout import Indices, ModelOutputs
 from poqi_runner.table_layouts.number_statistics import SIGNIFICANT
 
 _COMPARED = 2000
-"""Number of samples, spread over a data set, for which the answers of models are compared."""
+"""Maximum number of samples that are examined to find models with permuted classes or samples.
+
+The examined samples are spread evenly over the data set.
+"""
 
 _LEAST_MIX_UPS = 5
 """Minimum number of confusions between two classes before they count as swapped."""
 
 _GAIN = 0.01
-"""Minimum gain in accuracy, from reordering a network's classes, that triggers a warning.  The
-value 0.01 means one percentage point."""
+"""Limit that decides whether to warn that a network's classes look permuted.
+
+The warning is given if reordering the classes would raise the network's accuracy by at least this
+much.  The value 0.01 means one percentage point.
+"""
 
 _LEAST_SAMPLES = 20
-"""Minimum number of samples for a warning that a model agrees with the others only by chance."""
+"""Limit that decides whether the models are checked for agreeing with each other only by chance.
+
+With fewer samples than this, the check is skipped, because low agreement could be bad luck.
+"""
 
 _MANY = 100
-"""Minimum number of samples needed to tell that a network is no better than chance.  With fewer
-samples, a good network can have bad luck, so only accuracy far below chance causes a warning."""
+"""Limit that decides how low a network's accuracy must be to cause a warning.
+
+With at least this many samples, accuracy at about the level of chance causes the warning.  With
+fewer, the accuracy must be far below chance, because a good network can have bad luck.
+"""
 
 
 def compared_samples(samples: int) -> Indices:

@@ -53,7 +53,8 @@ class SampleRecorder:
 
     Attributes:
         changes: for each node, how its rewards and decisions changed, in order.
-        is_repeatable: False if rewards or conflict samples have influenced what the nodes did.
+        is_repeatable: True if what the nodes did can be cached and replayed for a later sample.
+            False if it depended on rewards or on conflict samples.
         rejections: the number of nodes that have rejected the proposal in the current view.
         begins_again: True if the sample restarts in the next view.
     """
@@ -155,14 +156,15 @@ def _without_unsent_labels(labels: Sequence[int], end_of_sent_labels: int) -> tu
 def merged_changes(
     changes: Mapping[RunningNode, tuple[Change, ...]], end_of_sent_labels: int
 ) -> Iterator[ChangeOfNodes]:
-    """Yield the changes of all nodes, grouping nodes with identical changes.
+    """Yield each change to rewards and decisions, with the nodes to which it applies.
 
-    A node is not grouped if its changes contain a label that was never sent, because only that node
-    knows the label.
+    Nodes with identical changes are grouped.  The exception is a node whose changes contain a label
+    that no node has sent.  Only that node knows the label, so it gets a group of its own.
 
     Args:
         changes: for each node, its changes in order.
-        end_of_sent_labels: one past the highest index in :attr:`Renumbering.labels` that was sent.
+        end_of_sent_labels: the index in :attr:`Renumbering.labels` at which the unsent labels
+            begin.
     """
     alike: dict[tuple[tuple[Change, ...], RunningNode | None], list[RunningNode]] = {}
     for node, made in changes.items():

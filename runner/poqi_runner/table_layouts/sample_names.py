@@ -59,9 +59,9 @@ def repeated_sample_names(models: Sequence[ModelOutputs]) -> tuple[str, ...]:
 
 
 def column_for_missing_samples(models: Sequence[ModelOutputs]) -> str | None:
-    """Find the column of sample names for the case that some models lack some samples.
+    """Find a column by which to match up the rows of models that answered different samples.
 
-    The column serves to match up the rows of the models' files, so no file may repeat a name in it.
+    The column holds the sample names.  Every model's file must have it, with no name repeated.
     If several columns qualify, the one with the fewest distinct values across all files is chosen.
 
     Returns:

@@ -144,9 +144,9 @@ class Slotted:
 
 
 class Collector(Process):
-    """A process that changes objects of many classes in place.
+    """A process that mutates its attributes in place, each of which is a different kind of object.
 
-    The first two times that its timer expires, the process changes every object.
+    The process mutates all of them when its timer expires, but only the first two times.
     """
 
     def start(self):
@@ -360,7 +360,8 @@ class Asking(Process):
 class Serving(Process):
     """An unfair server: it serves the client with the lowest number, not the earliest client.
 
-    The server records the order of arrival as the order of the keys in a dictionary.
+    The server knows which client came first only from the order of the keys in a dictionary.  So
+    the checker must preserve that order.
     """
 
     def start(self):

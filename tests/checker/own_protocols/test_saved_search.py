@@ -166,9 +166,9 @@ def test_the_same_file_with_other_parameters_does_not_resume_a_search(
 ) -> None:
     """A saved search is refused if the protocol's parameters have changed.
 
-    Resuming could miss a violation, because saved states are not checked again.  For example, if
-    the climbers' total height is limited to 2 (``most=2``), some saved states already exceed the
-    limit.
+    Resuming could miss a violation, because saved states are not checked again.  For example,
+    ``most=2`` makes the property of the test protocol so strict that some saved states already
+    violate it.
     """
     climbers().check(budget=Budget(states=300), save=tmp_path)
     if not change:

@@ -47,9 +47,10 @@ def test_a_change_of_members_is_safe_if_nodes_decide_it_in_different_ballots():
 
 @pytest.mark.long
 def test_a_stolen_old_key_deceives_a_node_that_is_late():
-    """The liar, node 0, steals node 1's old key while a lagging node is still in the old epoch.
+    """Agreement breaks if a liar uses a stolen old key on a node that is still in the old epoch.
 
-    The signatures of nodes 0 and 1 and the lagging node form a quorum in that epoch.
+    The liar, node 0, steals node 1's old key, and so can sign for two nodes.  With the lagging
+    node's own signature, that makes three: a quorum in the old epoch.
     """
     (change,) = member_changes(4, 1, LAST_REPLACED, byzantine=(0,), stolen=(1,))
     run = broken(ChangingMembers(change), "agreement")

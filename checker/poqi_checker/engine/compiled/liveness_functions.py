@@ -124,7 +124,7 @@ def write_edges(
         states: packed global states.
         words: the number of 64-bit words in a state.
         masks: the number of 64-bit words in a bit mask with one bit per message.
-        fields: the position of each process's local state in a state.
+        fields: for each process, where its local state is stored within a global state.
         rows: a table with a row for each local state of each process; see :mod:`.array_format`.
         edges: the steps from each local state.
         edge_labels: for each of these steps, its label, in the format of ``labels``.
@@ -192,7 +192,7 @@ def classify(
         states: packed global states.
         words: the number of 64-bit words in a state.
         masks: the number of 64-bit words in a bit mask with one bit per message.
-        fields: the position of each process's local state in a state.
+        fields: for each process, where its local state is stored within a global state.
         rows: a table with a row for each local state of each process; see :mod:`.array_format`.
         keys: scratch space with ``words`` entries for each entry of ``examples``.
         slots: an empty hash table, in which each slot is :data:`NO_STATE`; it must be longer than
@@ -315,8 +315,8 @@ def shortest_path(
 ) -> int:
     """Find a shortest path within a strongly connected component, and return its last edge.
 
-    The path ends at the state ``goal``.  If ``goal`` is :data:`NO_STATE`, the path ends as soon as
-    ``event`` has happened or is disabled.
+    If a ``goal`` is given, the path leads to that state.  Without a goal, the path ends as soon as
+    it has executed ``event``, or has reached a state in which ``event`` is disabled.
 
     Args:
         first: for each state, the index of its first edge.
@@ -327,7 +327,7 @@ def shortest_path(
         order: scratch space with one entry per state.
         begin: the state at which the path begins.
         event: an event ID; ignored if there is a goal.
-        goal: the state at which the path ends, or :data:`NO_STATE`.
+        goal: the state at which the path ends; :data:`NO_STATE` for no goal.
     """
     order[0], read, written = begin, 0, 1
     by[begin] = NO_STATE
@@ -380,7 +380,7 @@ def find_end(
     control: Numbers,
     steps: int,
 ) -> bool:
-    """Find the first state in ``order`` at which a run can end, or begin an endless cycle.
+    """Find the first state in ``order`` at which a run can either end or start to cycle forever.
 
     Call this function repeatedly until it returns True.  Then ``control[ROOT]`` is the index of the
     state in ``order``, or the length of ``order`` if there is no such state.  The search ignores

@@ -70,7 +70,8 @@ def sent_at_random(
 def _sent_with_transit(guarded: GuardedProcesses, states: StatesWithTransit) -> Collection[Packet]:
     """Return the messages that processes send in a few random runs.
 
-    ``states`` is the state space to walk.  Its states include messages in transit or a history.
+    The runs are random paths through ``states``.  Use this function if global states also store the
+    messages in transit, or a history of recorded events.
     """
     random = Random(0)
     for _ in range(_RUNS):

@@ -31,7 +31,11 @@ from poqi_checker.worker_pool import fork_context
 from poqi_traces.own_protocols.own_run import ToldRun
 
 _GROUP_SIZES = 50, 500, 2_000, 8_000
-"""Number of runs in each of the first groups; all later groups have the last size."""
+"""Sizes of the groups into which random runs are split; a worker executes one group at a time.
+
+The first group has 50 runs, the second 500, and so on; the last size repeats.  The first group runs
+before any worker is started, because a few runs often suffice to find a violation.
+"""
 
 _REPORT_EVERY = 0.1
 """Seconds between two progress reports."""

@@ -53,7 +53,11 @@ _EVENTS = 1500
 _IN_A_WALK = 100
 """The maximum number of events per sample in one random walk."""
 _TO_BEGIN = 5
-"""The number of extra events charged to the budget :data:`_EVENTS` for starting a random walk."""
+"""The cost of starting a random walk, which limits how many short walks a test makes.
+
+A test stops once it has used up :data:`_EVENTS` events.  Each walk uses up this many events in
+addition to its own, so the test ends even if its walks have no events.
+"""
 _FEW_NODES = 4
 """The maximum cluster size in every second random walk; small clusters decide sooner."""
 
@@ -120,8 +124,9 @@ class Walk(ABC):
         """Draw the type of the next message, as an index below ``types``.
 
         Successive calls usually cycle through 0, 1, 2, ..., which is the order of the types in the
-        protocol.  Occasionally a call returns a random type instead.  Each ``turn`` has its own
-        cycle.  ``turn`` is either a view, or a sample and a ballot.
+        protocol.  Occasionally a call returns a random type instead.  The position in the cycle is
+        kept separately for each value of ``turn``: the view in the published protocol, or the
+        sample and the ballot in a repaired protocol.
         """
         if self._random.random() < 0.2:
             return self._random.randrange(types)

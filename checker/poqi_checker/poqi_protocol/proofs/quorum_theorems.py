@@ -59,8 +59,9 @@ def fact(
         given: the premises that are always assumed.
         condition: the premises that are claimed to be tight, such as a bound on N.
         conclusion: the statement that follows.
-        weaker: name -> weaker premises that replace ``condition``.  For each entry, z3 must find a
-            counterexample, and reports the one with the smallest N and f.
+        weaker: weaker versions of ``condition``, by name, which show that ``condition`` is tight.
+            z3 must find a counterexample for each version.  The counterexample with the smallest N
+            and f is reported.
         describe: formats a counterexample as text.
     """
     implied = Query(name, (*given, *condition), conclusion, describe=describe)
