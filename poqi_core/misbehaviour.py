@@ -189,10 +189,11 @@ def _hidden_lock(config: Config, one: Message, other: Message) -> bool:
 
 
 def _other_final(config: Config, node: int, message: Message) -> bool:
-    """Return whether a prepare or commit is for one label, but carries a prediction of another.
+    """Return whether the fields ``label`` and ``final`` of a prepare or commit disagree.
 
-    The prediction is the field ``final``: the average that the primary has computed.  The result is
-    always False under readings that let an honest ``node`` send such a message.
+    ``final`` is the average prediction that the primary has computed; it should give the same
+    label.  Under some readings, even an honest ``node`` can send such a mismatch.  Then the result
+    is False.
     """
     readings = config.readings  # With ``check_final=no`` only the primary compares the labels.
     match message:

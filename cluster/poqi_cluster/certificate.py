@@ -68,18 +68,20 @@ def has_signed(key: bytes, signed: bytes, signature: bytes) -> bool:
 class Certificate:
     """Labels for the inputs of one request, with the signatures that prove them.
 
+    Nodes sign several requests together, as a batch, so some fields describe the whole batch.
+
     Attributes:
         labels: the label of each input, or None for an input that the nodes decided not to label.
         sample: the number of the first input of the batch.  The nodes number all inputs from 0.
-        place: the position of this request in ``results``.
+        place: the position of this request in the batch, and so in ``results``.
         results: the :func:`result_hash` of each request in the batch, in hex.
         signatures: node number -> signature in hex.
         format: the format number of this document (:data:`.FORMAT`).
         epoch: the number of membership changes before the decision.
         ties: for each input, whether the vote was tied.  After a tie, the same models could give
             another label next time.  ``ties`` is None if the nodes' release does not report ties.
-        ties_in_batch: all ties in the batch, as signed: a flat list of pairs (position of the
-            request in the batch, position of the input in the request).
+        ties_in_batch: the signed list of all ties in the batch.  Each tie adds two numbers: the
+            position of the request in the batch, and the position of the input in that request.
     """
 
     labels: tuple[int | None, ...]

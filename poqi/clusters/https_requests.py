@@ -26,8 +26,11 @@ from poqi_cluster.network.tls import client_context
 from poqi_core.version import __version__
 
 _PATIENCE, _TIMES_SLOWER = 1.0, 4.0
-"""Hedging delay, after which a client also asks the next node: at least ``_PATIENCE`` seconds, and
-at least ``_TIMES_SLOWER`` times the usual response time."""
+"""Limits that decide how long a client waits for a slow node before it also asks the next node.
+
+The client waits ``_PATIENCE`` seconds or ``_TIMES_SLOWER`` times the usual response time, whichever
+is longer.  Thus one slow node does not hold up the request.
+"""
 
 Document: TypeAlias = Mapping[str, object]
 """JSON object that a node has sent."""

@@ -25,50 +25,56 @@ _SURE = 0.95
 """Minimum probability of being faulty at which a model is reported."""
 
 _CHANCE = 0.05
-"""Threshold on Cohen's kappa below which a model counts as guessing.  Kappa is 0 for random
-answers, and 1 for perfect agreement with the other models."""
+"""Threshold that decides whether a model is reported for guessing.
+
+A model counts as guessing if Cohen's kappa between its answers and the other models' majority is
+below this value.  Kappa is 0 for random answers, and 1 for perfect agreement.
+"""
 
 _REPLACED = 0.6
-"""Minimum share of a class's samples that get the same wrong answer from a poisoned model.
+"""Threshold that decides whether a model repeats a mistake often enough to seem poisoned.
 
-For example, answering "cat" for dogs is suspicious only if a model does so for at least 60 % of the
-dogs.
+Answering "cat" for dogs is suspicious only if the model does so for at least 60 % of the dogs.
+Poisoning changes most answers for a class, while honest mistakes are occasional.
 """
 
 _NATURAL = 0.3
-"""Threshold for how common a mistake must be among models to count as natural, not as poisoning.
+"""Threshold that decides whether a model's mistake is excused because other models make it too.
 
-For example, one model answers "cat" for dogs.  The mistake is natural if the remaining models also
-make it: more than 30 % of their wrong answers for dogs are "cat".
+Suppose that one model answers "cat" for dogs.  The mistake is excused if more than 30 % of the
+other models' wrong answers for dogs are also "cat".  Then cats and dogs probably just look alike.
 """
 
 
 _WEAK = 0.8
-"""Accuracy below which a model counts as merely weak, not as poisoned.
+"""Minimum accuracy that a model needs before it can be suspected of being poisoned.
 
-The accuracy leaves out the classes that seem poisoned.  If a model usually answers "cat" for dogs,
-its accuracy is measured on all classes but dogs.
+A poisoned model still knows the classes that were not poisoned, while a weak model makes mistakes
+everywhere.  So if a model usually answers "cat" for dogs, its accuracy is measured on all classes
+except dogs.
 """
 
 _RARE = 3
-"""Factor by which a class must outnumber another to excuse a model that confuses the two.
+"""Threshold that decides whether a model's mistake is excused by class imbalance.
 
-Weak models favour frequent classes.  So answering "cat" for dogs is not suspicious if there are
-more than 3 times as many cats as dogs.
+Answering "cat" for dogs is excused if there are more than 3 times as many cats as dogs, because
+weak models favour frequent classes.
 """
 
 _AS_SURELY = 0.85
-"""Ratio of a mistake's frequency to a model's accuracy above which the model counts as poisoned.
+"""Threshold that decides when a model counts as poisoned even if others make the same mistake.
 
-For example, a model has 90 % accuracy on all classes but dogs.  If it answers "cat" for more than
-0.85 * 90 % = 77 % of the dogs, it counts as poisoned, even if cats and dogs look alike.
+A poisoned model gives its wrong answer almost as reliably as its right answers.  Suppose that a
+model has 90 % accuracy on all classes except dogs.  The model counts as poisoned if it answers
+"cat" for more than 0.85 * 90 % = 77 % of the dogs, even if cats and dogs look alike.
 """
 
 _ANSWERS_FOR_ONE_MORE_MISTAKE = 200
-"""Smoothing for easy classes: one extra mistake is assumed per this many answers.
+"""Smoothing that keeps a few stray mistakes of other models from excusing a poisoned model.
 
-To judge a model that answers "cat" for dogs, we count the remaining models' mistakes on dogs.  If
-they gave 400 answers for dogs, two mistakes are added to that count.
+Answering "cat" for dogs is excused if a large share of the other models' mistakes on dogs are also
+"cat".  If those models are rarely wrong, that share is unreliable.  So for every 200 answers that
+they give for dogs, one imaginary mistake other than "cat" is added.
 """
 
 

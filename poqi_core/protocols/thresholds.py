@@ -1,9 +1,9 @@
 """Thresholds: quorum size, enough evidence, half of the votes reject, 0.51 for experts.
 
-- A quorum of identical messages decides: :attr:`Thresholds.quorum`.
-- Half of the votes reject a primary: :meth:`Thresholds.rejects`.
+- A node needs a quorum of identical messages to commit or decide: :attr:`Thresholds.quorum`.
+- A primary is rejected if at least half of all nodes vote against it: :meth:`Thresholds.rejects`.
 - Nodes that together hold at least 51 % of all rewards are experts: :func:`are_experts`.
-- N-f signed predictions are enough evidence: :attr:`Thresholds.evidence_size`.
+- Evidence needs the signed predictions of N-f nodes: :attr:`Thresholds.evidence_size`.
 """
 
 from collections.abc import Iterable, Sequence

@@ -5,9 +5,11 @@ model follows ``BPCon`` in L. Lamport's TLA+ specification ``BPConProof`` ("Byza
 refinement", DISC 2011), with the names of PBFT: a ballot is a *view*, a 1b message a *view-change*,
 a 1c message a *pre-prepare*, 2av a *prepare*, and 2b a *commit*.
 
-Replicas check everything that a primary says.  So a primary needs no state, and any pre-prepare can
-arrive at any time.  Except in view 0, it comes with signed view-changes, which prove that its value
-is safe.  The replicas with the highest numbers are Byzantine.  They can send any prepare, commit or
+The model keeps no state for the primary: any pre-prepare can arrive at any time, and the replicas
+check it.  After view 0, they accept a pre-prepare only with signed view-changes that prove its
+value safe.
+
+The replicas with the highest numbers are Byzantine.  They can send any prepare, commit or
 view-change at any time.
 
 The model checks only safety (all decisions are equal), not liveness.
@@ -215,10 +217,12 @@ class Pbft(System[Local, Action, Message, Vote]):
         return any(self._is_only_candidate(view, vote.value, changes) for view in range(vote.view))
 
     def _is_only_candidate(self, view: int, value: int, changes: Collection[Message]) -> bool:
-        """Return whether the view-changes rule out every decision except ``value``.
+        """Return whether ``value`` is the only value that can have been decided since ``view``.
 
-        Only decisions in ``view`` or a later view are considered.  In addition, ``changes`` must
-        show that a correct replica has prepared ``value`` in such a view.
+        The view-changes in ``changes`` must show two things:
+
+        - A quorum has committed no other value in ``view``, and nothing in a later view.
+        - A correct replica has prepared ``value`` in ``view`` or later.
         """
         nothing_else = support = self._faulty
         for change in changes:

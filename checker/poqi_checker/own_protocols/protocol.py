@@ -98,8 +98,8 @@ class Protocol(Generic[Kind]):
                 ``effect`` must be true then or later.
             settles: name -> condition that must eventually stay true forever, in every run.
             crashes: how many processes can crash; every choice of them is checked.
-            liars: how many processes can lie; every choice of them is checked.  A liar can send
-                every other process any message that some process sends in some run.
+            liars: how many processes can lie; every choice of them is checked.  A liar can send any
+                message that occurs in any run of the protocol, to any other process.
             within: a predicate on one process that bounds the search; a process for which it is
                 false takes no more steps.
             network: how messages arrive: ``repeats`` (in any order, late and repeatedly), ``once``
@@ -109,9 +109,10 @@ class Protocol(Generic[Kind]):
                 that exceeds it is not explored further.  The ``repeats`` network has no limit.
             restarts: whether a process restarts after a crash; if not, its attribute ``crashed``
                 becomes true permanently.
-            history: name -> rule for the events that processes record.  A rule is
-                :func:`.linearizable`, a function of the list of all events, or a class whose method
-                ``record(self, process, *event)`` is called for each event.
+            history: name -> rule that checks the events which processes log with ``self.record``.
+                A rule has one of three forms: :func:`.linearizable`; a function that takes the list
+                of all events; or a class whose method ``record(self, process, *event)`` is called
+                for each event.
             refines: ``(abstract process class, refinement mapping)``.  The mapping computes the
                 attributes of the abstract process from the list of processes.  Each step of the
                 protocol must leave these attributes unchanged, or change them as a step of the
@@ -335,7 +336,7 @@ class Protocol(Generic[Kind]):
             raise ValueError(f"{path} does not fit the protocol: {reason}; record it again")
 
     def _first_of(self, work: Callable[[ProcessRunSetup], Result]) -> Result:
-        """Try ``work`` with each choice of faulty processes, and return the first result.
+        """Try ``work`` with each choice of faulty processes until it succeeds; return its result.
 
         For example, replaying a run in which voter 2 lies fails until voter 2 is the chosen liar.
 

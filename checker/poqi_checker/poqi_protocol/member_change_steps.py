@@ -2,16 +2,16 @@
 
 The model has two epochs with one sample each.  In the old epoch (sample 0), the old members vote on
 the change.  In the new epoch (sample 1), the new members classify an input.  A node enters the new
-epoch when it decides the change, or when f+1 members announce that epoch's initial state.  A
-lagging node can therefore still be in the old epoch while others are in the new one.
+epoch when it decides in favour of the change, or when f+1 members announce that epoch's initial
+state.  A lagging node can therefore still be in the old epoch while others are in the new one.
 :func:`poqi_core.protocols.new_members.next_epoch` computes the first state of the new epoch, and
 :func:`poqi_core.step.step` computes all other steps.
 
 Agreement is guaranteed if liars hold at most f keys of an epoch for as long as any honest node is
 in it.  :attr:`.MembersChange.stolen` gives liars more keys, to show what can go wrong.
 
-To keep the search small, the first leader waits for every prediction, and liars use only two sets
-of signed predictions.
+Two restrictions keep the search small.  The leader of ballot 0 waits for the predictions of all
+nodes.  Liars choose the evidence in their messages from only two fixed sets of signed predictions.
 """
 
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
@@ -113,7 +113,7 @@ class StolenKey:
 class EpochStart:
     """A message that announces the new epoch's initial state, so that lagging nodes can catch up.
 
-    A member of both epochs sends this message once it has decided that the members change.
+    A member of both epochs sends this message once it has decided in favour of the change.
 
     Attributes:
         member: the number of the sender in the new epoch.
@@ -162,8 +162,8 @@ class SettledSample(NamedTuple):
     Attributes:
         label: the label; None if the nodes have agreed that there is none.
         evidence: the signed predictions, as text.
-        keeps_rewards: False only if the sample starts a new epoch, and a member that stays enters
-            that epoch with a different reward than before.
+        keeps_rewards: whether every member that stays keeps its reward in the new epoch.  Always
+            True if the sample does not change the members.
     """
 
     sample: int
@@ -189,7 +189,7 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
     Attributes:
         numbers: for each process, its number in the old and in the new epoch; None if the process
             is faulty or not a member there.
-        states: the numbering of protocol states that the search uses.
+        states: a number for each :class:`.NodeState`; the search stores only these numbers.
     """
 
     def __init__(self, change: MembersChange) -> None:
@@ -418,10 +418,10 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
         return (None, *((state.epoch, slot) for slot in inner))
 
     def stage(self, process: int, state: MemberState) -> Hashable:
-        """Return the node's epoch, together with its view, sample and ballot.
+        """Return the node's stage: its epoch, view, sample and ballot.
 
-        If :meth:`step` returns :attr:`.Ignored.LASTING` for an event, the search does not retry the
-        event until one of these values changes.
+        Stages save work.  :meth:`step` can report that an event has no effect during the whole
+        stage (:attr:`.Ignored.LASTING`).  The search then skips that event until the stage changes.
         """
         if state.state is None:
             return state

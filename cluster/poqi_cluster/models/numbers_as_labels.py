@@ -44,8 +44,8 @@ def labels_from_numbers(answer: object, inputs: int, decimals: int) -> tuple[Lab
     decimals.  An input gets no label if its number is None, NaN, infinite or too large.
 
     Returns:
-        ``(labels, problem)``: each input's label (-1 for none), and the reason why numbers were
-        rejected, or "".  An answer of None is not a problem.
+        ``(labels, problem)``: each input's label (-1 for none), and a text that says why some
+        numbers got no label.  The text is empty if every entry either got a label or was None.
 
     Raises:
         ValueError: the answer is not one number for each input.

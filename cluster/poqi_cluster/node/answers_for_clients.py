@@ -85,10 +85,10 @@ class ClientAnswers:
 
         Args:
             answer: the answer to all requests of the batch.
-            final: the hashes of the requests to cache.  Requests on which the nodes will vote again
-                must not be included.
-            is_whole: True if all models have voted.  If False, requests that have an input without
-                a label are cached only briefly.
+            final: the hashes of the requests to cache.  The caller must leave out any request on
+                which the nodes will vote again.
+            is_whole: True if all models have voted.  If False, an input that got no label might get
+                one next time, so its request is cached only briefly.
         """
         soon = time.monotonic() + _PROVISIONAL
         labels = dict(answer.answers)

@@ -44,9 +44,10 @@ class JournalCheck:
             known[frame.kind] = self._core.wire.signature_of_sender(frame)
 
     def connect(self, peer: int) -> None:
-        """Send a newly connected peer its own latest signatures, as this node has seen them.
+        """Tell a newly connected peer the latest signatures that this node has seen the peer make.
 
-        If the peer cannot find one of them in its journal, the journal is an old copy.
+        If one of them is missing from the peer's journal, the peer learns that its journal is an
+        old copy.
         """
         if self._connections.understands(peer, THIRD_FORMAT):
             frame = KnownSignaturesFrame(tuple(self._signatures[peer].values()))

@@ -4,8 +4,11 @@ import time
 from collections.abc import Collection
 
 _OUTLIER_MARGIN = 0.3
-"""Margin in seconds for clipping outliers.  In the moving average, a decision's duration is capped
-at twice the usual duration plus this margin."""
+"""Margin, in seconds, that limits how much one slow decision raises :attr:`SpeedOfNodes.usual`.
+
+That attribute is the moving average of the time per decision.  A decision enters it with at most
+twice the current average plus this margin, because a long outage says little about the next batch.
+"""
 
 
 class SpeedOfNodes:

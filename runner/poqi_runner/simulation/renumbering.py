@@ -26,8 +26,8 @@ class Renumbering:
         sample: the real sample that is numbered 0 in the caches.
         view: the real view that is numbered 0.  Node 0 is its primary.
         labels: the real labels.  The caches store each label as its index in this list.
-        end_of_sent_labels: the index in ``labels`` just after the last label that any node has
-            sent; :data:`ABOVE_ALL_LABELS` until this is known.
+        end_of_sent_labels: a position in ``labels``; no node has sent any label from this position
+            on.  The value is :data:`ABOVE_ALL_LABELS` while it is unknown which labels are sent.
     """
 
     def __init__(self) -> None:
@@ -41,11 +41,10 @@ class Renumbering:
         return label if label == ABSTAINS else self.labels.index(label)
 
     def label(self, index: int, own: Label) -> Label:
-        """Translate an index in a node's cached state back to the real label.
+        """Return the real label for which ``index`` stands in a node's cached state.
 
-        Args:
-            index: the index, as :meth:`index_in_state` returns it.
-            own: the label that the node's own network gives.
+        The method is the inverse of :meth:`index_in_state`.  ``own`` is the real label that the
+        node itself predicts.
         """
         if index == ABSTAINS:
             return index
@@ -55,9 +54,9 @@ class Renumbering:
         return self.labels[index] if index < self.end_of_sent_labels else own
 
     def index_in_state(self, label: Label, own: Label, own_index: int) -> int:
-        """Translate a real ``label`` to the index that the caches store in a node's state.
+        """Return the index that stands for the real ``label`` in a node's cached state.
 
-        ``own`` is the label that the node itself predicts; it is translated to ``own_index``.
+        ``own`` is the real label that the node itself predicts, and ``own_index`` is its index.
         """
         if label == own:
             return own_index

@@ -28,10 +28,10 @@ Indices: TypeAlias = NDArray[np.int64]
 
 
 _MOST_COLUMNS = 100
-"""Maximum number of columns in :attr:`ModelOutputs.scores` if a model gives only labels.
+"""Limit on the number of columns when :attr:`ModelOutputs.scores` one-hot encodes labels.
 
-Free-text answers can have thousands of distinct values, and a column for each would need too much
-memory.
+If there are more distinct labels, several share a column.  Free-text answers can have thousands of
+distinct values, and a column for each would need too much memory.
 """
 
 
@@ -150,11 +150,11 @@ def encoded_texts(cells: AnyArray) -> tuple[list[str], Indices]:
 
 @dataclass(frozen=True, eq=False)
 class SharedColumns:
-    """Context for inferring a layout, shared by tables that have the same columns.
+    """What is known about a group of tables with the same columns, for inferring their layout.
 
     Attributes:
-        labels: the distinct true labels, such as ``cat``; empty if the labels are numbers.
-        label_count: the number of distinct true labels; 0 if there are none.
+        labels: the names of the true labels, such as ``cat``; empty if the true labels are numbers.
+        label_count: the number of distinct true labels; 0 if there is no file of true labels.
         equal_columns: the columns that are identical in all files, and so cannot be a model's
             answers.
         tables: the number of tables.

@@ -52,11 +52,12 @@ class ToldRun(NamedTuple):
     """A run of a user's own protocol, as text.
 
     Attributes:
-        initial: ``(name, initial state)`` of each process that has several possible initial states.
+        initial: ``(name, initial state)`` of only those processes that could have started in
+            another state.
         steps: the steps of the run; for a lasso, only those before the cycle.
         final: ``(name, state)`` of each process after ``steps``.
         for_ever: the cycle of a lasso, which repeats forever; empty for a finite run.
-        begins: ``(name, initial state)`` of every process.
+        begins: like ``initial``, but for all processes.
         resting: True if nothing can change after the last step, as in a deadlock.
         values: the attributes of each process in the initial state and after each step.
     """

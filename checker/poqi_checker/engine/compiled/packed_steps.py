@@ -61,12 +61,12 @@ class StepArrays(NamedTuple):
 class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
     """The transition tables of all processes, encoded as arrays for compiled code.
 
-    The arrays grow with the search: they contain only steps from local states that it has reached.
+    The arrays contain only the steps from local states that the search has reached so far.
 
     Attributes:
         packing: the bits of a packed global state that belong to each process.
         masks: the size of a bit mask of messages, in 64-bit words.
-        sent: the bit mask of all messages that were sent in some global state of the search.
+        sent: the bit mask of all messages that have been sent anywhere in the search so far.
     """
 
     def __init__(
@@ -116,10 +116,10 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         )
 
     def fill(self, occurs: Flags, budget: Budget) -> bool:
-        """Add the missing steps from each local state whose flag in ``occurs`` is set.
+        """Extend the arrays with the steps from the local states that the search has just reached.
 
-        ``occurs`` contains a flag for each row of :attr:`StepArrays.rows`.  Returns False if the
-        budget is exhausted.
+        ``occurs`` marks these local states: it has one flag per row of :attr:`StepArrays.rows`.
+        Returns False if the budget is exhausted.
 
         A process can gain more local states than fit into its bits of a packed global state.  Then
         :attr:`packing` changes, and the caller must repack all global states.
@@ -136,10 +136,11 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         return finished
 
     def _catch_up(self, occurs: Flags, budget: Budget) -> tuple[list[tuple[int, int]], bool]:
-        """Compute the missing steps from each local state whose flag in ``occurs`` is set.
+        """Compute the steps that are not yet known from the local states just reached.
 
-        Returns ``(changed, finished)``: the ``(process index, local state)`` pairs that have new
-        steps, and whether the budget sufficed.
+        ``occurs`` marks these local states, as in :meth:`fill`.  Returns ``(changed, finished)``:
+        the ``(process index, local state)`` pairs that have new steps, and whether the budget
+        sufficed.
         """
         for field, automaton, up_to in zip(
             self.packing.fields, self._automata, self._up_to, strict=True
@@ -234,9 +235,10 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         return labels
 
     def beyond(self, occurs: Flags) -> bool:
-        """Return whether any flagged local state is outside the bounds of the search.
+        """Return whether any local state just reached is outside the bounds of the search.
 
-        ``occurs`` contains a flag for each local state, in the order of :attr:`StepArrays.rows`.
+        ``occurs`` marks the local states just reached: it has one flag per row of
+        :attr:`StepArrays.rows`.
         """
         first_words = self._rows[:: SENT + self.masks]
         return bool(np.any((occurs != 0) & (first_words < IN_SCOPE)))

@@ -48,9 +48,9 @@ class PendingProperties(Generic[Seen]):
     def __init__(
         self, liveness: Mapping[str, LivenessProperty[Seen]], seen: Sequence[Seen]
     ) -> None:
-        """Find the liveness properties that are pending at the start of a run.
+        """Find the liveness properties that a run has yet to satisfy in its initial state.
 
-        ``seen`` contains what is observed of each process in the initial state.
+        ``seen`` contains what the properties observe of each process in that state.
         """
         self._liveness = liveness
         self.names = {name: None for name, one in liveness.items() if one.cause is None}

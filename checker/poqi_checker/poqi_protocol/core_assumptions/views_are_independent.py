@@ -79,8 +79,8 @@ class _CopyInView0:
         self._waiting: dict[MessageContent, list[Event]] = {}
         """Messages that the original node has received but this copy has not, grouped by content.
 
-        A message is withheld from the copy if the original node only counted it, for example as one
-        more commit.
+        A message is withheld from the copy if its only effect on the original node was to raise a
+        count, such as the number of commits received.
         """
 
     def begins_alike(self, outputs: Iterable[Output]) -> bool:

@@ -114,7 +114,8 @@ class ExpandedRun:
     def _can_receive(self, node: int, edge: RoleEdge) -> bool:
         """Return whether ``node`` can receive all messages that the step ``edge`` needs.
 
-        Each message needs a different sender, whose message ``node`` has not counted yet.
+        The messages must come from different senders.  A sender is ruled out if ``node`` has
+        already counted the same message from that sender.
         """
         content = edge.guard.content
         used = set() if content is None else set(self._counted.get((node, content), ()))

@@ -1,14 +1,14 @@
 """Search view by view for every way nodes can finish a single sample.
 
-A run ends when the sample is decided or every primary has been rejected.  A node enters the next
-view only if it has rejected all primaries so far, so the state between two views is just the set of
-nodes that continue.
+A run ends when the sample is decided or every primary has been rejected.  Between two views, the
+search needs to know only which nodes enter the next view.  Their past is the same: each of them has
+rejected every primary so far.
 
-Only maximal sets are explored: a superset can do everything that its subsets can, since the extra
-nodes may stay idle.
+If one such set of nodes contains another, only the larger set is explored.  The larger set can do
+everything that the smaller one can, since its extra nodes can stay idle.
 
-Properties compare at most two nodes.  To compare nodes that decide in different views, the state
-can also hold one earlier decision (``docs/reductions.md``, section 13).
+A property compares at most two nodes.  These can decide in different views, so the search also
+remembers up to one decision from an earlier view (``docs/reductions.md``, section 13).
 """
 
 from collections.abc import Iterator
@@ -49,15 +49,17 @@ class StateBetweenViews(NamedTuple):
 
 
 class EndingPair(NamedTuple):
-    """How one or two nodes finish the sample in the same run.
+    """Two endings that different nodes can reach in the same run, or a single ending.
+
+    An :class:`Ending` says how a node finishes the sample, for example by deciding A in view 0.
 
     Attributes:
-        view_index: the index of the last view, in which the later node finishes.
-        first: how the first node finishes.
-        first_nodes: bit mask of the nodes that can finish as ``first`` describes; 0 if ``first`` is
-            a decision from an earlier view.
-        second: how the second node finishes; None if there is only one node.
-        second_nodes: bit mask of the nodes that can finish as ``second`` describes.
+        view_index: the index of the run's last view.
+        first: one node's ending.
+        first_nodes: bit mask of the nodes that can reach ``first`` in the last view; 0 if ``first``
+            is a decision from an earlier view.
+        second: another node's ending; None for a single ending.
+        second_nodes: bit mask of the nodes that can reach ``second`` in the last view.
     """
 
     view_index: int
@@ -164,10 +166,10 @@ def _pairs_in(
 
 
 def _leaving(pair: EndingPair) -> Iterator[tuple[int, Leave]]:
-    """Choose nodes that finish as ``pair`` describes; yield ``(node, how it leaves the view)``.
+    """Choose a node for each ending in ``pair``; yield ``(node, how it leaves the last view)``.
 
-    The nodes that need the fewest events are chosen.  A node that decided before the last view is
-    not yielded.
+    Among the candidates, the nodes that need the fewest events are chosen.  An ending that is a
+    decision from an earlier view is skipped.
     """
     result = pair.result
     ends = [
