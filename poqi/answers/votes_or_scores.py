@@ -22,13 +22,19 @@ KINDS = ("votes", "probabilities", "logits")
 
 
 _FEW = 100
-"""Number of leading rows that are checked before the whole array is scanned.  For example, a 0.3
-in these rows already shows that the array is not all integers, which saves the scan."""
+"""How many rows get a quick first test when the kind of numbers in an array is inferred.
+
+The first rows often settle the question, which saves a scan of the whole array.  For example, a 0.3
+among them shows that the array is not all integers.
+"""
 
 
 _FEWEST_COUNTED = 12
-"""Minimum number of samples for detecting vote counts.  Counts have the same total in every sample,
-but with fewer samples the totals can be equal by chance."""
+"""The fewest samples for which integer answers are rejected because they look like counts.
+
+Counts say how often each class was chosen, so they add up to the same total in every sample.  With
+fewer samples, ordinary votes could have equal totals by chance.
+"""
 
 
 def read_answers(

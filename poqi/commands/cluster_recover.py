@@ -4,8 +4,8 @@ Examples:
   poqi cluster recover lab
   poqi cluster recover lab --without 3
 
-First stop all remaining nodes, and copy their folders into the folder of the cluster.  These nodes
-keep their keys, and lost nodes get new ones.  Proofs of earlier answers stay valid.
+First stop all remaining nodes, and copy their folders into the folder of the cluster.  They keep
+their keys.  New nodes with new keys replace the lost ones.  Proofs of earlier answers stay valid.
 """
 
 import argparse

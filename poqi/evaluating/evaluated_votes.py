@@ -29,8 +29,8 @@ class VoteOutputs(Outputs):
     """Outputs of models that give votes instead of scores, encoded as one-hot scores.
 
     Attributes:
-        scores: the one-hot scores.  If there are many classes, each sample keeps only a few
-            classes, such as those that received votes.
+        scores: the one-hot scores.  If there are many classes, a sample has scores for only a few:
+            its true class, the classes that received votes, and some spare ones for liars.
         total_classes: the number of classes in the whole data set.
     """
 

@@ -30,27 +30,28 @@ from poqi_checker.system import (
 )
 
 _DELAY_OF_LATE_EVENTS, _DELAY_OF_DECISIONS = 15.0, 20.0
-"""The extra delays with which a walk postpones randomly chosen ("late") events, and decisions.
+"""How long a walk postpones two kinds of steps: randomly chosen ("late") events, and decisions.
 
-A walk always takes the enabled step with the shortest delay.  Each step's delay is a random number
-between 0 and 1, plus its extra delays.  A step counts as a decision if it changes any result that
-the :class:`.Observer` tracks.
+Each step gets a random delay between 0 and 1, and a walk always takes the enabled step with the
+shortest delay.  Adding 15 or 20 to the delay therefore puts a step behind all ordinary ones.  A
+step counts as a decision if it changes any result that the :class:`.Observer` tracks.
 """
 _DELAYS_OF_TIMEOUTS = 0.3, 10.0, 10.0
-"""The possible extra delays of timeouts; each walk draws one.
+"""How long a walk postpones timeouts, so that messages can arrive first.
 
-A walk always takes the enabled step with the shortest delay.  The base delay of a step is random
-between 0 and 1.
+Each walk draws one of these values, and adds it to the delay of every timeout.  Ordinary steps have
+random delays between 0 and 1, and the step with the shortest delay is taken first.  So with 0.3 a
+timeout can still overtake an ordinary step, and with 10 it cannot.
 """
 _SHARES_OF_LATE_EVENTS = 0.0, 0.1, 0.3
 """The probability that an event is postponed; each walk draws one of these values."""
 _STARTING_POINTS_DRAWN = 4
 """The number of candidate starting points drawn per walk; the least used one is chosen."""
 _STARTING_POINTS_STORED = 50
-"""The maximum number of states in each group of starting points for later walks.
+"""How many similar states are stored as starting points for later walks; further ones are dropped.
 
-Two states are in the same group if their last steps sent the same new messages, and the results
-observed so far, such as decisions, are equal.
+Two states are similar if the steps into them sent the same new messages, and the :class:`.Observer`
+sees the same results in both, such as decisions.
 """
 
 
@@ -78,8 +79,9 @@ class DirectedWalks(Generic[State, Event, Message, Shown, Seen]):
         self._starting_points: dict[Hashable, list[_WalkState]] = {}
         """The states from which later walks can start, in groups of similar states.
 
-        The key of a group is called a *discovery*.  It is the pair (new messages that the last step
-        sent, results observed so far).  Decisions are an example of such results.
+        The key of a group, called a *discovery*, is a pair that its states share: the new messages
+        sent by the step into the state, and the results that the :class:`.Observer` sees in the
+        state, such as decisions.
         """
         self._discoveries: list[Hashable] = []
         self._times_used: Counter[Hashable] = Counter()

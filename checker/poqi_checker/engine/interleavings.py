@@ -36,9 +36,9 @@ class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Sh
     def successors(self, vector: Vector, events: int) -> Successors[Vector]:
         """Return the global states after one event at any process.
 
-        The search asks separately for the steps that consist of 0, 1, 2, ... ``events``
-        (:meth:`.StateSpace.successors`).  Here every step is a single event, so ``events=0`` gives
-        no states.
+        ``events`` is the number of events that a step must consist of
+        (:meth:`.StateSpace.successors`).  In this class every step is a single event, so
+        ``events=0`` gives no states.
         """
         if not events:
             return Successors((), more=True)

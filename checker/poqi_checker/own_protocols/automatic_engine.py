@@ -27,18 +27,18 @@ ENGINES = ("full", "reduced", "fast")
 _FIRST_TRY = 0.05
 """Seconds for which the ``reduced`` engine runs before ``full`` or ``fast`` starts."""
 _SECOND_TRY, _LATER_TRIES = 0.6, 4
-"""Seconds until the first retry of the ``reduced`` engine, and the backoff factor.
+"""When to retry the ``reduced`` engine: the seconds until the first retry, and a backoff factor.
 
-If ``reduced`` does not finish at once, another engine takes over.  ``reduced`` is then retried
-after about 0.6, 2.4, 9.6, ... seconds.
+While ``full`` or ``fast`` searches, it pauses for a retry after about 0.6, 2.4, 9.6, ... seconds.
+The retries are worthwhile because ``reduced`` sometimes finishes first.
 """
 _SHARE = 0.15
 """Time limit of each retry of the ``reduced`` engine, as a fraction of the search time so far."""
 _FEW = 20_000
-"""Threshold, in states, for repeating an unfinished search with the ``reduced`` engine.
+"""Threshold that decides whether a search that ran into the state limit gets a second try.
 
-The search is repeated if ``full`` or ``fast`` hits the user's state limit below this threshold.
-``reduced`` needs fewer states, so it may finish within that limit.
+If the user's limit stops ``full`` or ``fast`` after fewer than ``_FEW`` states, the search is
+repeated with ``reduced``.  That engine needs fewer states, so it may finish within the limit.
 """
 
 Found = TypeVar("Found")
@@ -146,10 +146,11 @@ class ReducedSearch(Generic[Found]):
         return self.answer is not None
 
     def should_take_over(self) -> bool:
-        """Return whether to rerun the ``reduced`` engine alone, rather than in time slices.
+        """Return whether to repeat the whole search with only the ``reduced`` engine.
 
-        A rerun is worthwhile if ``full`` or ``fast`` has hit the state limit with fewer than
-        :data:`_FEW` states.  ``reduced`` needs fewer states, so it may finish within that limit.
+        The answer is True if a low state limit (below :data:`_FEW`) has stopped ``full`` or
+        ``fast``, and ``reduced`` has not finished in its time slices.  ``reduced`` needs fewer
+        states, so it may finish within the limit if it gets more time.
         """
         is_short = self._main.exhausted is Resource.STATES and self._main.used < _FEW
         return self.answer is None and is_short

@@ -132,7 +132,9 @@ class SearchFolder:
         objects: Mapping[str, object],
         levels: Mapping[int, Numbers],
     ) -> None:
-        """Write a checkpoint, and delete obsolete files (those with another generation number).
+        """Write a checkpoint, and delete the files that it makes obsolete.
+
+        A data file is obsolete if the generation number in its name is not ``self.generation``.
 
         Args:
             about: metadata for ``search.json``, such as the counts of the search.

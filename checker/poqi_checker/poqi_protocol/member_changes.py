@@ -58,8 +58,8 @@ def member_changes(
 ) -> tuple[MembersChange, ...]:
     """List the cases to check: one membership change, with every choice of faulty nodes.
 
-    A faulty node that stays remains faulty.  If the new cluster tolerates more faulty nodes than
-    those that stay, new members are made faulty until that limit is reached.
+    A faulty node that stays remains faulty.  In addition, new members are made faulty until the new
+    cluster has as many faulty nodes as it tolerates.
 
     Args:
         nodes: the number of nodes before the change.

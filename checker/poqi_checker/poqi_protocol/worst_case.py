@@ -44,12 +44,12 @@ class WorstCase:
             node predicts are listed.
         every_label: True if an honest node can even be made to decide a label that no honest node
             predicts.
-        differ: True if two honest nodes can end up with different labels, either directly or after
-            a conflict.
+        differ: True if two honest nodes can end up with different labels.  This includes labels
+            that they adopt after a conflict (see ``conflict``).
         blocked: True if an honest node can stay undecided in a view forever, although all honest
             messages arrive.
-        conflict: True if an honest node can be made to reject every primary, which leaves the
-            sample without a label at first.
+        conflict: True if an honest node can be made to reject every primary.  The sample then has
+            no label until the rules for conflicts choose one.
     """
 
     labels: frozenset[Label] = frozenset()

@@ -37,15 +37,22 @@ _CONNECTING = 2.0
 longer."""
 
 _RECONNECTING = 3.0
-"""Grace period in seconds for peers to reconnect after a membership change, before they count as
-absent."""
+"""Seconds after a membership change during which a node assumes that enough peers are connected.
+
+All nodes need time to reconnect.  Without this grace period, the node would meanwhile refuse
+requests and report itself as unhealthy.
+"""
 
 NEXT_ADDRESS = 0.25
 """Happy Eyeballs delay (RFC 8305): seconds before a host's next address is tried as well."""
 
 _HANDSHAKE, _RETRIED_AFTER = 5.0, 1.0
-"""Timeouts in seconds for a TLS handshake: the usual one, and a shorter one for a peer that has
-just connected to this node and is thus known to be running."""
+"""Seconds after which a stalled TLS handshake is aborted.
+
+``_HANDSHAKE`` is the normal limit.  The shorter ``_RETRIED_AFTER`` applies at the moment when the
+peer itself connects to this node.  The peer is then known to be running, so a new attempt is likely
+to succeed.
+"""
 
 
 class Connections:

@@ -81,8 +81,10 @@ class CoreAndJournal:
     """One node's protocol state machine, together with its journal (write-ahead log).
 
     Attributes:
-        batches: :func:`.batch_digest` -> requests, for each batch proposed since the last decision.
-        answers: batch digest -> the labels that the node voted for, which never change.
+        batches: the requests in each batch that was proposed since the last decision.  The key is
+            the batch's digest (:func:`.batch_digest`).
+        answers: the node's own labels for each batch on which it has voted, with the same keys.  If
+            a batch is proposed again, the node votes for the same labels.
         sent: ``(recipients, message)`` for everything sent since the last decision, for resending.
         after_flush: functions to call as soon as all events are on disk.
         checks_journal: True during the startup check of whether the journal is an old copy
@@ -120,13 +122,13 @@ class CoreAndJournal:
         self.after_flush: list[Callable[[], object]] = []
         self.config = folder.cluster.config
         self._signs_from = 0
-        """Number of an input: the node must not sign messages about earlier inputs."""
+        """Number of the first input about which the node is allowed to sign messages."""
         self._unsigned = UnsignedBallotEntry(first_state_of(folder.path, folder.cluster))
         """First ballot in which the node has signed nothing, cached for the next journal write."""
         self._unsigned_at: object = None
         """Cache key of ``_unsigned``: (next input to decide, ballot, ballot of the lock)."""
         self._remembers_from = 0
-        """Number of an input: the node remembers all its signatures for this and later inputs."""
+        """Number of the input since which the node remembers everything that it has signed."""
         self.checks_journal = False
         self.change_decision: DecidedBatch | None = None
         self.changes: dict[bytes, bytes] = {}

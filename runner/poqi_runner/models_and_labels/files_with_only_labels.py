@@ -18,10 +18,11 @@ from poqi_runner.table_layouts.layout import ModelOutputs, best_classes
 def explain_files_with_only_labels(
     tables: Sequence[Table], outputs: Mapping[int, list[ModelOutputs]], files: GivenFiles
 ) -> None:
-    """Use a label-only table as the true labels, or leave it out; record the choice in ``files``.
+    """Decide for each of ``tables`` whether to use it as the true labels or to ignore it.
 
-    ``tables`` contain only labels, and ``outputs`` contains the class scores of the models.  A
-    table is left out if it repeats a model's predictions, or if true labels were already found.
+    Each table has labels but no class scores.  A table is ignored if true labels were already
+    found, or if it only repeats the predictions of a model in ``outputs``.  The decisions are
+    recorded in ``files``.
 
     Raises:
         DataError: a label-only table seems to come from an additional model.  That model would need

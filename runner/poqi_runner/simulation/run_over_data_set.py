@@ -1,9 +1,12 @@
 """Run the simulated nodes over all samples of a data set, in order.
 
-:mod:`poqi_runner.simulation.message_exchange` simulates a sample.  In the repaired protocols, a
-sample is skipped if a *similar* one was simulated before: one with the same leader and the same
-pattern of lies (:mod:`poqi_runner.simulation.similar_samples`).  The results of many skipped
-samples are computed at once (:func:`poqi_core.protocols.outcome_from_evidence.compute_outcome`).
+:mod:`poqi_runner.simulation.message_exchange` simulates the messages for one sample.  In the
+repaired protocols, this simulation is *skipped* if a similar sample was simulated before
+(:mod:`poqi_runner.simulation.similar_samples`).  Two samples are *similar* if they have the same
+leader, and each liar splits the nodes into the same groups by telling them different labels.
+
+The labels and rewards of skipped samples are computed directly from the predictions, many samples
+at once (:func:`poqi_core.protocols.outcome_from_evidence.compute_outcome`).
 """
 
 import gc
@@ -129,8 +132,9 @@ class Simulation:
     def _decide(self, sample: int, faulty_outputs: NDArray[np.float64]) -> None:
         """Let the nodes decide a sample, by simulating it or by reusing an earlier simulation.
 
-        A simulation can be reused if it had the same leader and the same pattern of lies.
-        ``faulty_outputs`` has the shape (faulty nodes, receivers, classes).
+        The simulation of any similar sample can be reused (see :class:`.SimilarSamples`).
+        ``faulty_outputs`` contains the scores that faulty nodes send; shape (faulty nodes,
+        receivers, classes).
         """
         labels = votes_in_protocol(self.config, faulty_outputs).tolist()
         claimed = dict(zip(self.attack.faulty, labels, strict=True))
@@ -154,7 +158,7 @@ class Simulation:
         return self._similar_samples.can_be_used and self._exchange.common_view() is not None
 
     def _are_all_known(self) -> bool:
-        """Return whether one simulation per leader can be reused for all samples.
+        """Return whether it is enough to simulate one sample per leader, and skip the rest.
 
         If so, also add the message counts of all samples to ``_sent``.  Call this only if no node
         lies, because lies can make samples with the same leader differ.
@@ -171,9 +175,11 @@ class Simulation:
         return True
 
     def _is_known(self, sample: int, claimed: Mapping[int, Sequence[Label]]) -> bool:
-        """Return whether a sample can reuse a simulation with the same leader and pattern of lies.
+        """Return whether the simulation of a similar sample can stand in for that of ``sample``.
 
         If so, also record the sample's message counts and the liars' signed labels.
+        :class:`.SimilarSamples` defines which samples are similar.
+
         ``claimed[node][receiver]`` is the label that a faulty node tells a receiver.
         """
         known = self._similar_samples.result_for(sample, claimed) if self._can_skip else None
@@ -185,9 +191,10 @@ class Simulation:
         return True
 
     def _compute_skipped(self, until: int) -> None:
-        """Compute the decisions and rewards of the skipped samples before ``until``.
+        """Compute the decisions and rewards of the skipped samples before sample number ``until``.
 
-        A sample is skipped if it reuses a simulation with the same leader and pattern of lies.
+        The messages for these samples were not simulated, so the results are computed directly from
+        the signed predictions.
         """
         begin, self._first_skipped = self._first_skipped, until
         if begin == until:

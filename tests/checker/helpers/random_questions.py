@@ -31,8 +31,8 @@ def random_question(
 ) -> Question:
     """Return a random question with two to four nodes, at most one faulty, and one or two samples.
 
-    Most questions have fewer nodes and one sample, because larger ones often have too many states
-    for a search without reductions.
+    Most questions have two or three nodes and one sample, because larger questions often have too
+    many states for a search without reductions.
     """
     while True:
         nodes = min(most_nodes, random.choice((2, 3, 3, 3, 4)))

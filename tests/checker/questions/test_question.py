@@ -75,10 +75,11 @@ def test_the_instances_are_as_many_as_the_formula_says(
 
 
 def test_labels_are_renamed_in_all_samples_together_where_messages_name_no_sample() -> None:
-    """In the published protocol, a node can compare its labels for different samples.
+    """For the published protocol, the checker must not rename labels in each sample separately.
 
-    So swapping A and B in the second sample alone gives a different instance.  For example, the
-    checker must cover both "AAB, then AAA" and "AAB, then BBB".
+    Messages name no sample, so a node can compare a label from one sample with a label from
+    another.  For example, "AAB, then AAA" and "AAB, then BBB" are different instances, and the
+    checker must cover both.
     """
     published = Question(3, 0, samples=2, byzantine=())
     swept = {instance.predicted for instance in published.instances()}

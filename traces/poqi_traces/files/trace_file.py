@@ -40,7 +40,10 @@ LARGEST_FILE = 32 * 1024 * 1024
 """The maximum size of a trace file to read, in bytes."""
 
 _BYTES_IN_A_STATE = 900
-"""A lower bound on the size of one node's state in a trace file, in bytes."""
+"""Bytes per node state that are assumed when deciding whether a run is too large for a trace file.
+
+Real states are at least this large, so a run that would fit is never rejected.
+"""
 
 MOST_NODES = 1_000
 """The maximum number of nodes in a trace file."""

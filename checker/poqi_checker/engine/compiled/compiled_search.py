@@ -329,12 +329,13 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
     def _compare(
         self, symmetry: Symmetry, reached: Sequence[tuple[int, int]], budget: Budget
     ) -> bool:
-        """Switch off symmetry reduction if the newly ``reached`` states break the symmetry.
+        """Switch off symmetry reduction if the processes turn out not to be interchangeable.
+
+        The test uses ``reached``: the local states that occur in the frontier, each as ``(process
+        index, local state)``.
 
         Switching off restores all the states that the reduction left out.  Returns False if there
-        is not enough memory for them.
-
-        ``reached`` contains the frontier's local states, as ``(process index, local state)``.
+        is not enough memory for these states, and True in every other case.
         """
         try:
             symmetry.compare(reached)

@@ -187,11 +187,12 @@ def specialized(fixed_words: int, fixed_masks: int) -> dict[str, object]:
         Args:
             frontier: global states, of which ``control[TAKEN]`` to ``control[LAST] - 1`` are
                 expanded.
-            fields: the position of each local state in a global state.
+            fields: for each process, where its local state is stored within a global state.
             rows: a description of each local state of each process.
             edges: the steps from each local state.
             table: the hash table of visited states, to which new ones are added.
-            judged: a hash table that prevents checking the properties twice.
+            judged: a hash table of what the properties can see in each state of ``to_judge``, now
+                or earlier.  A state that looks the same to the properties is not checked again.
             ring: a ring buffer of successors whose slots in ``table`` are being prefetched.  It
                 must hold :data:`PENDING` states plus all successors of one state, rounded up to a
                 power of two.

@@ -15,10 +15,11 @@ from poqi_checker.own_protocols.steps.names_and_values_as_text import message_as
 from poqi_checker.system import LearnedError, ModelError, Outcome
 
 _PARTS, _STEPS = 7, 100
-"""Length of the random run that detects growth.
+"""How long an attribute must keep growing before the user is warned that it is unbounded.
 
-The run has ``_PARTS`` parts, and part ``k`` has ``k * _STEPS`` steps.  A value that grows from each
-part to the next counts as unbounded.
+During a random run, each attribute is measured ``_PARTS`` times.  The gaps between measurements are
+``_STEPS`` steps, then twice as many, three times as many, and so on.  The warning is given if every
+measurement is larger than the one before.
 """
 
 

@@ -10,13 +10,13 @@ from poqi_checker.own_protocols.steps.strict_equality import StrictNumbering
 
 @dataclass
 class _Read:
-    """A node in the decision tree that caches a condition's results.
+    """One read by a user's condition: the condition looks at ``attribute`` of ``process``.
 
-    At this node, the condition reads ``attribute`` of ``process``.
+    The cache is a decision tree of such reads, with the condition's results as its leaves.
 
     Attributes:
-        following: value of the attribute -> node for the next read.  After the last read, the entry
-            is the condition's result instead of a node.
+        following: for each value of the attribute, the condition's next read, or its result if it
+            reads nothing more.
     """
 
     process: int

@@ -2,11 +2,11 @@
 
 The exhaustive search explores one instance after another, and each can take hours.  The directed
 search instead visits all instances round-robin, spending a little time on each.  To save time, it
-tries fewer ballots, and only one piece of evidence for each label that can be decided.
+tries fewer ballots.  And if several sets of evidence lead to the same label, liars use only one.
 
-It can find violations, but cannot show that a property holds.  Its counterexamples have no needless
-steps, but may not be the shortest.  What it tries, and in which order, depends only on the
-question, not on the speed of the machine.
+The directed search can find violations, but cannot show that a property holds.  Its counterexamples
+have no needless steps, but may not be the shortest.  What it tries, and in which order, depends
+only on the question, not on the speed of the machine.
 
 Most questions are answered within seconds, so the exhaustive search runs alone at first.
 """
@@ -37,14 +37,16 @@ _BEGINS = 3.0
 _MOST, _THEN = 30.0, 0.1
 """The directed search's total time allowance: 30 seconds, plus a tenth of the time elapsed."""
 _STEPS, _WALKS = 4_000, 500
-"""The maximum numbers of protocol steps and of random walks per visit to an instance.
+"""Limits at which the directed search moves on from one instance to the next.
 
-The step limit doubles with each return to the instance.
+The search moves on after ``_STEPS`` protocol steps or ``_WALKS`` random walks, so that every
+instance soon gets a turn.  The step limit doubles each time the search returns to an instance.
 """
 _MOST_EVIDENCE = 2_000
-"""The maximum number of pieces of evidence that the directed search considers per sample.
+"""How many sets of evidence per sample are examined to choose the evidence that liars can use.
 
-From these, it draws one for each label that can be decided.
+The directed search groups these sets by the label that they lead to, and draws one set from each
+group.  The limit saves time if there are very many possible sets.
 """
 
 

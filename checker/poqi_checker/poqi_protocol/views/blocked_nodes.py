@@ -68,11 +68,13 @@ class BlockedNodes:
         )
 
     def blocked(self, instance: Instance) -> Iterator[tuple[Stage, ...]]:
-        """Yield runs in which some node never leaves a view.  The instance must have one sample.
+        """Yield runs in which some node is blocked: it stays in one view forever.
 
-        A run is yielded only if it blocks a new node: one that no earlier run blocked in any view.
-        Nodes with the same prediction are interchangeable, so blocking one counts as blocking them
-        all.
+        A run is skipped if it blocks only nodes that earlier runs have already blocked, in
+        whichever view.  Nodes with the same prediction are interchangeable, so blocking one counts
+        as blocking them all.
+
+        ``instance`` must have exactly one sample.
         """
         views, blocked = OneSampleViews(self._explored_views, instance), set[int]()
         level: dict[int, tuple[Stage, ...]] = {sum(1 << node for node in instance.honest): ()}
