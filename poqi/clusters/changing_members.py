@@ -43,8 +43,9 @@ class Operator:
 
     Attributes:
         folder: the folder of the cluster.
-        joined: node number -> folder, for new nodes that joined late: an earlier command proposed
-            them, but ended before the cluster accepted them.
+        joined: the folders of new nodes whose setup this object has completed, by node number.  An
+            earlier command proposed these nodes, but the cluster accepted them only after that
+            command had ended.
     """
 
     def __init__(self, folder: Path) -> None:

@@ -1,10 +1,11 @@
 """Read input files (pictures, arrays, texts, JSON); refuse a picture that is too large.
 
-Pictures are read as a viewer shows them: upright and in real colours.  A picture with transparent
-parts is refused, because its colours depend on the background.
+Pictures are read as a viewer shows them: turned upright, and with a palette or CMYK converted to
+RGB.  A picture with transparent parts is refused, because its colours depend on the background.
 
-A decoded picture is limited to :data:`.MOST_BYTES` bytes, which :func:`.inputs_of` checks.  Each
-pixel needs at least one byte, so a picture with too many pixels is refused here, before decoding.
+A decoded picture may have at most :data:`.MOST_BYTES` bytes; :func:`.inputs_of` checks this after
+decoding.  A picture with more than ``MOST_BYTES`` pixels is refused even before decoding, because
+each pixel needs at least one byte.
 """
 
 import json

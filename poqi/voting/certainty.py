@@ -22,16 +22,19 @@ from poqi_core.protocols.outcome_from_evidence import compute_outcome
 # The large reward must outweigh all others together, even after the protocol has halved it a few
 # times.
 _LARGE_REWARD, _SMALL_REWARD = Fraction(10**6), Fraction(1)
-"""Rewards of a favoured model and of every other model, for testing whether rewards decide a
-vote."""
+"""The rewards that are used to test whether a vote is tied.
+
+A vote is tied if its winner depends on the models' rewards.  To find out whether a class could win,
+one model that votes for it gets the large reward, and all other models get the small one.
+"""
 
 
 class Certainty(NamedTuple):
     """Certainty of each sample's agreed answer, as arrays of shape (samples,).
 
     Attributes:
-        support: the number of models that gave the agreed answer; 0 if there is none.
-        tied: true if the votes alone do not settle the answer.
+        support: the number of models that gave the agreed answer; 0 if no answer was agreed.
+        tied: true if the same votes could give another result, depending on the models' rewards.
         holds: true if no single liar could change the answer.
     """
 
@@ -41,7 +44,10 @@ class Certainty(NamedTuple):
 
 
 def certainty_of(config: Config, labels: NDArray[np.int64], agreed: NDArray[np.int64]) -> Certainty:
-    """Compute each agreed answer's support, whether it is tied, and whether it survives one lie.
+    """Compute how certain the agreed answer of each sample is.
+
+    The result says how many models gave the answer, whether the vote was tied, and whether a single
+    liar could change the answer.
 
     Args:
         config: the parameters of a protocol in which nodes agree on signed answers.
@@ -91,10 +97,11 @@ def _wins_alone(config: Config, own: int, others: tuple[int, ...]) -> bool:
 
 @lru_cache(maxsize=1 << 14)
 def _winning(config: Config, votes: tuple[int, ...]) -> frozenset[int]:
-    """Return the vote counts of the classes that could win, depending on the models' rewards.
+    """Find the classes that could win a vote, and return their vote counts.
 
-    ``votes`` contains the count of each class, in descending order.  Each class is tried in its
-    best case: one of its voters holds nearly all rewards and proposes first.
+    ``votes`` contains the count of each class, in descending order.  The winner can depend on the
+    models' rewards.  So each class is tried in its best case: one of its voters holds nearly all
+    rewards and proposes first.
     """
     answers = [label for label, number in enumerate(votes) for _ in range(number)]
     answers += [ABSTAINS] * (config.nodes - len(answers))

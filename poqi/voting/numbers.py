@@ -31,8 +31,10 @@ class Medians(NamedTuple):
 
     Attributes:
         medians: the median for each sample.
-        lowest: the smallest median of the honest models, over all choices of f lying models.
-        highest: the largest median of the honest models, over all choices of f lying models.
+        lowest: the median without the f largest answers.  If f models lie, the median of the honest
+            models is at least this number.
+        highest: the median without the f smallest answers.  If f models lie, the median of the
+            honest models is at most this number.
     """
 
     medians: NDArray[np.float64]
@@ -69,8 +71,10 @@ class AgreedNumbers:
 
     Attributes:
         answers: the median of all models for each sample, NaN if too few models answer; float64.
-        lowest: the smallest median of the honest models, over all choices of f lying models.
-        highest: the largest median of the honest models, over all choices of f lying models.
+        lowest: the median without the f largest answers.  If f models lie, the median of the honest
+            models is at least this number.
+        highest: the median without the f smallest answers.  If f models lie, the median of the
+            honest models is at most this number.
         predictions: the answers of each model, NaN if it has none; float64, shape (models,
             samples).
         faults: f, the number of lying models that the median tolerates.

@@ -39,8 +39,11 @@ _FEWEST_STATES = 100
 _SECONDS_IN_PYTHON = 0.07
 """Seconds of search in plain Python before compiled functions may take over."""
 _SECONDS_BEFORE_LIVENESS = 0.4
-"""Seconds of search in plain Python before compiled code may take over, if a liveness check
-follows."""
+"""The earliest time, in seconds, at which a search for liveness switches to compiled code.
+
+Such a search stays in plain Python longer than others (``_SECONDS_IN_PYTHON``), because the
+compiled liveness check takes extra time to load.
+"""
 
 
 def _are_ready() -> bool:
@@ -73,7 +76,8 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
             observer: the observer that checks the properties.
             for_liveness: whether :meth:`liveness_search` will be called after the search.
             saved: the checkpoint to resume from and to save to; None for no checkpoints.
-            alike: the candidates for symmetry reduction; None for no reduction.
+            alike: the processes that may be interchangeable, such as voters; None to search without
+                symmetry reduction.
         """
         self._saved, self._alike = saved, alike
         self._seconds_in_python = _SECONDS_BEFORE_LIVENESS if for_liveness else _SECONDS_IN_PYTHON

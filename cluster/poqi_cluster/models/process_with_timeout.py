@@ -16,7 +16,10 @@ from typing import Generic, Self, TypeVar, cast
 from poqi_cluster.errors import ClusterError
 
 _LATE_CALLS = 0.1
-"""Seconds that :meth:`FunctionProcess.retire` waits for late calls before it stops the process."""
+"""Seconds by which :meth:`FunctionProcess.retire` delays stopping the process.
+
+The delay lets calls that are scheduled, but have not begun yet, still reach the process.
+"""
 
 Argument = TypeVar("Argument")
 Returned = TypeVar("Returned")

@@ -28,8 +28,11 @@ _IS_PIECE, _HAS_MORE = 1 << 31, 1 << 30
 means that more pieces follow."""
 
 _KERNEL_BUFFER = 1 << 18
-"""Size in bytes of the socket's send buffer.  A new frame waits until the data in this buffer is
-sent.  At 10 Mbit/s, sending a full buffer takes 0.2 s."""
+"""Size in bytes of the socket's send buffer, which decides how long a new frame may be delayed.
+
+A new frame cannot overtake the data that is already in this buffer.  At 10 Mbit/s, a full buffer
+delays the frame by 0.2 s.
+"""
 
 _MOST_WAITING = 1 << 26
 """Maximum backlog of unsent frames in bytes; beyond it, the peer is disconnected as too slow."""
@@ -41,8 +44,11 @@ _HEARTBEAT_EVERY = 0.5
 """Minimum time in seconds between heartbeats."""
 
 _PATIENCE, _PATIENCE_OF_LISTENERS = 2, 30
-"""Idle limits for outgoing and for incoming connections, in checks (one per second).  A connection
-is closed if the peer sends nothing for longer."""
+"""Seconds of silence from the peer after which a node closes a connection.
+
+``_PATIENCE`` applies to outgoing connections, and ``_PATIENCE_OF_LISTENERS`` to incoming ones.  The
+seconds are counted as calls of ``check_alive``, which runs once per second.
+"""
 
 
 def _framed(data: bytes, flags: int = 0) -> bytes:

@@ -6,21 +6,23 @@ from poqi_cluster.models.model_queue import ModelQueue, Request
 from poqi_cluster.requests import RequestPool
 
 _MOST_TRIES, _MOST_TRIES_IN_PARTS = 3, 5
-"""Maximum number of retries if the models give no answer to a request.
+"""Number of retries after which a node gives up on a request that the models did not answer.
 
-``_MOST_TRIES`` applies to ordinary requests.  ``_MOST_TRIES_IN_PARTS`` applies to a request that
-was split into parts because it made a model hang or crash.
+In a retry, the nodes decide the request again.  ``_MOST_TRIES`` applies to ordinary requests.
+``_MOST_TRIES_IN_PARTS`` applies to a request that was split into parts because it made a model hang
+or crash.
 """
 
 
 def decide_again(requests: RequestPool, name: bytes, inputs: int, *, answered: bool) -> bool:
-    """Schedule a request to be decided again; return False if it must not be retried.
+    """Schedule a retry of a request in which some inputs got no label; return False to give up.
 
     Args:
         requests: the requests that the node knows.
-        name: the name of the request to retry.  Some of its inputs got no label.
-        inputs: the number of inputs that the leader has announced for the request.
-        answered: True if enough models had an answer for at least one input of the request.
+        name: the name of the request.
+        inputs: the number of inputs in the request, according to the leader.
+        answered: True if enough models had an answer for at least one input.  In that case, a
+            request that was split into parts is not retried once this node's model has answered.
     """
     request = requests.waiting(name)
     if request is None or len(request.inputs) != inputs:

@@ -207,10 +207,9 @@ def _rows_along(cells: AnyArray, axis: int) -> Rows:
 
 
 def _varies(cells: AnyArray) -> bool:
-    """Return whether an array has rows that differ, or only one row.
+    """Return whether the rows of an array vary; True also for an array with a single row.
 
-    If all of several rows are identical, the array holds data such as saved settings, rather than a
-    model's outputs.
+    An array that only repeats one row holds data such as saved settings, not a model's outputs.
     """
     return len(cells) == 1 or not np.array_equal(cells[1:], cells[:-1], equal_nan=True)
 

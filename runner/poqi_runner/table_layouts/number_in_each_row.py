@@ -34,9 +34,11 @@ from poqi_runner.table_layouts.only_labels import can_be_answers
 from poqi_runner.table_layouts.top_k_answers import outputs_of_best_classes
 
 _FEW = 15
-"""The number of rows up to which a table's scores are not trusted to reveal its layout.
+"""The row limit that decides whether a table's scores are used to guess its layout.
 
-With so few rows, all ``yes`` rows could have higher scores than all ``no`` rows just by chance.
+A pattern in the scores counts only if the table has more rows than this.  In a smaller table, the
+pattern could be chance: for example, all rows labelled ``yes`` could happen to score higher than
+all rows labelled ``no``.
 """
 
 

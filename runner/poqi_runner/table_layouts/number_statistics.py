@@ -13,8 +13,11 @@ from poqi_runner.table_layouts.name_matching import without_common_parts
 from poqi_runner.table_layouts.probabilities_or_logits import sum_to
 
 SIGNIFICANT = 3.0
-"""Significance threshold, in standard deviations above chance.  A false positive occurs about once
-in 300 tests."""
+"""The threshold that decides whether arrays agree too well for chance, as outputs of models do.
+
+The unit is standard deviations above chance.  Unrelated arrays pass this test about once in 300
+tries.
+"""
 
 _NUMBERS = 200_000
 """Maximum number of values per model that are used to measure agreement."""

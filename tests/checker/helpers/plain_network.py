@@ -64,7 +64,8 @@ class SharedState(NamedTuple):
         copies: the messages in transit, with a separate copy for each recipient.
         last: an entry for each property in :attr:`Environment.forbidden`.  The entry is the latest
             value that any process has recorded, or :data:`BROKEN` once the property is violated.
-        departs: whether some step of the run was not in :attr:`Environment.allowed`.
+        departs: True if the run has violated refinement, by taking a step that is not listed in
+            :attr:`Environment.allowed`.
     """
 
     copies: tuple[Copy, ...] = ()

@@ -1,8 +1,8 @@
 """Tests of the outcome that nodes compute from evidence, a set of signed predictions.
 
-The outcome follows the rules of the paper, and faulty nodes have little influence on it.  They
-choose their own labels, and a faulty leader can leave up to f predictions out of the evidence.
-Honest nodes report what they predict.  Random cases have N >= 3f+1 nodes.
+The outcome follows the rules of the paper, and faulty nodes have little influence on it.  In
+these tests, faulty nodes choose any labels, and a faulty leader can leave up to f predictions out
+of the evidence.  Honest nodes report what they predict.  Random cases have N >= 3f+1 nodes.
 """
 
 from fractions import Fraction

@@ -67,10 +67,10 @@ def test_no_honest_node_is_ever_convicted(config: Config, seed: int, length: int
 
 
 def test_a_check_that_takes_no_account_of_the_readings_convicts_an_honest_node() -> None:
-    """Random events suffice to expose a wrong conviction by a check that ignores the readings.
+    """An honest node can be convicted if its messages are judged under the wrong readings.
 
-    Here an honest node votes against a primary because its timer has expired.  The check wrongly
-    assumes the profile ``paper``, which has no timers, and so mistakes the vote for a lie.
+    In these random runs, an honest node votes against a primary because its timer has expired.
+    ``convictions`` is given the profile ``paper`` without timers, so it takes the vote for a lie.
     """
     strict = replace(PAPER, timeout="none")
     convicted = 0

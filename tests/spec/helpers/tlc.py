@@ -278,4 +278,7 @@ def _archive(jar: Path) -> Path:
 _SECONDS = 1800
 
 _EXPECTED = (0, 12, 13)
-"""The exit codes of TLC for no error, a violated invariant, and a violated temporal property."""
+"""The exit codes of TLC that count as a finished check; any other code raises ``TlcError``.
+
+0 means no error, 12 a violated invariant, and 13 a violated temporal property.
+"""

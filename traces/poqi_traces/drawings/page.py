@@ -188,11 +188,11 @@ def state_cards(lane: int, name: str, states: Sequence[tuple[int, Sequence[str]]
 def page(title: str, body: Iterable[str], *, script: str = "", style: str = "") -> str:
     """Build an HTML document.
 
-    Its content security policy allows only this style and this script, by their hashes.  So no
-    other script in the page can run, and the page loads nothing.
+    ``title`` is plain text, ``body`` is HTML, and ``script`` is JavaScript.  ``style`` contains CSS
+    rules to add to the common style sheet.
 
-    ``title`` is plain text, and ``body`` is HTML.  ``style`` contains CSS rules to add to the
-    common style sheet.
+    The document's content security policy allows only ``script`` and that style sheet, identified
+    by their hashes.  So no other script in the page can run, and the page loads nothing.
     """
     style = asset("drawing.css") + asset("page.css") + style
     policy = (

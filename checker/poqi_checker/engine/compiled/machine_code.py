@@ -24,8 +24,11 @@ import numpy as np
 from poqi_checker.engine.compiled.array_format import PENDING, Flags, Numbers, Words
 
 _MOST_WORDS_OF_SPECIALIZED = 4
-"""The maximum size of a global state or a message mask, in 64-bit words, for which specialized code
-is compiled.  Larger sizes use slower, generic code."""
+"""The size limit, in 64-bit words, that decides between specialized and generic machine code.
+
+Up to this limit, code is compiled for the exact size of a global state, which makes it faster.
+Larger states use generic code.  The limit applies separately to the bit masks of messages.
+"""
 _SOURCES = (
     "array_access.py",
     "array_format.py",

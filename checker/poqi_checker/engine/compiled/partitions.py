@@ -33,8 +33,11 @@ from poqi_checker.engine.compiled.packed_steps import StepArrays
 Partition_co = TypeVar("Partition_co", covariant=True)
 
 _RECENT_SLOTS = 1 << 20
-"""The number of slots in a worker's hash table of recent successors, which filters out duplicates
-before they are sent to other workers."""
+"""The table size that decides how many successors a worker collects before it sends them on.
+
+The worker collects successors in a hash table with at least this many slots.  The table drops
+duplicates, so that fewer states are sent to other workers.
+"""
 
 
 class LevelProgress(NamedTuple):

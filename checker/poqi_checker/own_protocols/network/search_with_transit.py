@@ -67,10 +67,11 @@ class _Cache(dict[int, Result]):
 
 
 Change: TypeAlias = _Cache[int]
-"""An update to one entry of a global state, as a lazily computed map from old value to new value.
+"""An update to one entry of a global state: a map from the old entry to the new one.
 
-A global state is a tuple of interned numbers.  The entry of a process encodes its state and its
-inbox.  So sending a message to process 1 applies a ``Change`` to the entry of process 1.
+A global state is a tuple in which each process has one entry, an ID for its state and inbox.  For
+example, the ``Change`` for a message to process 1 maps each ID of that process to the ID with the
+message added to the inbox.  The map is filled on demand.
 """
 
 
@@ -78,10 +79,10 @@ class _Effect(NamedTuple):
     """The result of an event at a process.
 
     Attributes:
-        occurrence: an ID by which fairness groups events.  The branches of a nondeterministic
-            choice, such as heads and tails, are different events with the same ID.
-        progress: True if an event of this group must eventually happen, provided that the group
-            stays enabled (weak fairness).
+        occurrence: the ID of the events that count as one for fairness.  For example, heads and
+            tails of a coin toss are different events with the same ID.
+        progress: True if weak fairness applies: if events with this ID stay enabled, one of them
+            must eventually happen.
         state: the interned number of the process's state after the event.
         seen: the interned number of the process's observation after the event.  An observation
             consists of the attributes that properties read.
@@ -105,14 +106,15 @@ class _Step(NamedTuple):
     A global state is a tuple of interned numbers: one per process, and one for the history.
 
     Attributes:
-        occurrence: an ID by which fairness groups events.  The branches of a nondeterministic
-            choice, such as heads and tails, are different events with the same ID.
-        progress: True if an event of this group must eventually happen, provided that the group
-            stays enabled (weak fairness).
+        occurrence: the ID of the events that count as one for fairness.  For example, heads and
+            tails of a coin toss are different events with the same ID.
+        progress: True if weak fairness applies: if events with this ID stay enabled, one of them
+            must eventually happen.
         target: the number of the process's :class:`_LocalState` after the step.
         others: the updates to the rest of the tuple, as ``(index, old number -> new number)``.
-        seen: the attributes that properties read of the process after the step, as an interned
-            number.  None if the step needs no refinement check.
+        seen: the interned number of the process's observation after the step; None if the step
+            needs no refinement check.  An observation consists of the attributes that properties
+            read.
     """
 
     process: int
@@ -136,9 +138,9 @@ class PropertyNames(NamedTuple):
 class StatesWithTransit(JudgedStateSpace[int]):
     """The state space of a protocol whose states include messages in transit or a history.
 
-    A global state, called ``world``, is a tuple of interned numbers.  Each process has one, which
-    encodes its state and the messages in transit to it.  The last number encodes the history: what
-    the user's rules remember of the recorded events.
+    A global state, called ``world``, is a tuple of interned numbers.  The tuple has one number for
+    each process, which encodes the state of the process and the messages in transit to it.  The
+    last number encodes the history: what the user's rules remember of the recorded events.
 
     Attributes:
         sent: the numbers of the messages that were sent in some run.

@@ -95,10 +95,11 @@ class Refinement(NamedTuple, Generic[Kind]):
     """A check that a protocol does only what an abstract process could do.
 
     Attributes:
-        processes: a function that builds the protocol's processes from their observed attributes.
-            It returns None once a method of a process has raised an error; the rest of such a run
-            is not checked.
-        known: cache of the mapping: attributes of all processes -> attributes of the abstract one.
+        processes: a function that rebuilds the process objects of the protocol from the attributes
+            stored in a state.  The function returns None once a method of a process has raised an
+            error; the rest of such a run is not checked.
+        known: the cached results of the user's refinement mapping.  A key holds the attributes of
+            all processes, and its value holds the attributes of the abstract process.
     """
 
     abstraction: Abstraction[Kind]

@@ -174,8 +174,8 @@ def asynchronous_run(
 ) -> Run:
     """Convert a counterexample from the search's events to the protocol's own events.
 
-    ``names_signers`` is False if the search anonymised the signers of certificates.  In that case,
-    this function restores the real signers.
+    ``names_signers`` is True if the certificates in ``found`` name their real signers.  If it is
+    False, the search has anonymised the signers, and this function restores them.
     """
     deliveries = (Delivery(node, possible.event) for node, possible in found.deliveries)
     return _run_with_real_signers(instance, "asynchronous", deliveries, names_signers=names_signers)

@@ -4,8 +4,8 @@ Honest nodes that predict the same label are interchangeable within a view, and 
 search stores only how many nodes of each group are in each state (symmetry reduction).  Three more
 rules reduce the number of states:
 
-- A step that rules out no other step is taken immediately.
-- A step that leaves the view is deferred to the end, unless another node reacts to it.
+- If a node loses none of its options by taking a step, the search takes that step immediately.
+- If a node leaves the view in a step to which no other node reacts, that step is taken last.
 - Messages of faulty nodes can always arrive, so they are not part of the state.
 """
 
@@ -40,8 +40,9 @@ class Group(NamedTuple):
     Attributes:
         label: the label that the nodes predict.
         classified: True if they classified the sample before the view began.
-        remembers_proposal: True if they must remember the primary's proposed label.  That label
-            is needed only to decide a conflict sample during a later sample.
+        remembers_proposal: True if they must remember the label that the primary proposes.  If the
+            nodes reject every primary, they decide the sample only later, together with another
+            sample.  The proposed labels are needed only for that late decision.
     """
 
     label: Label
@@ -72,10 +73,10 @@ State: TypeAlias = tuple[tuple[int, ...], ...]
 """The state of a view: the states of its honest nodes, as a tuple of tuples.
 
 The first tuple holds the primary's state, and is empty if no honest primary takes part.  Each
-further tuple is for one :class:`Group` of validators, which predict the same label.
+further tuple holds the states of one :class:`Group`: validators that predict the same label.
 
-Example: in ``((4,), (2, 2, 7))`` the primary is in state 4, two validators are in state 2, and one
-validator is in state 7.
+Example: ``((4,), (2, 2, 7))`` has the primary in state 4, and one group of three validators.  Two
+of these validators are in state 2, and one is in state 7.
 """
 
 
@@ -93,12 +94,14 @@ class ViewMove(NamedTuple):
 
 
 class ViewResult(NamedTuple):
-    """A possible end of a view, after which no more messages are sent in it.
+    """A possible result of a view: a state after which no more messages are sent in the view.
+
+    Nodes that are still in the view in this state may yet leave it, by deciding a label or by
+    rejecting the primary.
 
     Attributes:
-        options: for each node in ``state``, how it can still leave the view: by deciding a label or
-            by rejecting the primary.  For a node that has already left, the only option is how it
-            left.
+        options: for each node in ``state``, the decisions or rejections that are open to it.  A
+            node that has already left has just one entry: its actual decision or rejection.
         state: the states of the honest nodes, by group.
     """
 
@@ -112,10 +115,13 @@ def _rank(options: Options) -> tuple[int, list[str]]:
 
 
 class _Effect(Enum):
-    """The effect of a step on what the node can do afterwards: more, less, or something else.
+    """The effect of a step on a node's options, which decides how the search treats the step.
 
-    Steps that leave the view unnoticed by other nodes are a fourth kind.  The kind determines
-    whether the search takes the step at once, skips it, branches on it, or defers it.
+    - ``GAINS``: the node keeps all its options.  The search takes the step at once.
+    - ``LOSES``: the node gains no option.  The search skips the step.
+    - ``CHOOSES``: the node trades some options for others, or it leaves the view with a message to
+      which other nodes react.  The search continues both with and without the step.
+    - ``ENDS``: the node leaves the view, and no other node reacts.  The search takes the step last.
     """
 
     GAINS = "the node can do more afterwards: taken at once"
@@ -125,14 +131,16 @@ class _Effect(Enum):
 
 
 class _GuardedMove(NamedTuple):
-    """A step with its guard precomputed for fast evaluation.
+    """A step of a node, with the condition that enables it, precomputed for fast evaluation.
+
+    A typical condition is that enough validators have sent a certain message, such as a commit.
 
     Attributes:
-        sent: the ID of the message that the step needs; None if the step needs no message.
-        at_least: the minimum number of validators that must have sent the message.  The node's own
-            message counts towards this number.
-        forged: True if faulty nodes can send the message.
-        from_primary: True if the primary must have sent the message too.
+        sent: the ID of the message that the node waits for; None if the step is always enabled.
+        at_least: the number of validators that must have sent this message.  If the node is itself
+            a validator that has sent the message, the number includes the node.
+        forged: True if faulty nodes can send this message.
+        from_primary: True if the step also requires this message from the primary.
     """
 
     move: ViewMove

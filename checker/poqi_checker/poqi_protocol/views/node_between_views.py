@@ -38,11 +38,11 @@ from poqi_core.node.step_outputs import Output
 from poqi_core.step import step
 
 _PROGRESS_WEIGHT = 1000
-"""The weight of a node's progress in the sort key :attr:`Situation.rank`.
+"""The weight that makes :attr:`Situation.rank` sort a node's situations by progress first.
 
-The rank is this weight times the progress, minus the number of conflict samples.  The weight is
-large so that conflict samples only break ties.  Progress is higher if the node began its sample in
-a later view, or has already classified the sample.
+A node has more progress if it began its sample in a later view, or has already classified the
+sample.  The rank is this weight times the progress, minus the number of conflict samples.  The
+weight is large so that conflict samples only break ties.
 """
 
 
@@ -54,9 +54,9 @@ class Situation:
 
     Attributes:
         states: the IDs of the possible states; empty if the node has stopped.
-        record: the parts of the node's record that the properties need.
-        watched: True if the properties are checked on this node.  Otherwise ``record`` contains
-            only the conflict samples.
+        record: what the node has done so far.  For a watched node, the record has all parts that
+            the properties need.  For an unwatched node, it lists only the conflict samples.
+        watched: True if the properties are checked on this node.
         group: the node's group of interchangeable nodes in the next view; None if it has stopped.
         shown: the ID of ``record``; equal records have the same ID.
         rank: a sort key.  If a node can do everything in situation X that it can do in Y, then X
@@ -238,7 +238,7 @@ class SituationTable:
             yield state, leave, self._leaving(state, group, leave)
 
     def _leaving(self, number: int, group: Group, leave: Leave) -> _WayOut:
-        """Run the protocol's code for one node through one view, and return the node's path.
+        """Run one node through one view; return its outputs and its state after each event.
 
         ``number`` is the ID of the state in which the node enters the view.  ``leave`` says how the
         view must end: the node decides a certain label, or rejects the primary.

@@ -15,9 +15,11 @@ from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Delivery, Run
 
 MOST_REPLAYS = 20
-"""The maximum number of counterexamples per property to replay in lock-step rounds.
+"""The number of failed replays after which the ``composed`` engine gives up on a property.
 
-If no replay violates the property, another engine checks it.
+That engine finds counterexamples in the asynchronous network.  To check lock-step rounds, it
+replays each counterexample in rounds.  A replay fails if the violation disappears.  If all replays
+fail, another engine checks the property.
 """
 
 _QUIET = 3
@@ -77,9 +79,9 @@ class _Replay:
         return replace(self._run, deliveries=tuple(self._deliveries))
 
     def _deliver_planned(self, node: int) -> bool:
-        """Deliver to ``node`` each of its events from the original run that can happen now.
+        """Replay the events that ``node`` had in the original run, as far as this round allows.
 
-        Return whether the property is violated.
+        Return True as soon as an event violates the property, and False if none does.
         """
         script = self._scripts[node]
         index = 0

@@ -13,8 +13,8 @@ view     what nodes 1 and 2 have done so far
 =======  ==============================================================================
 0        both start with sample 0
 1        both rejected primary 0, or both decided A in view 0 and go on with sample 1
-2        both decided A in view 1 after the rejection, or both have decided both samples
-3        both have decided both samples, one view later
+2        both decided sample 0 in view 1, or both decided the samples in views 0 and 1
+3        both decided the samples in views 1 and 2
 =======  ==============================================================================
 
 A property concerns at most two nodes, so the properties are checked on each pair of nodes in turn.
