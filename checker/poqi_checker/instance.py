@@ -31,8 +31,9 @@ class Instance:
         fault: what faulty nodes can do.
         losses: how many messages the network ``lossy`` may lose.
         partition: the groups of nodes that are cut off from each other; None for no partition.
-        chosen_evidence: the pieces of evidence that faulty nodes can use; None for the first
-            ``adversary_evidence`` pieces.
+        chosen_evidence: an explicit list of the evidence that faulty nodes can use.  If None, the
+            checker enumerates the possible evidence and takes the first ``adversary_evidence``
+            pieces.
     """
 
     config: Config

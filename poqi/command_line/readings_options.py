@@ -75,9 +75,9 @@ def changes_of(readings: Readings, profile: Readings) -> list[str]:
 
 
 def _gone(reading: str) -> str | None:
-    """Look up a reading that only earlier releases had, and return the value that always applies.
+    """Return the value at which a removed reading is now fixed; None for any other name.
 
-    Return None if ``reading`` is not one of these removed readings.
+    A removed reading is one that users could set only in earlier releases, such as ``commit_to``.
     """
     # Lazy import, so that commands start fast.
     from poqi_traces.files.removed_settings import REMOVED_READINGS

@@ -45,8 +45,8 @@ def blame(trace: Trace) -> tuple[Accusation, ...]:
 
     The accusations convince others only if nodes sign their messages.
 
-    A trace from another PoQI version can follow different rules, so that even an honest node seems
-    to misbehave.  In that case, no node is accused of that kind of misbehaviour.
+    A trace from another PoQI version can follow different rules.  If those rules make an honest
+    node seem to misbehave, that kind of misbehaviour is ignored for all nodes.
     """
     executed = recorded_steps(trace)
     signed = signed_messages(trace.run, executed.steps)

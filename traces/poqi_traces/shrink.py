@@ -134,9 +134,12 @@ class _Beginning(NamedTuple):
 def with_fewest_switches(run: Run, deliveries: Deliveries, entry: Property) -> Deliveries:
     """Reorder the events of a run to switch between nodes as rarely as possible.
 
-    The order of each node's own events is preserved, and ties go to the order that begins with the
-    lowest node numbers.  If some order violates the property early, only its prefix up to the
-    violation is returned.  After :data:`MOST_ATTEMPTS` attempts, the events are returned unchanged.
+    The order of each node's own events is preserved.  Among equally good orders, the one that
+    begins with the lowest node numbers wins.
+
+    Two cases end the search early.  If an order violates the property ``entry`` before its last
+    event, the events up to that violation are returned.  If the search would have to execute more
+    than :data:`MOST_ATTEMPTS` events, ``deliveries`` is returned unchanged.
     """
     nodes = sorted({delivery.node for delivery in deliveries})
     own = [[delivery for delivery in deliveries if delivery.node == node] for node in nodes]

@@ -1,8 +1,11 @@
 """Sign and verify protocol messages, and limit the signatures accepted per peer.
 
-Many messages quote other nodes' statements, and carry their signatures as well.  Each signature
-covers the cluster's identity, so it is invalid in other clusters.  Prepare and commit messages
-contain only a hash of their evidence, which the receiver must already have.
+Many messages quote statements of other nodes, and carry the signature of each quoted statement.
+Each signature covers the cluster's identity, so it is invalid in other clusters.  A node accepts
+only a limited number of new signatures from each peer per batch.
+
+Prepare and commit messages contain only a hash of their evidence.  The receiver must already have
+the evidence itself.
 """
 
 from collections import Counter

@@ -151,9 +151,11 @@ class Service:
     def _keep_address(self, before: NodeFolder) -> None:
         """Preserve the node's listening address across a membership change.
 
-        With earlier releases, operators set this address by editing the node's copy of
-        ``cluster.toml``.  Every membership change overwrites that file, so an edited address is
-        saved in ``node.toml``.  ``before`` is the node's folder as read before the change.
+        In earlier releases, operators set this address by editing the node's copy of
+        ``cluster.toml``.  A membership change overwrites that file, which would lose the edit.  So
+        this method copies an edited address to ``node.toml``.
+
+        ``before`` is the node's folder as read before the change.
 
         Raises:
             ClusterError: a file is invalid, or cannot be written.

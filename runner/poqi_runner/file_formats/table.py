@@ -55,8 +55,10 @@ class Table(NamedTuple):
 
 
 _LONG = 100
-"""Maximum string length for NumPy's fixed-width string arrays.  These pad every cell to the longest
-one, so columns with longer strings are stored as Python objects."""
+"""String length above which a column is stored as Python objects, not as fixed-width strings.
+
+NumPy pads every fixed-width string to the longest one, so one long cell would waste memory.
+"""
 
 
 def column_of_text(cells: Sequence[str]) -> AnyArray:

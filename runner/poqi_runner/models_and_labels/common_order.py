@@ -47,8 +47,8 @@ class Axis(NamedTuple):
         names: the names in the common order; empty if the names are only the numbers from 0.
         indices: one array per file, with the position of each of the file's classes or samples in
             the common order; None for a file that is already in that order.
-        ordered: True if this order can be assumed for a file that does not name its classes or
-            samples.
+        ordered: True if a file without class or sample names can be matched to this order by
+            position.
         warnings: messages about classes that a file lacks.
     """
 
@@ -200,8 +200,8 @@ def _common_order(lists: Sequence[tuple[str, ...]]) -> tuple[tuple[str, ...], bo
     """Merge the class or sample names of all files into one list without duplicates.
 
     Returns:
-        ``(names, ordered)``.  ``ordered`` is True if the order of ``names`` can be assumed for a
-        file that does not name its classes or samples.
+        ``(names, ordered)``.  ``ordered`` is True if a file without names can be matched to
+        ``names`` by position, and False if the order in such a file would be ambiguous.
     """
     longest = max(lists, key=lambda one: len(one))
     names = tuple(dict.fromkeys(chain(longest, *lists)))
@@ -216,11 +216,11 @@ def _common_order(lists: Sequence[tuple[str, ...]]) -> tuple[tuple[str, ...], bo
 def _check_unnamed(
     file: Names, what: str, names: tuple[str, ...], size: int, ordered: bool
 ) -> None:
-    """Check that the unnamed classes or samples of ``file`` can be matched by position.
+    """Check that a file without class or sample names can be matched to the others by position.
 
     Raises:
-        DataError: the file has more or fewer classes or samples than the other files, or the other
-            files have different orders.
+        DataError: ``file`` has more or fewer classes or samples than the files with names, or
+            those files do not determine one order (``ordered`` is False).
     """
     if file.size != size:
         raise DataError(

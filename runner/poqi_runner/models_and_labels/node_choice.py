@@ -8,8 +8,11 @@ from pathlib import Path
 from poqi_runner.data_errors import DataError
 
 EXCLUDED_BY_DEFAULT = ("*crossval*",)
-"""Glob patterns for models that are left out by default.  Cross-validated outputs come from models
-that were trained on some of the test samples."""
+"""Glob patterns for the models that are left out unless the user selects or excludes models.
+
+Outputs named ``crossval`` come from cross-validation, so their models were trained on some of the
+test samples.
+"""
 
 
 def matching(pattern: str, names: Sequence[str]) -> list[str]:

@@ -85,10 +85,16 @@ class _Interpretation(NamedTuple):
 
 
 _BY_ALPHABET = ", classes in the order of the alphabet"
-"""The guess that class numbers follow the labels' alphabetical order, as worded in errors."""
+"""Phrase that marks an interpretation as a guess: classes are numbered in alphabetical order.
+
+A guess is accepted only if it makes the models better than chance.  Errors show the phrase.
+"""
 
 _BY_ROW = " in the order of the rows"
-"""The guess that row i of the table has the true label of sample i, as worded in errors."""
+"""Phrase that marks an interpretation as a guess: row i has the true label of sample i.
+
+A guess is accepted only if it makes the models better than chance.  Errors show the phrase.
+"""
 
 
 def load_labels(path: Path, outputs: StoredOutputs | None = None) -> TrueLabels:
@@ -171,8 +177,9 @@ def _column_beside_answers(outputs: StoredOutputs, columns: Collection[str]) -> 
 def _labels_in_column(name: str, outputs: StoredOutputs, *, is_doubtful: bool) -> TrueLabels | None:
     """Read the true labels from column ``name`` of the output files.
 
-    ``is_doubtful`` is True if the column could be something else, such as the models' answers.  A
-    doubtful column that does not look like true labels gives None.
+    ``is_doubtful`` is True if it is uncertain that the column holds true labels.  The result is
+    then None if the column differs between files, does not fit the classes at all, or just repeats
+    the models' answers.
 
     Raises:
         DataError: files have different true labels, or a label does not match any class.
@@ -449,11 +456,12 @@ def _best(
 ) -> _Interpretation:
     """Choose the interpretation of the true labels under which the models are most accurate.
 
-    The winner must lead by a clear margin.
+    An interpretation says which column has the labels, and how they match the samples and classes.
+    The best one must lead by a clear margin.  An interpretation that guesses the order of the rows
+    or classes is discarded unless it makes the models clearly better than chance.
 
     Raises:
-        DataError: the two best interpretations are nearly tied.  Or every interpretation merely
-            guesses the order of the rows or classes, and the models do no better than chance.
+        DataError: the two best interpretations are nearly tied, or all are discarded.
     """
     interpretations = [*found]
     is_open = len({labels.tobytes() for labels in found.values()}) > 1

@@ -19,19 +19,20 @@ _LOOKED_AT = 1000
 logits."""
 
 _FEW = 8
-"""Number of rows that a single column needs before values in [0, 1] are trusted as probabilities.
+"""Row count below which a single column of scores in [0, 1] may still be read as logits.
 
-With fewer rows, logits can all lie between 0 and 1 by chance.
+Such a short column is read as logits if another network clearly outputs logits.  The reason is that
+a few logits can all lie between 0 and 1 by chance.
 """
 
 _ROUNDING = 1e-6
 """Rounding tolerance for slightly negative probabilities."""
 
 _LEAST_TOTAL = 1e-200
-"""Underflow limit for the softmax denominator, the sum of exp(logit) over a row.
+"""Threshold that decides when the softmax must use its slower, numerically stable form.
 
-A smaller sum is imprecise, so the softmax falls back to the slower form that first subtracts the
-row maximum.
+The fast form sums exp(logit) over each row.  A sum at or below this threshold is imprecise because
+of underflow.  The stable form first subtracts the row's maximum from the logits.
 """
 
 

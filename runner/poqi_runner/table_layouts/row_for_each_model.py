@@ -19,8 +19,10 @@ from poqi_runner.table_layouts.number_statistics import SIGNIFICANT, agreement_o
 from poqi_runner.table_layouts.sample_names import possible_sample_names
 
 _MANY = 8
-"""Minimum number of distinct values in a column of sample names.  A column with fewer is an
-attribute of the samples, such as a patient's sex."""
+"""Minimum number of distinct values to treat a column as sample names, whatever its header.
+
+A column with fewer values is probably an attribute of the samples, such as a patient's sex.
+"""
 
 
 def split_by_model(
@@ -100,7 +102,10 @@ def _repeats_samples(name: str, keys: Mapping[str, AnyArray], is_alone: bool) ->
     """Return whether column ``name`` and a column of sample names together identify each row.
 
     If so, column ``name`` probably contains model names.  ``keys`` holds the columns that could
-    contain model or sample names.  ``is_alone`` is True if the user gave only this table.
+    contain model or sample names.
+
+    A column of sample names is recognised by its header.  If the user gave only this table
+    (``is_alone``), a column with many distinct values also qualifies.
     """
     # A lone table must contain several models, so any column with many distinct values counts as
     # sample names, whatever it is called.

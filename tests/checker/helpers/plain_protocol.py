@@ -384,8 +384,8 @@ class PlainSearch:
 
         Args:
             graph: a graph of the global states that the run may visit.
-            costs: for each of these states, the number of steps that lead there.
-            targets: the states that the run may lead to; None for any state.
+            costs: for each of these states, the number of steps needed to reach it.
+            targets: the states in which the run may stop or start its loop; None for all.
         """
         outside = set(filter(self.is_out_of_bounds, costs))
         for world in costs:

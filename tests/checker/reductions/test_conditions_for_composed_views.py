@@ -1,8 +1,13 @@
 """The protocol's code meets the conditions V1, V3 and V4 of the ``composed`` engine.
 
-The engine explores each view separately, and counts the messages of similar nodes.  Sections 11 and
-12 of ``docs/reductions.md`` explain the conditions.  The tests send random events to nodes in
-random states, under random supported readings.
+The engine explores each view separately, and counts the messages of similar nodes.  To do so, it
+assumes (``docs/reductions.md``, sections 11 and 12):
+
+- V1: a message has an effect only in its own view.
+- V3: a node does not tell the other validators apart.
+- V4: a message that only adds to a count commutes with messages of another kind.
+
+The tests send random events to nodes in random states, under random supported readings.
 """
 
 from collections import Counter

@@ -109,10 +109,10 @@ def expected_without_faults(
     - Otherwise the sample stays undecided, because nodes wait forever.
 
     A sample for which N primaries were rejected is a conflict sample.  Its decision is postponed
-    until the primary of a later sample gets a quorum.  Take the nodes that predict the same label
-    for the conflict sample as this primary, the primary included.  If they hold at least 51 % of
-    all reward, their label is decided.  Otherwise the node with the highest reward decides; the
-    lowest node number wins a tie.
+    until the primary of a later sample gets a quorum.  Let L be the label that this later primary
+    predicts for the conflict sample.  L is decided if the nodes that predict L, this primary
+    included, hold at least 51 % of all reward.  Otherwise the node with the highest reward decides;
+    the lowest node number wins a tie.
 
     Args:
         rows: for each sample, the label that each node predicts.

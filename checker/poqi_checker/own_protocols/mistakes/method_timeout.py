@@ -7,9 +7,10 @@ from contextlib import contextmanager
 from types import FrameType
 
 _CHECK_EVERY = 5.0
-"""Seconds between two checks for a stuck call of a user's function.
+"""Seconds that a user's function can run before it may be interrupted as stuck.
 
-A call is interrupted if two consecutive checks find it running.
+A timer looks at the running code at this interval, and interrupts a call that it sees twice in a
+row.  So a stuck call is interrupted after one to two intervals.
 """
 
 _CALLERS = tuple(

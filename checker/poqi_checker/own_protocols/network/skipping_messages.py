@@ -18,9 +18,9 @@ from poqi_checker.own_protocols.steps.states_and_events import ProcessEvent, Pro
 from poqi_checker.own_protocols.steps.strict_equality import same_types
 
 _CONTAINERS: tuple[type, ...] = (list, set, deque, dict, defaultdict, type({}.values()))
-"""Container types that are cheap to check for changes.
+"""Container types in which a change is detected by comparing the elements with ``is``.
 
-Such a container is unchanged if it still holds the same objects, compared with ``is``.
+Comparing elements is cheap.  Mutable objects of other types must be frozen and compared by value.
 """
 
 
@@ -44,10 +44,11 @@ class MessageListener:
     """A filter that quickly finds the events that can have an effect on a process."""
 
     def __init__(self, create: Callable[[Memory], tuple[Process, Turn]], results: int) -> None:
-        """Create a filter that knows no events yet; register the process's events with :meth:`add`.
+        """Start with no events; register the events of the process with :meth:`add`.
 
-        A method that calls ``choose`` has several possible results, and each result is a separate
-        event.  So the arrival of one message is represented by ``results`` events.
+        ``create`` builds a process object from a stored state.  ``results`` is the number of events
+        that represent the arrival of one message.  There can be several, because each possible
+        result of a method that calls ``choose`` is a separate event.
         """
         self._create, self._results = create, results
         self._others: list[int] = []

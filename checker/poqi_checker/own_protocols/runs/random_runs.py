@@ -28,24 +28,27 @@ STEPS = 200
 _FROM_REACHED = 0.5
 """Fraction of runs that start in a state that an earlier run has reached."""
 _ACCEPTANCE = 1.0, 1.0, 0.1, 0.01
-"""Candidate probabilities for accepting a randomly drawn step; a rejected step is redrawn.
+"""Probabilities that decide how often a run accepts a drawn step instead of drawing again.
 
-Each run picks one of these for each timer and each kind of message.  So in some runs a certain
-timer rarely expires, and in others a certain kind of message is always late.  This is swarm testing
-(A. Groce and others, 2012).
+Each run picks one of these probabilities for each timer and each kind of message.  So in some runs
+a certain timer rarely expires, and in others a certain kind of message is always late.  This is
+swarm testing (A. Groce and others, 2012).
 """
 _TRIES = 10
-"""Maximum number of draws for one step of a run; the last draw is always accepted."""
-_COMPARED = 4
-"""Number of candidate groups that are compared to choose a run's starting state.
+"""Number of draws after which a run takes the drawn step even if it would reject that step.
 
-States from earlier runs are grouped by the values that the properties observe.  This many groups
-are drawn at random, and the run starts in the one in which the fewest runs have started.
+A run rejects steps at random (:data:`_ACCEPTANCE`), so without a limit it could redraw many times.
+"""
+_COMPARED = 4
+"""How strongly runs prefer to start in a group of states where few runs have started.
+
+States from earlier runs form a group if they look the same to the properties.  A new run draws this
+many groups at random, and starts in the one that has been used least often.
 """
 _MOST_ALIKE = 50
-"""Maximum number of states that each group keeps as starting points for later runs.
+"""Limit on how many similar states are kept as starting points for later runs.
 
-States are in the same group if the properties observe the same values in them.
+States are similar if they look the same to the properties.  Beyond the limit, they are not stored.
 """
 
 
@@ -80,9 +83,10 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
         """Cache: ``id`` of an :class:`.Enabled` -> ``(that object, its state-changing steps)``."""
         self._handlers: dict[ProcessDelivery[int], str] = {}
         self._reached: dict[tuple[int, ...], list[_Reached]] = {}
-        """Reached states in which later runs can start.
+        """States that earlier runs have reached, kept as starting points for later runs.
 
-        The states are grouped by the values that the properties observe in them.
+        States that look the same to the properties form a group.  The key of a group identifies
+        what the properties see of each process.
         """
         self._seen: list[tuple[int, ...]] = []
         self._begun: Counter[tuple[int, ...]] = Counter()
@@ -142,12 +146,13 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
     ) -> tuple[Move | None, bool]:
         """Draw a weighted random step, and return ``(step, whether the run must continue)``.
 
-        The step is None if no step changes the state.  A run must continue as long as a weakly fair
-        step is enabled.
+        The step is None if no step changes the state.  The run must continue if a weakly fair step
+        is enabled, because stopping would be unfair.
 
-        ``acceptance`` maps each timer and each kind of message to a probability.  A drawn step is
-        accepted with this probability, and otherwise redrawn.  A timer or kind of message that is
-        not yet in ``acceptance`` is added, with a random value from :data:`_ACCEPTANCE`.
+        ``acceptance`` makes some steps rare.  It maps each timer and each kind of message to the
+        probability that a drawn step of this kind is accepted.  A rejected step is replaced by a
+        new draw.  Missing entries are added to ``acceptance``, with a random value from
+        :data:`_ACCEPTANCE`.
         """
         for _ in range(_TRIES):
             move, goes_on = self._random_step(world, random)

@@ -354,13 +354,13 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         return [*self._observer.broken(self.seen, stuck=True), *self._pending.names]
 
     def violates_in_the_end(self, name: str, cycle: Sequence[ProcessDelivery[Event]] = ()) -> bool:
-        """Return whether repeating ``cycle`` forever, or ending here, violates ``name``.
+        """Return whether the run violates the liveness property ``name`` if it ends in ``cycle``.
 
-        An empty ``cycle`` means that the run ends here.  The result is also False if the run cannot
-        continue in this way, because:
+        The cycle repeats forever; an empty ``cycle`` means that the run stops in its current state.
+        Such an ending does not count as a violation if
 
         - the cycle does not return to the current state, or sends new messages;
-        - the run is unfair: it omits a required event that stays enabled; or
+        - the ending is unfair: a weakly fair event stays enabled but never happens; or
         - a process is outside the user's bounds.
 
         The method appends the events of ``cycle`` to this run.  To leave the run unchanged, call

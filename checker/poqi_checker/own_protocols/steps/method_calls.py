@@ -81,7 +81,8 @@ class _MethodResult(NamedTuple):
 class MethodFacts:
     """What a search has learnt about the methods of the processes.
 
-    These facts are kept when the search restarts, which it does whenever one of them changes.
+    The search restarts when a method raises the first error, or has more results than any method
+    before.  This object carries both facts over to the restarted search.
 
     Attributes:
         failure: the first error that a method raised, as text; empty if there was none.
@@ -524,7 +525,10 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return sent_as_text(message, range(len(self._kinds)), self.name)
 
     def tell_shown(self, shown: Seen) -> None:
-        """Omit ``shown`` from printed steps, which already list every changed attribute."""
+        """Return None, so that a printed step has no extra text for what the properties see.
+
+        A printed step already lists every attribute that changed.
+        """
 
     def tell_recorded(self, shown: Seen) -> Sequence[str]:
         """Return a text for each event that a step has recorded."""

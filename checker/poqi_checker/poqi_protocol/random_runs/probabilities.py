@@ -28,11 +28,15 @@ The receiver rejects any other label.
 AGAINST_PRIMARY = 0.8
 """Probability that a faulty node's view change is a vote against the primary."""
 WITH_LOCK = 0.5
-"""Probability that a faulty node shows a lock in a ballot change or a proposal, if it can."""
-BALLOTS_AHEAD = (0, 0, 0, 1)
-"""Random choices for how far the ballot of a lie is ahead of the receiver's current ballot.
+"""Probability that a faulty node tries to attach a lock to its ballot change or proposal.
 
-Three times out of four the offset is 0 (the current ballot), and otherwise 1 (the next ballot).
+In ballot 0 it attaches none, because a lock must come from an earlier ballot.
+"""
+BALLOTS_AHEAD = (0, 0, 0, 1)
+"""Offsets that decide which ballot a faulty node's message is about; one is drawn at random.
+
+The offset is added to the receiver's current ballot.  So it selects the current ballot three times
+out of four, and otherwise the next ballot.
 """
 UNSURE_IS_LOST = 0.5
 """Probability that a message is lost if its sender crashed while sending it."""
@@ -50,9 +54,9 @@ class RunProbabilities(NamedTuple):
     usual_lies: Mapping[int, Label]
     """Honest node -> the label that faulty nodes usually tell it."""
     repeats_own: bool
-    """True if the usual lie to an honest node is that node's own predicted label.
+    """True if faulty nodes usually tell each honest node that node's own predicted label.
 
-    The label in ``usual_lies`` is then not used.
+    That label then replaces the node's entry in ``usual_lies``.
     """
     consistent: float
     """Probability that a faulty node sends ``usual_lies[receiver]`` rather than a random label."""

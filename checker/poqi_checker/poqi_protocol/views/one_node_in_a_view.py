@@ -33,7 +33,10 @@ from poqi_core.step import step
 _PRIMARY = 0
 """The node number of the primary of view 0, the only view that is simulated."""
 _BEYOND_ANY_CONFLICT = 1_000_000
-"""A ``conflict_after`` too high to reach, so that the simulated node never gives up on a sample."""
+"""Number of rejected views after which the simulated node would give up on a sample.
+
+This value of the reading ``conflict_after`` is too high to reach, so the node never gives up.
+"""
 
 
 class Guard(NamedTuple):
@@ -234,8 +237,11 @@ def tabulate(config: Config, labels: int, *, is_primary: bool, remembers_proposa
     """Compute the automaton of a node that predicts label 0.
 
     :meth:`Role.relabelled` converts the result for other predictions.  ``labels`` is the number of
-    labels that messages can contain.  ``remembers_proposal`` makes the node remember the primary's
-    proposed label.  That label is needed only to decide a conflict sample during a later sample.
+    labels that messages can contain.
+
+    If ``remembers_proposal`` is True, the node remembers the label that the primary proposed.  The
+    node needs this label only if the sample becomes a conflict sample, which is decided together
+    with a later sample.
     """
     return _Tabulation(
         config, labels, is_primary=is_primary, remembers_proposal=remembers_proposal
@@ -341,9 +347,9 @@ class _Tabulation:
     ) -> Iterator[tuple[ViewEvent, _Counted, _Reaction | None]]:
         """Deliver one more message with ``content``, from a validator or from the primary.
 
-        Yield ``(event, new counts, reaction)`` up to twice: for the next validator whose message
-        has not arrived yet, and for the primary if its message has not arrived yet.  The reaction
-        is None if the node's state is unchanged.
+        Yield ``(event, counts after the event, reaction)`` for each of two possible senders: the
+        next validator and the primary.  A sender whose message has already arrived is skipped.  The
+        reaction is None if the node's state is unchanged.
         """
         ways = []
         if counted.others < len(self._others):
@@ -439,10 +445,10 @@ def _simulations(
 
 
 def _covers(one: Leave | None, other: Leave | None, *, remembers_proposal: bool) -> bool:
-    """Return whether the view exit ``one`` restricts the node no more than the exit ``other``.
+    """Return whether a node can do as much after leaving a view by ``one`` as by ``other``.
 
-    The result is True if the two are equal.  Unless ``remembers_proposal`` is set, it is also True
-    if the only difference is that the node has classified the sample in ``one``.  None means that
+    The result is True if the two are equal.  If ``remembers_proposal`` is False, one difference is
+    allowed: the node has classified the sample in ``one``, but not in ``other``.  None means that
     the node stays in the view.
     """
     if remembers_proposal or one is None or other is None:
