@@ -1,4 +1,4 @@
-"""Decide whether a label-only file among files of class scores contains the true labels."""
+"""Decide whether a file with labels but no scores contains the true labels."""
 
 import re
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,4 @@
-"""Baseline aggregation rules, and which labels liars can make win a vote or an average.
+"""Baseline aggregation rules, and which labels liars can force on a vote or an average.
 
 The paper compares its protocol with a weighted average and a majority vote.  The coordinate-wise
 median, the geometric median and the trimmed mean limit what a few lying nodes can do.  All rules
