@@ -54,7 +54,7 @@ class Robustness:
         names: the names of the models.
         samples: the number of samples.
         faults: f, the number of lying models that the protocol tolerates.
-        readings: the rules of the protocol.
+        readings: the variant of the protocol that was evaluated.
         rows: one row without liars, one for each model as the only liar, and one for the worst
             pair.
     """

@@ -1,4 +1,4 @@
-"""Predictions (bare labels or score vectors), and how scores are averaged.
+"""Predictions (labels, abstentions or score vectors), and how scores are averaged.
 
 The model checker uses bare labels, and neural networks give :class:`Softmax` vectors.  The protocol
 takes the same steps with both (``tests/core/every_protocol/test_labels_for_vectors.py``).

@@ -278,11 +278,11 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
     def violations(
         self, vector: Vector, cost: int, bounds: Mapping[str, int]
     ) -> Iterator[tuple[str, int]]:
-        """Yield ``(property name, length of the counterexample)`` for each violated property.
+        """Yield ``(property name, counterexample length)`` for each violation in a global state.
 
-        ``cost`` is the number of events that lead to ``vector``.  Some properties, such as
-        termination, are violated only once a run has ended.  Their counterexamples also include the
-        invisible events from ``vector`` to the end of the run.
+        ``vector`` is the global state, and ``cost`` the number of events that lead to it.  Some
+        properties, such as termination, are violated only once a run has ended.  Their
+        counterexamples also include the invisible events from ``vector`` to the end of the run.
 
         ``bounds`` maps property names to lengths.  A counterexample of that length or longer may be
         omitted.

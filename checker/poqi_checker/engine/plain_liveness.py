@@ -45,8 +45,8 @@ class LivenessResult(NamedTuple):
     Attributes:
         cause_occurs: whether the cause is true in some global state; True if the property has no
             cause.
-        beyond: whether some run leaves the bounds of the search before the effect, so that its
-            outcome is unknown.
+        beyond: whether some run leaves the bounds of the search while the effect is still pending.
+            The search cannot tell whether such a run violates the property.
         violation: a run that violates the property; None if no run does.
     """
 

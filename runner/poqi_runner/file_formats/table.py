@@ -1,4 +1,4 @@
-"""Types for an in-memory table: equally long columns, from any file format."""
+"""Types for an in-memory table; normalise spaces and accents in cells."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path

@@ -20,7 +20,10 @@ SCHEMA = 1
 
 
 class _Header(NamedTuple):
-    """The object ``#meta.own-protocol`` of the file."""
+    """Header of a trace file: its format, the protocol, and the violated property.
+
+    The file stores the header under the JSON keys ``#meta`` and ``own-protocol``.
+    """
 
     schema: int
     version: str

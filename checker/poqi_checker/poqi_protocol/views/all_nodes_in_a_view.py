@@ -199,10 +199,11 @@ class ExploredView:
         self._begin()
 
     def restarted_with(self, participants: Participants) -> "ExploredView":
-        """Return a copy of this view, explored from the start state of ``participants``.
+        """Explore this view again from another start state, and return the result as a copy.
 
-        ``participants`` must equal ``self.participants``, except for :attr:`Group.classified`.  The
-        copy shares the cache of earlier explorations.
+        ``participants`` must describe the same nodes as ``self.participants``.  The only allowed
+        difference is which nodes have already classified the sample when the view begins.  The copy
+        shares the cache of earlier explorations.
         """
         other = copy(self)
         other.participants = participants
