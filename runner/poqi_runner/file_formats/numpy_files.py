@@ -97,11 +97,12 @@ def dense(path: Path, arrays: dict[str, AnyArray]) -> Mapping[str, AnyArray]:
     Raises:
         DataError: the matrix is damaged, or its format is not CSR, CSC or COO.
     """
-    if not {"format", "data", "shape"} <= arrays.keys():
+    if not {"data", "shape"} <= arrays.keys() or arrays.keys().isdisjoint({"format", "indptr"}):
         return arrays
     remedy = "save matrix.tocsr() with scipy.sparse.save_npz"
     with naming_errors(path, "sparse matrix in the format CSR, CSC or COO", remedy):
-        form = arrays["format"].astype(str).item()
+        # People also save the parts of a CSR matrix with numpy.savez, which adds no format.
+        form = arrays["format"].astype(str).item() if "format" in arrays else "csr"
         if form == "coo":
             cells = (
                 tuple(arrays["coords"]) if "coords" in arrays else (arrays["row"], arrays["col"])

@@ -401,6 +401,15 @@ def test_sparse_matrices_are_read_as_scipy_reads_them(kind, samples: int, tmp_pa
     assert np.array_equal(table.columns[0].cells, PROBABILITIES[1, :samples])
 
 
+def test_the_parts_of_a_sparse_matrix_without_a_format_are_read_as_csr(tmp_path: Path) -> None:
+    values = np.where(PROBABILITIES[0] > 0.2, PROBABILITIES[0], 0)
+    matrix = sparse.csr_matrix(values)
+    parts = {name: getattr(matrix, name) for name in ("data", "indices", "indptr", "shape")}
+    np.savez(tmp_path / "m.npz", **parts)
+    (table,) = read_tables(tmp_path / "m.npz", TableOptions())
+    assert np.array_equal(table.columns[0].cells, values)
+
+
 @pytest.mark.parametrize("kind", [sparse.bsr_matrix, sparse.dia_matrix])
 def test_other_sparse_formats_are_refused_with_advice(kind, tmp_path: Path) -> None:
     sparse.save_npz(tmp_path / "m.npz", kind(PROBABILITIES[0]))
