@@ -34,7 +34,7 @@ def compare(
 
 
 def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
-    """The edited rule raises the quorum from one node to two, so two nodes no longer disagree."""
+    """The edited rule raises the quorum from one node to two, so neither node decides any more."""
     shutil.copytree(CORE, tmp_path / CORE.name)
     file = tmp_path / CORE.name / "protocols" / "thresholds.py"
     rule = "return 2 * self.faults + 1"
@@ -44,7 +44,7 @@ def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     found = compare(tmp_path, "--unchanged", str(CORE))
     assert (found.returncode, found.stderr) == (1, "")
     row = next(line for line in found.stdout.splitlines() if line.startswith("agreement"))
-    assert row.split("  ") == ["agreement", "violated in 3 steps", "holds"]
+    assert row.split("  ") == ["agreement", "violated in 3 steps", "vacuous"]
     assert "node 0 decided label A for sample 0 and node 1 decided label B" in found.stdout
     # The edited rules do not allow this run, so it is printed with the unchanged quorum.
     assert "with the unchanged rules:" in found.stdout
@@ -86,7 +86,7 @@ def test_a_reading_is_compared_without_a_repository(tmp_path: Path) -> None:
     shutil.copytree(CORE, tmp_path / CORE.name)
     found = compare(tmp_path, "--reading", "quorum=majority")
     assert (found.returncode, found.stderr) == (1, "")
-    assert "agreement  violated in 3 steps  holds" in found.stdout
+    assert "agreement  violated in 3 steps  vacuous" in found.stdout
     unknown = compare(tmp_path, "--unchanged", "HEAD")
     assert unknown.returncode == 2
     assert "neither a commit nor a folder" in unknown.stderr
