@@ -10,7 +10,7 @@ tasks that have a truth, and an undecided task is wrong.  Times are processor ti
 """
 
 import argparse
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from time import process_time
@@ -18,75 +18,21 @@ from time import process_time
 import numpy as np
 import pandas as pd
 from crowdkit.aggregation import DawidSkene
+from crowds import FAR_BELOW, SCHEMA, attacked, majority_accuracy, read_sets
 from numpy.typing import NDArray
 
 import poqi
 from poqi_runner.loading.bundled import SHIPPED, read_outputs, shipped_outputs
 
-SCHEMA = {"sample": "task", "model": "worker", "answer": "label"}
-
 SHARES = (0.1, 0.2, 0.3)
 """The parts of all votes that liars cast."""
 
-FAR_BELOW = 10
-"""Number of points below the majority from which a run counts as a collapse."""
-
-
-def read_set(votes_file: Path) -> tuple[pd.DataFrame, pd.Series]:
-    """Return the votes and the true labels of a set, with tasks and labels numbered from 0."""
-    votes = pd.read_csv(votes_file)
-    truth_file = votes_file.with_name(votes_file.name.replace("_votes.csv", "_truth.csv"))
-    truth = pd.read_csv(truth_file, index_col="task").truth.dropna()
-    tasks, labels = np.unique(votes.task), np.unique([*votes.label, *truth])
-    truth = truth[truth.index.isin(tasks)]
-    numbered = votes.assign(
-        task=tasks.searchsorted(votes.task), label=labels.searchsorted(votes.label)
-    )
-    return numbered, pd.Series(labels.searchsorted(truth), tasks.searchsorted(truth.index))
-
-
-def counted(votes: pd.DataFrame, shape: tuple[int, int]) -> NDArray[np.float64]:
-    """Return the number of votes for each task and label."""
-    counts = np.zeros(shape)
-    np.add.at(counts, (votes.task.to_numpy(), votes.label.to_numpy()), 1)
-    return counts
-
-
-def attacked(
-    votes: pd.DataFrame, truth: pd.Series, share: float, shape: tuple[int, int]
-) -> Iterator[pd.DataFrame]:
-    """Yield the votes under each attack by workers who cast at most ``share`` of them.
-
-    The liars know all votes, and the truth or else the majority's label.
-    """
-    random, liars, left = np.random.default_rng(0), [], share * len(votes)
-    loads = votes.worker.value_counts().sort_index().sample(frac=1, random_state=0)
-    for worker, load in loads.items():
-        if load <= left * 1.01:
-            liars.append(worker)
-            left -= load
-    is_lie, task = votes.worker.isin(liars).to_numpy(), votes.task.to_numpy()
-    honest, tasks = counted(votes[~is_lie], shape), np.arange(shape[0])
-    shaken = honest + random.uniform(0, 0.5, shape)  # No label is favoured in a tie.
-    right = counted(votes, shape).argmax(axis=1)
-    right[truth.index] = truth
-    wrong = np.where(np.eye(shape[1], dtype=bool)[right], -1, shaken).argmax(axis=1)
-    gang = np.bincount(task[is_lie], minlength=shape[0])
-    can_turn = honest[tasks, wrong] + gang >= honest[tasks, right]
-    for lies in (
-        random.integers(shape[1], size=len(votes)),
-        wrong[task],
-        np.where(2 * task < shape[0], votes.label, wrong[task]),
-        np.where(can_turn, wrong, shaken.argmax(axis=1))[task],
-    ):
-        yield votes.assign(label=np.where(is_lie, lies, votes.label))
+ATTACKS = ("random", "colluding", "sleeping", "turning")
 
 
 def accuracies(votes: pd.DataFrame, truth: pd.Series, shape: tuple[int, int]) -> dict[str, float]:
     """Return the accuracy of each method.  A tie of the majority counts as a fair draw."""
-    counts = counted(votes, shape)[truth.index]
-    leads = counts == counts.max(axis=1, keepdims=True)
-    found = {"majority": np.mean(leads[np.arange(len(truth)), truth] / leads.sum(axis=1))}
+    found = {"majority": majority_accuracy(votes, truth, shape)}
     found["Dawid-Skene"] = np.mean(DawidSkene().fit_predict(votes)[truth.index] == truth)
     agree = partial(poqi.agree, schema=SCHEMA)
     for name, result in (
@@ -102,15 +48,12 @@ def accuracies(votes: pd.DataFrame, truth: pd.Series, shape: tuple[int, int]) ->
 def crowds(folder: Path) -> None:
     """Print the accuracy on each set, and the means under attack."""
     clean, runs = {}, {}
-    for file in sorted(folder.glob("*_votes.csv*")):
-        votes, truth = read_set(file)
-        name = file.name.partition("_votes")[0]
-        shape = votes.task.max() + 1, max(votes.label.max(), truth.max()) + 1
+    for name, votes, truth, shape in read_sets(folder):
         clean[name] = accuracies(votes, truth, shape)
         for share in SHARES:
-            attacks = "random", "colluding", "sleeping", "turning"
-            for attack, lies in zip(attacks, attacked(votes, truth, share, shape), strict=True):
-                runs[f"{share:.0%}", attack, name] = accuracies(lies, truth, shape)
+            lies = attacked(votes, truth, share, shape)
+            for attack in ATTACKS:
+                runs[f"{share:.0%}", attack, name] = accuracies(lies[attack], truth, shape)
     sets, lying = pd.DataFrame(clean).T, pd.DataFrame(runs).T
     sets.loc["mean"] = sets.mean()
     behind = lying.rsub(lying.majority, axis=0)
