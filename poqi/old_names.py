@@ -1,19 +1,15 @@
-"""Old names of commands, options and Python modules, and their replacements.
+"""Old names of commands and options, and their replacements.
 
-Most still work as aliases.  The others raise an error that says what to use instead.
+Most still work as aliases.  The others raise an error that says what to use instead.  Old names of
+modules are in :mod:`poqi_common.old_modules`, as a pickle can ask for them before this is imported.
 """
 
-import sys
+from collections import UserDict
 from collections.abc import Mapping, Sequence
-from importlib import import_module
-from importlib.machinery import ModuleSpec
-from types import ModuleType
 from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:  # At run time, this import would load thirty modules.
-    from importlib.abc import Loader
-else:
-    Loader = object
+if TYPE_CHECKING:
+    from poqi_runner.simulation.run import NodeRun
 
 
 class Gone(str):
@@ -64,23 +60,8 @@ OLD_NAMES: Mapping[str, str] = {
         for command in ("check", "simulate", "explore")
         for option, instead in _SEARCH.items()
     },
-    "checker.ever_shown.EverShown": "poqi_checker.system.EverShown",
-    "checker.model.Model": "poqi_checker.model.Model",
-    "checker.question.Question": "poqi_checker.question.Question",
-    "checker.question.parse_patterns": "poqi_checker.instance.parse_patterns",
-    "checker.simple_system.SimpleSystem": "poqi_checker.system.System",
-    "checker.sweep.answer": "poqi_checker.answer.answer",
-    "checker.system.Outcome": "poqi_checker.system.Outcome",
-    # Pickled results name the modules in which their classes were defined.
-    "poqi.agreed_labels.Agreement": "poqi.Agreement",
-    "poqi.voting.agreement.Agreement": "poqi.Agreement",
-    "poqi.voting.boxes.AgreedBoxes": "poqi.AgreedBoxes",
-    "poqi.voting.numbers.AgreedNumbers": "poqi.AgreedNumbers",
-    "poqi.clusters.https_requests.NodeRequests": "poqi_cluster.client.https.NodeRequests",
-    "poqi.clusters.https_requests.RateError": "poqi_cluster.client.https.RateError",
-    "runner.outputs_file.read_outputs": "poqi_runner.loading.bundled.read_outputs",
 }
-"""Old command, option or importable name -> its current name, or :class:`Gone` if it was removed.
+"""Old command or option -> its current name, or :class:`Gone` if it was removed.
 An empty string marks an option that is accepted but ignored."""
 
 
@@ -132,35 +113,11 @@ def _today(name: str, typed: str) -> str:
     return new
 
 
-class _OldModules(Loader):
-    """Import hook for module names from earlier releases, such as ``checker.model``."""
+class StoredHistories(UserDict[int, object]):
+    """Node number -> its decisions, in a result that release 0.2 has pickled."""
 
-    def find_spec(
-        self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
-    ) -> ModuleSpec | None:
-        """Return a module spec if ``name`` is an old module; otherwise None."""
-        if any(old.startswith(f"{name}.") for old in OLD_NAMES):
-            return ModuleSpec(name, self, is_package=True)
-        return None
+    def __setstate__(self, state: "Mapping[str, Mapping[int, NodeRun]]") -> None:
+        self.data = {node: run.history for node, run in state["_runs"].items()}
 
-    def create_module(self, spec: ModuleSpec) -> None:
-        """Return None, so that Python creates an empty module."""
-
-    def exec_module(self, module: ModuleType) -> None:
-        """Make an old module forward attribute lookups to their current locations."""
-
-        def attribute(name: str) -> object:
-            """Import an attribute of the old module from its current location."""
-            new = OLD_NAMES.get(f"{module.__name__}.{name}")
-            if new is None:
-                raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
-            where, _, what = new.rpartition(".")
-            return getattr(import_module(where), what)
-
-        module.__dict__["__getattr__"] = attribute
-
-
-def find_old_modules() -> None:
-    """Install the import hook that keeps old module names importable."""
-    if not any(isinstance(finder, _OldModules) for finder in sys.meta_path):
-        sys.meta_path.append(_OldModules())
+    def __reduce__(self) -> tuple[object, ...]:
+        return dict, (self.data,)

@@ -180,7 +180,7 @@ def is_there(name: str) -> bool:
 def test_the_modules_that_a_text_in_the_code_names_exist(package: str) -> None:
     """Some strings contain programs with imports, which the type checker cannot verify."""
     for path, tree in trees(package):
-        for node in ast.walk(tree) if path.name != "old_names.py" else ():
+        for node in ast.walk(tree) if path.name != "old_modules.py" else ():
             if isinstance(node, ast.Constant) and isinstance(node.value, str):
                 for module, name in NAMED_MODULE.findall(node.value):
                     where = f"{path}, line {node.lineno}: {module}"

@@ -6,6 +6,7 @@ import sys
 import traceback
 from collections.abc import Callable
 from contextlib import redirect_stdout, suppress
+from hashlib import sha256
 from pathlib import Path
 from types import ModuleType
 from typing import BinaryIO, TypeAlias
@@ -14,6 +15,7 @@ import poqi_traces
 from poqi_checker.actors.protocol import Protocol
 from poqi_checker.model import Model, ModelError
 from poqi_common.errors import CommandError, Exit
+from poqi_common.fileio import cache_folder
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import columns, has_colours
@@ -193,7 +195,19 @@ def load_protocol(name: str) -> Own:
     if not wanted and len({id(value) for value in found.values()}) > 1:
         names = " or ".join(f"{file}:{variable}" for variable in found)
         raise CommandError(f"{file} has several protocols; name one of them: {names}")
+    if not Path(file).resolve().is_relative_to(Path.cwd()):
+        with suppress(OSError, RuntimeError):  # Without the mark, its traces need --protocol.
+            mark_of_trust(Path(file)).mkdir(parents=True, exist_ok=True)
     return found[wanted] if wanted else next(iter(found.values()))
+
+
+def mark_of_trust(file: Path) -> Path:
+    """Return a path that exists if the user has run the protocol in ``file`` on this machine.
+
+    Raises:
+        RuntimeError: the user has no home folder.
+    """
+    return cache_folder() / "protocols" / sha256(bytes(file.resolve())).hexdigest()
 
 
 def _run(path: Path) -> dict[str, object]:

@@ -1,7 +1,8 @@
 """Find the protocol that a trace was recorded with, without running anything else.
 
 A trace can come from a stranger, and names a Python file.  That file is run only if it lies in the
-working folder or beside the trace, and if its source shows that it defines a protocol.
+working folder or beside the trace, or the user has run it before, and if its source shows that it
+defines a protocol.
 """
 
 import argparse
@@ -11,7 +12,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from poqi.checking.loading import Own, load_protocol
+from poqi.checking.loading import Own, load_protocol, mark_of_trust
 from poqi.checking.members import CHANGE_OF_MEMBERS, model_of_trace
 from poqi_common.errors import CommandError
 from poqi_traces import OwnTrace
@@ -75,16 +76,20 @@ def _named_by(name: str, trace: OwnTrace) -> str:
 
 
 def _nearby(named: Path, beside: Path) -> Iterator[Path]:
-    """Yield the files that ``named`` can mean in the working folder or in ``beside``."""
+    """Yield the files that ``named`` can mean, from the working folder or from ``beside``.
+
+    A file outside these folders counts only if the user has run it before.
+    """
     places = [(Path(), named), (beside, Path(named.name))]
     if not named.is_absolute():
         places.insert(1, (beside, named))
     for folder, path in places:
         file = folder / path
         try:
-            if file.is_file() and file.resolve().is_relative_to(folder.resolve()):
+            is_inside = file.resolve().is_relative_to(folder.resolve())
+            if file.is_file() and (is_inside or mark_of_trust(file).exists()):
                 yield file
-        except OSError:  # Such as a name that is too long.
+        except (OSError, RuntimeError, ValueError):  # Such as a name that is too long.
             continue
 
 

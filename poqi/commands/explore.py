@@ -9,7 +9,8 @@ Examples:
 The page can be opened only on this machine.  Ctrl-C ends the command.
 
 A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
-file is in the working folder or beside the trace and is seen to define a protocol.
+file is seen to define a protocol, and is in the working folder, beside the trace, or one that you
+have run before.
 """
 
 import argparse

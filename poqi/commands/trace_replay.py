@@ -5,7 +5,8 @@ Examples:
   poqi trace replay out.itf.json
 
 A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
-file is in the working folder or beside the trace and is seen to define a protocol.
+file is seen to define a protocol, and is in the working folder, beside the trace, or one that you
+have run before.
 
 Exit status: 0 the result is the same, 1 it differs, 2 the file is not a recorded run.
 """

@@ -7,7 +7,8 @@ Examples:
 Steps are left out as long as the run still breaks the same property.
 
 A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
-file is in the working folder or beside the trace and is seen to define a protocol.
+file is seen to define a protocol, and is in the working folder, beside the trace, or one that you
+have run before.
 
 Exit status: 0 done, 1 the run no longer replays as recorded, 2 it breaks no property.
 """

@@ -11,6 +11,7 @@ from poqi.command_line.help import Parser
 from poqi.commands import COMMANDS, module_of
 from poqi.main import main
 from poqi.old_names import OLD_NAMES, Gone
+from poqi_common.old_modules import MOVED_MODULES, RENAMED
 
 TRACE = str(Path(__file__).parent / "c1434ea" / "forged.itf.json")
 
@@ -53,11 +54,13 @@ def test_every_new_name_exists_and_no_old_one_hides_one_of_today() -> None:
         command, _, option = old.partition(" --")
         if old in COMMANDS or option in options.get(command, ()):
             pytest.fail(f"{old} is a name of today")
-        if "." in old:
-            where, _, what = new.rpartition(".")
-            assert hasattr(import_module(where), what), new
-        elif new and not isinstance(new, Gone):
+        if new and not isinstance(new, Gone):
             assert new in (options[command] if option else COMMANDS), new
+    for old, places in MOVED_MODULES.items():
+        assert all(map(import_module, (old, *places)))
+    for old in RENAMED:
+        module, _, name = old.rpartition(".")
+        assert hasattr(import_module(module), name), old
 
 
 def test_a_program_of_the_first_release_finds_its_modules(tmp_path: Path) -> None:

@@ -1,6 +1,7 @@
 """Outputs, labels and runs written by release d83d1e6 are readable; a newer file is refused."""
 
 import csv
+import gzip
 import json
 import shutil
 from pathlib import Path
@@ -60,3 +61,18 @@ def test_a_folder_of_an_earlier_release_goes_on_with_the_rows_that_it_had(
     assert "name a new --output" in printed.err
     assert main([*asked.split(), "--output", str(tmp_path / "new")]) == 0
     assert "PoQI, experiments" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("name", ["agreed.out", "agreed.csv.tmp"])
+def test_labels_are_a_table_under_any_name_and_a_packed_model_keeps_its_old_one(
+    name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    for model in "abcd":
+        (tmp_path / f"{model}.csv.gz").write_bytes(gzip.compress(b"cat,dog\n0.9,0.1\n0.3,0.7\n"))
+    command = f"evaluate --outputs {tmp_path} --faulty-nodes b.csv --profile hardened --json"
+    assert main([*command.split(), "--save-labels", str(tmp_path / name)]) == 0
+    report = json.loads(capsys.readouterr().out)
+    assert report["configuration"]["faulty_nodes"] == [1]
+    assert report["schema"] > 3, "in schema 3, rewards were those of the published protocol"
+    rows = csv.DictReader((tmp_path / name).read_text().splitlines())
+    assert [row["agreed_label"] for row in rows] == ["cat", "dog"]

@@ -6,6 +6,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 from poqi_runner.errors import DataError
+from poqi_runner.formats.registry import READ
 
 EXCLUDED_BY_DEFAULT = ("*crossval*",)
 """Glob patterns for the models that are left out unless the user selects or excludes models.
@@ -39,7 +40,10 @@ def matching(
 
 def _matches(name: str, pattern: str) -> bool:
     # The pattern can also be the name of a file, such as vgg16.npy for the model vgg16.
-    return any(pattern == one or fnmatchcase(one, pattern) for one in (name, f"{name}.npy"))
+    is_file = Path(pattern).suffix.lower() in READ and pattern.rpartition(".")[0] == name
+    return is_file or any(
+        pattern == spelled or fnmatchcase(spelled, pattern) for spelled in (name, f"{name}.npy")
+    )
 
 
 def choose_nodes(

@@ -396,7 +396,7 @@ def as_json(evaluation: Evaluation) -> dict[str, Json]:
         document["quorum"],
     )
     return {
-        **format_fields(3, "schema"),
+        **format_fields(4, "schema"),
         **document,
         "accuracy": None if labels is None else accuracy,
         "configuration": {

@@ -97,7 +97,7 @@ def check_save_labels(path: Path | None, endings: Sequence[str]) -> None:
     """
     if path is not None:
         try:
-            _format_of(path, endings)
+            _format_of(_with_known_ending(path, endings), endings)
         except ValueError as error:
             raise CommandError(str(error)) from None
         check_writable(path)
@@ -109,9 +109,12 @@ def save_labels(path: Path, results: Results) -> None:
     Raises:
         CommandError: the file cannot be written.  An existing file stays unchanged.
     """
+    named = _with_known_ending(path, results.endings)
     warnings: list[str] = []
+    if named != path:
+        warnings.append(f"{path}: its ending names no format, so it is written as {named.suffix}")
     try:
-        content = _serialized(path, results, warnings)
+        content = _serialized(named, results, warnings)
     except ValueError as error:
         raise CommandError(str(error)) from None
     write_result(path, content)
@@ -161,6 +164,14 @@ def warnings_about_labels(readings: Readings) -> Iterator[str]:
             "a liar can break the published protocol, which gave these labels; for labels that "
             "you can rely on, add --profile hardened"
         )
+
+
+def _with_known_ending(path: Path, endings: Sequence[str]) -> Path:
+    """Add the ending of the format in which a command writes a file such as ``agreed.out``."""
+    if path.suffix.lower() in ("", ".txt", *TABLES, *ARRAYS, *PICTURES, *PAGES):
+        return path
+    usual = next((ending for ending in (".csv", ".npz") if ending in endings), "")
+    return path.with_name(path.name + usual)
 
 
 def _format_of(path: Path, endings: Sequence[str]) -> str:

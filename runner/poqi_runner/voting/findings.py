@@ -132,7 +132,8 @@ class VoteFindings:
         the lowest class.  The order of the models never matters.
         """
         if self.evidence is None:
-            by_rewards = [rule in _BY_REWARDS for rule in self.decided_by]
+            rules = self.decided_by or [""] * self.labels.size  # The first release stored none.
+            by_rewards = [rule in _BY_REWARDS for rule in rules]
             return np.array(by_rewards, dtype=np.bool_).reshape(self.labels.shape)
         return self._certainty.is_tie.reshape(self.labels.shape)
 

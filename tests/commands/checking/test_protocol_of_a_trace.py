@@ -77,6 +77,14 @@ def test_a_trace_starts_no_other_file(trace, command, named, capsys) -> None:
     assert not Path("marker").exists()
 
 
+@pytest.mark.parametrize("is_absolute", [False, True])
+def test_a_trace_replays_where_it_was_recorded(trace, is_absolute, monkeypatch) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(Path("cache").resolve()))
+    far = Path("tiny.py").rename("../far.py")
+    assert main(["check", str(far.resolve() if is_absolute else far), "--trace", "far.json"]) == 1
+    assert main(["trace", "replay", "far.json"]) == 0
+
+
 def test_the_user_can_name_a_protocol_anywhere(trace) -> None:
     Path("tiny.py").rename("../far.py")
     assert main(["trace", "replay", str(trace), "--protocol", "../far.py"]) == 0

@@ -72,7 +72,6 @@ evaluate --exclude *                      | is left out: resnet20,
 evaluate --outputs nowhere                | there is no folder nowhere
 evaluate --labels nowhere.npy             | there is no file nowhere.npy
 evaluate --attack random                  | name them with --faulty-nodes
-evaluate --save-labels agreed.doc         | its name must end in .csv
 certify -f 7                              | -f must be from 0 to 6, not 7
 certify -f 1 --faulty-nodes 0,1,2,3,4,5,6 | every node is faulty
 evaluate --classes cat                    | write all names with commas between them, or a file

@@ -1,0 +1,90 @@
+"""Modules of earlier releases, and where their contents are today.
+
+Old programs import them, and a pickled result names the modules in which its classes were defined.
+"""
+
+import sys
+from collections.abc import Mapping, Sequence
+from functools import partial
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:  # At run time, this import would load thirty modules.
+    from importlib.abc import Loader
+else:
+    Loader = object
+
+MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
+    "checker.ever_shown": ("poqi_checker.system",),
+    "checker.model": ("poqi_checker.model",),
+    "checker.question": ("poqi_checker.question", "poqi_checker.instance"),
+    "checker.simple_system": ("poqi_checker.system",),
+    "checker.sweep": ("poqi_checker.answer",),
+    "checker.system": ("poqi_checker.system",),
+    "poqi.agreed_labels": ("poqi", "poqi.old_names"),
+    "poqi.checking.check_from_python": ("poqi",),
+    "poqi.clusters.https_requests": ("poqi_cluster.client.https",),
+    "poqi.evaluating.certify_from_python": ("poqi",),
+    "poqi.model_checking": ("poqi",),
+    "poqi.voting.agreement": ("poqi",),
+    "poqi.voting.boxes": ("poqi",),
+    "poqi.voting.numbers": ("poqi",),
+    "poqi_core.faults_and_partitions": ("poqi_core.runs.faults_and_networks",),
+    "poqi_core.history": (),
+    "poqi_core.messages": ("poqi_core.messages.events", "poqi_core.messages.message_types"),
+    "poqi_core.outputs": ("poqi_core.node.step_outputs",),
+    "poqi_core.run": ("poqi_core.runs.run",),
+    "poqi_core.state": ("poqi_core.node.state", "poqi_core.node.counted_messages"),
+    "poqi_runner.run_over_data_set": ("poqi_runner.simulation.run",),
+    "runner.outputs_file": ("poqi_runner.loading.bundled",),
+}
+"""Old module -> the modules that have its classes and functions today."""
+
+RENAMED: Mapping[str, str] = {
+    "checker.simple_system.SimpleSystem": "System",
+    "poqi.agreed_labels._Histories": "StoredHistories",
+    "poqi_core.history.Outcome": "ViewOutcome",
+    "poqi_core.outputs.Rule": "DecisionRule",
+}
+"""Class of an old module -> its name today, where that is another."""
+
+_STILL_THERE = ("poqi_core.history", "poqi_core.messages")
+"""Old modules whose names are still in use, so that Python does not ask the hook for them."""
+
+
+def _attribute(module: str, name: str) -> object:
+    """Import an attribute of an old module from where it is today."""
+    today = RENAMED.get(f"{module}.{name}", name)
+    places = MOVED_MODULES.get(module, ()) if not name.startswith("__") else ()
+    for place in (*places, module) if today != name else places:
+        if hasattr(import_module(place), today):
+            return getattr(import_module(place), today)
+    raise AttributeError(f"module {module!r} has no attribute {name!r}")
+
+
+class _OldModules(Loader):
+    """Import hook for the names in :data:`MOVED_MODULES`."""
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        """Return a module spec if ``name`` is an old module or its package; otherwise None."""
+        if any(f"{old}.".startswith(f"{name}.") for old in MOVED_MODULES):
+            return ModuleSpec(name, self, is_package=True)
+        return None
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """Return None, so that Python creates an empty module."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Make an old module forward attribute lookups to their current locations."""
+        for old in (module, *map(import_module, _STILL_THERE)):
+            vars(old)["__getattr__"] = partial(_attribute, old.__name__)
+
+
+def find_old_modules() -> None:
+    """Install the import hook that keeps old module names importable."""
+    if not any(isinstance(finder, _OldModules) for finder in sys.meta_path):
+        sys.meta_path.append(_OldModules())
