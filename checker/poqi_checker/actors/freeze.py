@@ -13,6 +13,7 @@ they mean different things.
 from array import array
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Hashable, Iterable, Sequence
+from copy import copy
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import partial
@@ -30,7 +31,14 @@ from types import (
 from typing import NamedTuple, Protocol, TypeAlias, TypeVar, cast
 from weakref import ReferenceType
 
-from poqi_checker.actors.order import STANDS_FOR, WATCHED, ReversedSet, Shuffle
+from poqi_checker.actors.order import (
+    STANDS_FOR,
+    WATCHED,
+    ReversedFrozenSet,
+    ReversedSet,
+    Shuffle,
+    has_unsteady_order,
+)
 from poqi_checker.system import ModelError
 from poqi_core.interning import Numbering
 
@@ -123,7 +131,6 @@ class StrictNumbering(Numbering[Value]):
 PLAIN = frozenset({int, str, bool, float, type(None), bytes})
 """The most common immutable types, whose values need no freezing."""
 
-_NUMBERS = (int, float)
 _SEQUENCES = (list, deque, bytearray, array)
 _PRIMITIVES = (tuple, frozenset, int, str, bytes, float, complex)
 """Immutable built-in types; a user's subclass of one can still have mutable attributes."""
@@ -294,7 +301,8 @@ def _freeze_tuple(value: tuple[object, ...], freezing: _Freezing) -> Hashable:
 
 def _freeze_frozenset(value: frozenset[Hashable], freezing: _Freezing) -> Hashable:
     parts = freezing.freeze_all(value)
-    return value if all(map(is_, parts, value)) else frozenset(parts)
+    is_frozen = type(value) is not ReversedFrozenSet and all(map(is_, parts, value))
+    return value if is_frozen else frozenset(parts)
 
 
 def _freeze_primitive(value: Hashable, freezing: _Freezing) -> Hashable:
@@ -311,7 +319,17 @@ def _freeze_constant_record(value: Hashable, freezing: _Freezing) -> Hashable:
     attributes = freezing.attributes(value)
     if all(part is getattr(value, name) for name, part in attributes):
         return value
+    if all(part == getattr(value, name) for name, part in attributes):  # It has a reversed set.
+        return _with_attributes(value, attributes)
     return Frozen(type(value), (), None, attributes)
+
+
+def _with_attributes(record: Value, attributes: Iterable[tuple[str, object]]) -> Value:
+    """Return a copy of an instance of a frozen dataclass, with other ``attributes``."""
+    record = copy(record)
+    for name, part in attributes:
+        object.__setattr__(record, name, part)
+    return record
 
 
 def _freeze_record(value: object, freezing: _Freezing) -> Hashable:
@@ -429,6 +447,8 @@ def _freezer_of(kind: type) -> tuple[object, bool]:
         return _freeze_function, False
     if kind in (MethodType, BuiltinFunctionType):
         return _freeze_method, False
+    if kind is ReversedFrozenSet:
+        return _freeze_frozenset, False
     if issubclass(kind, Enum | type):
         return _keep, False
     if issubclass(kind, _SEQUENCES):
@@ -493,7 +513,15 @@ def thaw(
         return shared[value.number]
     if isinstance(value, tuple | frozenset):
         own = [thaw(part, shared, shuffle) for part in value]
-        return value if all(map(is_, own, value)) else _maker(value)(own)
+        is_same = all(map(is_, own, value))
+        if kind is frozenset and shuffle is not None and has_unsteady_order(value):
+            shuffle.has_sets = True
+            return ReversedFrozenSet(own)
+        return value if is_same else _maker(value)(own)
+    if shuffle is not None and _class(kind).freezer is _freeze_constant_record:
+        held = [(name, thaw(it, shared, shuffle)) for name, it in _Freezing().attributes(value)]
+        if any(part is not getattr(value, name) for name, part in held):
+            return _with_attributes(value, held)
     return value
 
 
@@ -509,7 +537,7 @@ def _thawed(frozen: Frozen, shared: dict[int, object], shuffle: Shuffle | None) 
     if kind is list:
         return parts
     if kind is set:
-        if shuffle is None or len(parts) < 2 or all(map(_has_stable_hash, content)):
+        if shuffle is None or not has_unsteady_order(content):
             return set(parts)
         shuffle.has_sets = True
         return ReversedSet(parts)
@@ -561,13 +589,3 @@ def _sorted(values: Iterable[Hashable]) -> Sequence[Hashable]:
         return sorted(values)  # type: ignore[type-var]
     except TypeError:
         return sorted(values, key=repr)
-
-
-def _has_stable_hash(element: object) -> bool:
-    """Return whether ``element`` has the same hash in every Python process, as numbers do.
-
-    The iteration order of a set depends on these hashes, and those of strings are randomized.
-    """
-    if isinstance(element, tuple):
-        return all(map(_has_stable_hash, element))
-    return isinstance(element, _NUMBERS)

@@ -1,7 +1,7 @@
 """Test whether a user's function can see an order that a stored state does not keep.
 
-A state never keeps the order of a set, which differs between Python processes: a function that
-depends on it is a mistake.
+A state never keeps the order of a ``set`` or a ``frozenset``, which differs between Python
+processes: a function that depends on it is a mistake.
 
 A state keeps the order of a dictionary only in attributes where some function depends on it, since
 n keys that arrive in any order multiply the states by n!.  So each call is repeated with a
@@ -14,10 +14,12 @@ more than a few orders to try, an attribute keeps its order at first, until that
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import permutations, product
 from math import factorial, prod
 from typing import NamedTuple, TypeAlias, TypeVar
+
+from poqi_checker.system import ModelError
 
 Element = TypeVar("Element")
 
@@ -32,6 +34,11 @@ _REVEALING = (
     *("keys", "values", "items", "popitem", "copy", "__copy__"),
 )
 """The methods through which the order of a dictionary gets out."""
+_DERIVING = (
+    *("__or__", "__and__", "__sub__", "__xor__", "__ror__", "__rand__", "__rsub__", "__rxor__"),
+    *("union", "intersection", "difference", "symmetric_difference", "copy"),
+)
+"""The methods that make a new set from a set."""
 
 
 class ReversedSet(set[Element]):
@@ -49,6 +56,60 @@ class ReversedSet(set[Element]):
             self.remove(one)
             return one
         return super().pop()
+
+
+class ReversedFrozenSet(frozenset[Element]):
+    """A ``frozenset`` that iterates in the reverse of the order of the given elements."""
+
+    __slots__ = ("_elements",)
+
+    def __init__(self, elements: Collection[Element]) -> None:
+        # A copy of a set can have another order than the set, if hashes collide.
+        self._elements = list(elements)
+
+    def __iter__(self) -> Iterator[Element]:
+        return reversed(self._elements)
+
+    def __repr__(self) -> str:
+        return f"frozenset({{{', '.join(map(repr, self))}}})" if self else "frozenset()"
+
+
+def has_unsteady_order(elements: Collection[object]) -> bool:
+    """Return whether a set of ``elements`` can have another order in another Python process.
+
+    The order depends on the hashes, and those of strings are randomized, unlike those of numbers.
+    """
+    return len(elements) > 1 and not all(map(_has_steady_hash, elements))
+
+
+def _has_steady_hash(element: object) -> bool:
+    if isinstance(element, tuple):
+        return all(map(_has_steady_hash, element))
+    return isinstance(element, int | float)
+
+
+def order_error(name: str) -> ModelError:
+    """Return the error for a property or a rule whose result depends on the order of a set."""
+    return ModelError(
+        f"{name} depends on the order of a set, which differs from run to run; use sorted(...), "
+        "or keep a list or a dict"
+    )
+
+
+def _reversing(method: Callable[[object], object]) -> Callable[[object], object]:
+    """Wrap a method that derives a set, such as ``union``, so that its result is reversed too."""
+
+    def call(elements: object, *others: object) -> object:
+        derived = method(elements, *others)
+        if isinstance(derived, set | frozenset) and has_unsteady_order(derived):
+            return (ReversedSet if isinstance(derived, set) else ReversedFrozenSet)(derived)
+        return derived
+
+    return call
+
+
+for _kind, _name in product((ReversedSet, ReversedFrozenSet), _DERIVING):
+    setattr(_kind, _name, _reversing(getattr(_kind, _name)))
 
 
 def _watched(kind: type) -> type:

@@ -6,6 +6,7 @@ from operator import eq
 from typing import TypeAlias
 
 from poqi_checker.actors.run import RunSetup, SingleRun, tell
+from poqi_checker.budget import ExhaustedError, check_budget
 from poqi_checker.system import (
     Event,
     Message,
@@ -234,7 +235,10 @@ Deliveries: TypeAlias = tuple[ProcessDelivery[Event], ...]
 def shorter_run(
     setup: RunSetup[State, Event, Message, Shown, Seen], found: ViolatingRun[Event]
 ) -> ViolatingRun[Event]:
-    """Return the run ``found`` without the events that its violation does not need."""
+    """Return the run ``found`` without the events that its violation does not need.
+
+    If the budget (:func:`.bounded_by`) runs out, the result is the shortest run so far.
+    """
     name = found.property_name
 
     def followed(deliveries: Deliveries[Event]) -> tuple[Deliveries[Event], bool]:
@@ -252,7 +256,11 @@ def shorter_run(
         return tuple(left), name in run.broken() or run.violates_in_the_end(name, found.for_ever)
 
     def up_to_violation(deliveries: Deliveries[Event]) -> Deliveries[Event] | None:
-        left, violated = followed(deliveries)
+        try:
+            check_budget()
+            left, violated = followed(deliveries)
+        except ExhaustedError:
+            return None
         return left if violated else None
 
     return found._replace(deliveries=without_needless(found.deliveries, up_to_violation))

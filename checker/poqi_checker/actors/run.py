@@ -10,6 +10,7 @@ from typing import Generic, NamedTuple, Protocol, TypeVar
 from poqi_checker.actors.diagnostics.guard import GuardedObserver, GuardedSystem
 from poqi_checker.actors.freeze import StrictNumbering, same_types
 from poqi_checker.actors.properties.liveness import LivenessProperty, PendingProperties
+from poqi_checker.budget import bounded_by
 from poqi_checker.engine.cells import Coupling
 from poqi_checker.system import (
     Event,
@@ -414,6 +415,7 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         )
 
 
+@bounded_by(None)  # A violation that was found must not be lost to a limit.
 def tell(
     setup: RunSetup[State, Event, Message, Shown, Seen],
     found: ViolatingRun[Event],

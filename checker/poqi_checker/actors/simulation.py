@@ -23,6 +23,7 @@ from poqi_checker.actors.diagnostics.guard import GuardedObserver, GuardedSystem
 from poqi_checker.actors.properties.liveness import PendingProperties
 from poqi_checker.actors.replay import shorter_run
 from poqi_checker.actors.run import RunSetup, tell
+from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.cells import CoupledProcesses, processes_of
 from poqi_checker.engine.transition_table import Edge, Enabled, Move, Tables, Vector
 from poqi_checker.system import (
@@ -284,7 +285,7 @@ class RandomRunSettings(NamedTuple, Generic[State, Event, Message, Shown, Seen])
         ``number`` is part of the group's seed.  ``note`` is called after each run with the group's
         number of runs so far.
         """
-        with self.guard():
+        with self.guard(), bounded_by(Budget(seconds=self.deadline - time.monotonic())):
             return self._made(Random(f"{self.seed} {number}"), size, note)
 
     def _made(self, random: Random, size: int, note: Callable[[int], object]) -> RandomRunResults:
@@ -307,6 +308,8 @@ class RandomRunSettings(NamedTuple, Generic[State, Event, Message, Shown, Seen])
             except LearnedError:
                 # Rebuild the runs for this choice of faults, using what was learnt.
                 by_faults.pop(which, None)
+            except ExhaustedError:
+                break
         return RandomRunResults(runs, None, None, self._handled(by_faults, handled))
 
     @staticmethod

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from poqi import KeyValueStore, Process, Protocol, Queue, Register, linearizable, timer
+from poqi_checker.budget import Budget, Resource
 from poqi_checker.model import ModelError
 
 OPERATIONS = {
@@ -107,3 +108,25 @@ def test_an_operation_that_the_object_lacks_is_named() -> None:
     protocol = Protocol([Caller], history={"a register": linearizable(Register)})
     with pytest.raises(ModelError, match="NAME is read or write or compare_and_set"):
         protocol.check()
+
+
+class Impatient(Process):
+    """One of fourteen processes that all call before one returns, which leaves 14! orders."""
+
+    def start(self):
+        if self.me == 0:
+            self.send(0, "call")
+
+    def receive(self, sender, message):
+        if message == "call":
+            self.record("call", "put", self.me)
+            self.send((self.me + 1) % 14, "call" if self.me < 13 else "return")
+        else:
+            self.record("return")
+
+
+def test_the_time_limit_holds_while_the_orders_are_tried() -> None:
+    protocol = Protocol([Impatient] * 14, network="once", history={"a queue": linearizable(Queue)})
+    found = protocol.check(budget=Budget(seconds=0.3))
+    assert (found.verdict.value, found.exhausted) == ("undetermined", Resource.SECONDS)
+    assert protocol.simulate(1, seconds=0.3) == (None, 0)

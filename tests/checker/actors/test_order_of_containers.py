@@ -178,3 +178,77 @@ def test_a_property_must_not_depend_on_the_order_of_a_set() -> None:
 
     with pytest.raises(ModelError, match="'a first' depends on the order of a set"):
         Protocol([Holder], never={"a first": lambda all: [*all[0].names] == ["a", "b"]}).check()
+
+
+@dataclass(frozen=True)
+class Certificate:
+    names: frozenset
+
+
+NAMES = frozenset({"a", "b"})
+
+
+@pytest.mark.parametrize(
+    ("message", "first"),
+    [
+        (NAMES, lambda names: next(iter(names))),
+        (("vote", NAMES), lambda message: max(message[1], key=len)),
+        ({"names": NAMES}, lambda message: next(iter(message["names"]))),
+        (Certificate(NAMES), lambda certificate: next(iter(certificate.names))),
+        (NAMES, lambda names: next(iter(names - {"c"}))),
+        ({*NAMES}, lambda names: next(iter(names.union({"a"})))),
+    ],
+)
+@pytest.mark.parametrize("acts_on", ["a", "b"])
+def test_no_kind_of_set_has_an_order(message, first, acts_on) -> None:
+    """For one value of ``acts_on`` the message has no effect in this process's own order."""
+
+    class Reader(Process):
+        def start(self):
+            self.acted = False
+            self.send(self.me, message)
+
+        def receive(self, sender, message):
+            if first(message) == acts_on:
+                self.acted = True
+
+    with pytest.raises(ModelError, match="the order of a set"):
+        Protocol([Reader], never={"acted": lambda all: all[0].acted and False}).check("full")
+
+
+def test_a_frozenset_whose_order_nothing_uses_stays_what_it_is() -> None:
+    class Keeper(Process):
+        def start(self):
+            self.kept = None
+            self.send(self.me, Certificate(NAMES))
+
+        def receive(self, sender, certificate):
+            self.kept = certificate, min(certificate.names | {"c"}), {certificate.names: 1}
+
+    never = {
+        "changed": lambda all: all[0].kept not in (None, (Certificate(NAMES), "a", {NAMES: 1}))
+    }
+    found = Protocol([Keeper], never=never).check("full")
+    assert (found.verdict, found.states) == (Verdict.HOLDS, 3)
+
+
+def test_a_history_rule_must_not_depend_on_the_order_of_a_set() -> None:
+    class Bag:
+        def __init__(self):
+            self.names = {"a", "b"}
+
+        def take(self):
+            return self.names.pop()
+
+        def record(self, process, *event):
+            return self.take() == "a"
+
+    class Taker(Process):
+        @timer
+        def takes(self):
+            self.record("call", "take")
+            self.record("return", "a")
+
+    for rule in linearizable(Bag), Bag:
+        with pytest.raises(ModelError, match="depends on the order of a set"):
+            Protocol([Taker], history={"a bag": rule}).check()

@@ -15,7 +15,7 @@ from types import FunctionType
 from poqi_checker.actors.freeze import PLAIN, StrictNumbering, freeze, same_types, thaw
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.network.signatures import publications, signed_by_liars
-from poqi_checker.actors.order import WATCHED, ReversedSet, Shuffle
+from poqi_checker.actors.order import WATCHED, ReversedFrozenSet, ReversedSet, Shuffle
 from poqi_checker.actors.process import Packet, Process, Turn
 from poqi_checker.actors.properties.observation import Memory
 from poqi_checker.actors.state import ProcessEvent, ProcessState
@@ -75,6 +75,8 @@ class MessageListener:
         self._numbers: list[int] = []
         self._messages: list[tuple[int, int, Hashable, bool]] = []
         """For each message: ``(number of its arrival event, sender, message, is mutable)``."""
+        self._reversed: dict[int, Hashable] = {}
+        """Number of an arrival -> its message, with the sets reversed if it is immutable."""
 
     def add(self, number: int, event: ProcessEvent) -> None:
         """Add an event under ``number``, which must be greater than all numbers so far."""
@@ -85,6 +87,9 @@ class MessageListener:
             changes = thaw(packet.message) is not packet.message
             self._numbers.append(number)
             self._messages.append((number, packet.sender, packet.message, changes))
+            self._reversed[number] = (
+                packet.message if changes else thaw(packet.message, None, Shuffle())
+            )
 
     def heeded(self, state: ProcessState, events: range) -> Iterator[int]:
         """Yield the number of each event that can affect the process in ``state``.
@@ -98,7 +103,11 @@ class MessageListener:
         messages = self._messages[first:end]
         # Like a full step, a message counts as ignored only if it is so in a second call, too.
         heeded = {*self._heeded(state.memory, messages, shuffles=False)}
-        messages = [one for one in messages if one[0] not in heeded]
+        messages = [
+            (number, sender, self._reversed[number], changes)
+            for number, sender, _, changes in messages
+            if number not in heeded
+        ]
         heeded.update(self._heeded(state.memory, messages, shuffles=True))
         for number in sorted(heeded):
             yield from range(number, number + self._results)
@@ -133,7 +142,8 @@ class MessageListener:
         read = () if shuffle is None else shuffle.read
         before, count = list(held.items()), len(held)
         remembered = [value for value in held.values() if value is not turn]
-        parts = [part for part in _parts(remembered) if not isinstance(part, tuple)]
+        constant = tuple, ReversedFrozenSet
+        parts = [part for part in _parts(remembered) if not isinstance(part, constant)]
         inside = [
             (part, list(part))
             for part in parts

@@ -8,14 +8,18 @@ A rule says no by returning False, or by an ``assert`` that fails.
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Sequence
-from typing import NamedTuple, Protocol, TypeAlias, cast
+from typing import NamedTuple, Protocol, TypeAlias, TypeVar, cast
 
 from poqi_checker.actors.diagnostics.errors import error_as_text
 from poqi_checker.actors.diagnostics.lint import none_is_consent
-from poqi_checker.actors.freeze import freeze_together, thaw
+from poqi_checker.actors.freeze import Strict, freeze_together, thaw, without_order
+from poqi_checker.actors.order import Shuffle, order_error
 from poqi_checker.actors.process import Process
+from poqi_checker.budget import ExhaustedError
 from poqi_checker.system import ModelError, truth_value
 from poqi_checker.verdict import Verdict
+
+Result = TypeVar("Result", bound=Hashable)
 
 Event: TypeAlias = tuple[Hashable, ...]
 """An event that a process has recorded: the arguments of :meth:`.Process.record`."""
@@ -84,12 +88,40 @@ def attributes_of(one: object) -> Attributes:
     return tuple(zip(held, freeze_together(list(held.values())), strict=True))
 
 
-def object_with(kind: type, attributes: Attributes) -> object:
+def object_with(kind: type, attributes: Attributes, shuffle: Shuffle | None = None) -> object:
     """Create an object of the class ``kind`` with ``attributes``, without calling ``__init__``."""
     one: object = object.__new__(kind)
     shared = dict[int, object]()
-    vars(one).update((name, thaw(value, shared)) for name, value in attributes)
+    vars(one).update((name, thaw(value, shared, shuffle)) for name, value in attributes)
     return one
+
+
+def in_any_order(name: str, call: Callable[[Shuffle | None], Result]) -> Result:
+    """Return the result of a user's rule; if it meets a set, call it for two orders of the set.
+
+    Raises:
+        AssertionError: the rule says no.
+        ModelError: the order makes a difference.
+    """
+
+    def outcome(shuffle: Shuffle | None) -> Result | Broken:
+        try:
+            return call(shuffle)
+        except AssertionError as error:
+            return Broken(str(error))
+
+    def meaning(result: Result | Broken) -> Hashable:
+        return None if isinstance(result, Broken) else Strict(without_order(result))
+
+    shuffle = Shuffle()
+    result = outcome(shuffle)
+    if shuffle.has_sets:
+        other, result = result, outcome(None)
+        if meaning(other) != meaning(result):
+            raise order_error(name)
+    if isinstance(result, Broken):
+        raise AssertionError(result.reason)
+    return result
 
 
 class _Function(HistoryRule):
@@ -109,10 +141,13 @@ class _Function(HistoryRule):
             AssertionError: the user's predicate rejects the new list.
         """
         history = (*cast("tuple[Event, ...]", remembered), (process, *event))
-        thawed = [cast("Event", thaw(one)) for one in history]
-        answer = self._holds(thawed)
-        if not (self._none_is_consent if answer is None else truth_value(self._name, answer)):
-            raise AssertionError
+
+        def judge(shuffle: Shuffle | None) -> None:
+            answer = self._holds([cast("Event", thaw(one, None, shuffle)) for one in history])
+            if not (self._none_is_consent if answer is None else truth_value(self._name, answer)):
+                raise AssertionError
+
+        in_any_order(f"the history rule {self._name!r}", judge)
         return history
 
 
@@ -133,12 +168,16 @@ class _Monitor(HistoryRule):
         Raises:
             AssertionError: ``record`` rejects the event.
         """
-        one = object_with(self._kind, cast("Attributes", remembered))
-        record = cast("Method", getattr(one, "record", None))
-        answer = record(process, *cast("Event", thaw(event)))
-        if answer is not None and not truth_value(self._name, answer):
-            raise AssertionError
-        return attributes_of(one)
+
+        def recorded(shuffle: Shuffle | None) -> Attributes:
+            monitor = object_with(self._kind, cast("Attributes", remembered), shuffle)
+            record = cast("Method", getattr(monitor, "record", None))
+            answer = record(process, *cast("Event", thaw(event, None, shuffle)))
+            if answer is not None and not truth_value(self._name, answer):
+                raise AssertionError
+            return attributes_of(monitor)
+
+        return in_any_order(f"the history rule {self._name!r}", recorded)
 
 
 class Histories:
@@ -176,7 +215,7 @@ class Histories:
             return rule.after(before, process, event)
         except AssertionError as error:
             return Broken(str(error))
-        except ModelError:
+        except (ModelError, ExhaustedError):
             raise
         except Exception as error:
             raise ModelError(f"the history rule {name!r} raises {error_as_text(error)}") from error

@@ -10,6 +10,7 @@ from collections.abc import Hashable, Iterator
 from typing import NamedTuple, cast
 
 from poqi_checker.actors.freeze import freeze, same_types, thaw, without_order
+from poqi_checker.actors.order import Shuffle
 from poqi_checker.actors.properties.history import (
     Attributes,
     Doubt,
@@ -17,9 +18,11 @@ from poqi_checker.actors.properties.history import (
     HistoryRule,
     Method,
     attributes_of,
+    in_any_order,
     object_with,
 )
 from poqi_checker.actors.state import value_as_text
+from poqi_checker.budget import check_budget
 from poqi_checker.system import ModelError
 from poqi_checker.verdict import Verdict
 
@@ -225,6 +228,7 @@ class Linearizable(HistoryRule):
         """
         known, waiting = {begin}, [begin]
         while waiting:
+            check_budget()  # n open calls have n! orders.
             possibility = state, calls, _ = waiting.pop()
             if calls[wanted].result:
                 yield possibility
@@ -245,10 +249,14 @@ class Linearizable(HistoryRule):
 
     def _done(self, state: Attributes, operation: Event) -> tuple[Attributes, Hashable]:
         """Apply ``operation`` to an object in ``state``, and return ``(new state, result)``."""
-        one = object_with(self._kind, state)
-        method = cast("Method", getattr(one, str(operation[0])))
-        result = freeze(method(*cast("Event", thaw(operation[1:]))))
-        return attributes_of(one), result
+
+        def done(shuffle: Shuffle | None) -> tuple[Attributes, Hashable]:
+            shared = object_with(self._kind, state, shuffle)
+            method = cast("Method", getattr(shared, str(operation[0])))
+            result = freeze(method(*cast("Event", thaw(operation[1:], None, shuffle))))
+            return attributes_of(shared), result
+
+        return in_any_order(f"{self._kind.__name__}.{operation[0]}", done)
 
 
 def linearizable(kind: type) -> HistoryRule:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, S
 from typing import NamedTuple, TypeAlias, TypeVar
 
 from poqi_checker.actors.freeze import PLAIN, Strict, freeze, freeze_together, thaw, without_order
-from poqi_checker.actors.order import Attribute, KeptOrders, Shuffle, shuffles
+from poqi_checker.actors.order import Attribute, KeptOrders, Shuffle, order_error, shuffles
 from poqi_checker.actors.process import Process, Turn
 from poqi_checker.system import LearnedError, ModelError
 
@@ -150,10 +150,7 @@ class AttributeTracker:
             if shuffle.offered or shuffle.has_sets:
                 found = call(None)
                 if self.repeated(call, lambda other: Strict(other) == Strict(found)):
-                    raise ModelError(
-                        f"{name} depends on the order of a set, which differs from run to run; "
-                        "use sorted(...), or keep a list or a dict"
-                    )
+                    raise order_error(name)
         except ModelError:
             self._keep_order(shuffle)  # No run may have the order that led to the error.
             raise
