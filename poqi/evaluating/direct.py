@@ -78,7 +78,10 @@ def evaluate_directly(
     own = right / np.where(asked > 0, asked, nan)
     scores = Scores(*[nan] * 6)
     if labels is not None:
-        found = *_baselines(answers, majority, np.nan_to_num(own), rules.faults), agreement.labels
+        found = (
+            *_baselines(answers, majority, np.nan_to_num(own), agreement.faults),
+            agreement.labels,
+        )
         scores = Scores(*(float((one == true)[known].mean()) for one in found))
     earning = np.where(agreement.tied | agreement.overruled, ABSTAINS, agreement.labels)
     rewards = tuple((1.0 + matches_of(answers.votes, earning)[0]).tolist())

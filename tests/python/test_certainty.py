@@ -34,8 +34,7 @@ def agreed(votes, scores=None, *, is_sparse=False, **rules):
 def by_the_core(votes, scores, faults, min_support, independent):
     rewards = [1] * len(votes)
     for sample, labels in enumerate(votes.T.tolist()):
-        cast = sum(label >= 0 for label in labels)
-        support = max(min_support, 1 + ((cast - 1) // 3 if faults is None else faults))
+        support = max(min_support, 1 + ((len(labels) - 1) // 3 if faults is None else faults))
         sums = None if scores is None else dict(enumerate(scores[:, sample].sum(axis=0)))
         winner = plurality(labels, support, rewards, sums)
         if winner is None:
@@ -88,7 +87,7 @@ def test_nodes_that_exchange_all_messages_decide_the_same(nodes: int) -> None:
 def possible_winners(labels, faults, is_weighted):
     """Return the labels that some scores, rewards or weights let win; None if none passes."""
     counts = Counter(label for label in labels if label >= 0)
-    needed = 1 + ((counts.total() - 1) // 3 if faults is None else faults)
+    needed = 1 + ((len(labels) - 1) // 3 if faults is None else faults)
     most = 0 if is_weighted else max(counts.values(), default=0)
     return {label for label, count in counts.items() if count >= max(needed, most)} or {None}
 
@@ -105,7 +104,7 @@ def withstands(labels, liars, faults, is_weighted):
 
 
 @pytest.mark.parametrize("is_weighted", [False, True])
-@pytest.mark.parametrize(("nodes", "faults"), [(3, None), (5, 0), (7, None), (7, 2), (8, None)])
+@pytest.mark.parametrize(("nodes", "faults"), [(3, None), (5, 0), (7, None), (7, 1)])
 def test_an_answer_withstands_all_lies_of_so_many_liars(nodes, faults, is_weighted) -> None:
     rows = [*combinations_with_replacement(range(-1, 3), nodes)]
     weights = range(1, nodes + 1) if is_weighted else None
@@ -118,8 +117,7 @@ def test_an_answer_withstands_all_lies_of_so_many_liars(nodes, faults, is_weight
             assert liars == 0, labels
             continue
         assert withstands(labels, liars, faults, is_weighted), labels
-        if not is_weighted or faults is not None:
-            assert not withstands(labels, liars + 1, faults, is_weighted), labels
+        assert not withstands(labels, liars + 1, faults, is_weighted), labels
 
 
 def test_five_votes_beat_four_in_any_order() -> None:
@@ -128,28 +126,65 @@ def test_five_votes_beat_four_in_any_order() -> None:
     assert poqi.agree([["x"], ["y"], ["y"], ["y"]], faults=0).answers.tolist() == ["y"]
 
 
-def test_f_follows_from_the_votes_of_each_sample() -> None:
-    rows = ["aa-----", "ab-----", "abcd---", "-------", "aaaaaaa"]
-    votes = [[None if one == "-" else one for one in model] for model in zip(*rows, strict=True)]
-    result = poqi.agree(votes)
-    assert result.answers.tolist() == ["a", "a", None, None, "a"]
-    assert result.cast.tolist() == [2, 2, 4, 0, 7]
-    assert result.liars_withstood.tolist() == [0, 0, 0, 0, 3]
-    assert "1 is undecided, as no answer has a third of the votes." in repr(result)
+def by_model(*rows: str) -> dict[str, list[str | None]]:
+    """Return the votes of each model, from a text for each sample with a dash for no vote."""
+    columns = enumerate(zip(*rows, strict=True))
+    return {f"m{node}": [None if vote == "-" else vote for vote in own] for node, own in columns}
+
+
+def test_models_that_abstain_do_not_lower_f() -> None:
+    votes = by_model("aa-----", "a------", "abcd---", "-------", "aaaaaaa")
+    for given in votes, pd.DataFrame(votes):
+        result = poqi.agree(given, kind="votes")
+        assert (result.faults, result.answers.tolist()) == (2, [None, None, None, None, "a"])
+    assert result.cast.tolist() == [2, 1, 4, 0, 7]
+    assert "An answer needs 3 votes, with f = 2 for 7 nodes." in repr(result)
+    assert "3 are undecided, as no answer has enough votes; faults=0 takes" in repr(result)
     assert "1 is undecided, as it has no votes." in repr(result)
-    assert "3 are undecided, as no answer has 3 votes." in repr(poqi.agree(votes, faults=2))
+    assert "2 have the answer of only one node." in repr(poqi.agree(votes, faults=0))
+    assert "faults=0" not in repr(poqi.agree(votes, min_support=4))
 
 
-def test_f_follows_from_the_numbers_and_the_tags_of_each_sample() -> None:
-    prices = [[1.0, 1.0, None], [2.0, 3.0, None], *[[4.0, None, None]] * 5]
-    result = poqi.agree(prices, kind="numbers")
-    assert result.answers[:2].tolist() == [4, 2]
-    assert result.liars_withstood.tolist() == [2, 0, 0]
-    assert result.undecided.tolist() == [2]
-    assert "Undecided, as too few nodes answer: 1." in repr(result)
-    assert poqi.agree(prices, kind="numbers", faults=2).undecided.tolist() == [1, 2]
-    tags = [[{"cat"}, {"dog"}]] * 2 + [[{"cat"}, None]] * 5
-    assert poqi.agree(tags).answers.tolist() == [{"cat"}, {"dog"}]
+def test_models_that_abstain_leave_no_number_and_no_tag_to_a_liar() -> None:
+    prices = poqi.agree([[3.2, None], [3.1, None], [3.3, 20.0], [99.0, 1e6]], kind="numbers")
+    assert prices.undecided.tolist() == [1]
+    tags = [[{"cat"}, None]] * 3 + [[{"cat"}, {"evil"}]]
+    assert poqi.agree(tags).answers.tolist() == [{"cat"}, set()]
+
+
+CROWD = ("aab---------", "---aaa------", "------b-----", "-------bbba-", "a----------a")
+
+
+def long_table(votes: dict[str, list]) -> pd.DataFrame:
+    table = pd.DataFrame(votes).reset_index(names="task")
+    return table.melt("task", var_name="worker", value_name="label").dropna()
+
+
+def test_in_a_crowd_f_follows_from_the_votes_of_each_sample() -> None:
+    votes, keys = by_model(*CROWD), {"sample": "task", "model": "worker"}
+    result = poqi.agree(long_table(votes), **keys, answer="label")
+    assert dict(zip(result.samples, result.answers, strict=True)) == dict(enumerate("aabba"))
+    assert result.faults is None
+    assert "The nodes are a crowd" in repr(result)
+    assert "1 has the answer of only one node." in repr(result)
+    numbers = long_table(votes).assign(label=2.5)
+    assert not poqi.agree(numbers, **keys, number="label").undecided.size
+    assert poqi.agree(votes).undecided.size == 5, "a list has a place for each sample"
+
+
+def test_liars_cannot_turn_a_full_table_into_a_crowd_by_adding_samples() -> None:
+    votes = by_model(*["aaaaaaaaaa"] * 3, *["-------bb-", "--------bb", "-------b-b"] * 20)
+    table = long_table(votes)
+    result = poqi.agree(table, sample="task", model="worker", answer="label")
+    assert (result.faults, {*result.answers}) == (3, {"a", None})
+
+
+def test_given_weights_that_lose_to_f_are_mentioned() -> None:
+    votes = {"expert": ["cat"], "ann": ["dog"], "bob": ["dog"], "joe": ["dog"]}
+    weights = {"expert": 100, "ann": 1, "bob": 1, "joe": 1}
+    assert "1 went against the weights" in repr(poqi.agree(votes, weights=weights))
+    assert "faults=0 follows them" in repr(poqi.agree(votes, weights=weights))
+    assert poqi.agree(votes, weights=weights, faults=0).answers.tolist() == ["cat"]
 
 
 def test_probabilities_break_a_tie_but_never_beat_a_majority() -> None:

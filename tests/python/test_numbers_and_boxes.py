@@ -36,10 +36,9 @@ def test_numbers_come_in_any_table_and_shape() -> None:
     }
     result = poqi.agree(prices, kind="numbers")
     assert result.answers.tolist() == [3.25, 5.05, 2]
-    assert result.lowest.tolist() == [3.2, 5.0, 2]
-    assert result.highest.tolist() == [3.3, 5.1, 2]
-    assert result.liars_withstood.tolist() == [1, 1, 0]
-    assert poqi.agree(prices, kind="numbers", faults=1).lowest.tolist() == [3.2, 5.0, 1.5]
+    assert result.lowest.tolist() == [3.2, 5.0, 1.5]
+    assert result.highest.tolist() == [3.3, 5.1, 2.5]
+    assert result.liars_withstood.tolist() == [1, 1, 1]
     named = poqi.agree(pd.DataFrame(prices, index=["a", "b", "c"]), kind="numbers").to_frame()
     assert named.agreed_number.to_dict() == {"a": 3.25, "b": 5.05, "c": 2}
     assert "with 1 liar" in repr(result)

@@ -143,5 +143,9 @@ def _spelled(stated: Sequence[Sequence[Statement | None]]) -> list[_Column]:
     for column in stated:
         for one in filter(None, dict.fromkeys(column)):
             spellings[one.key][one.spelling] += 1
-    usual = {key: counts.most_common(1)[0][0] for key, counts in spellings.items()}
+    # The order of the models must not choose among equally frequent spellings.
+    usual = {
+        key: min((-times, spelling.isupper(), spelling) for spelling, times in counts.items())[-1]
+        for key, counts in spellings.items()
+    }
     return [[None if one is None else usual[one.key] for one in column] for column in stated]

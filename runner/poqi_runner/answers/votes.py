@@ -55,6 +55,8 @@ class NodeAnswers(NamedTuple):
             ``votes`` has an extra last axis with a 0 or 1 for each label.
         guess: what was inferred about the user's tables, as text to show; empty if nothing was.
         unreadable: the number of texts that state no clear answer, and so count as abstentions.
+        may_be_crowd: False if every model was asked about every sample, so that a missing vote is
+            an abstention.
     """
 
     votes: NDArray[np.int64] | SparseVotes
@@ -66,6 +68,7 @@ class NodeAnswers(NamedTuple):
     labels_of_sets: tuple[Hashable, ...] = ()
     guess: str = ""
     unreadable: int = 0
+    may_be_crowd: bool = False
 
     @property
     def labels(self) -> NDArray[np.int64]:

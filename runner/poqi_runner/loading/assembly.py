@@ -10,7 +10,7 @@ import numpy as np
 
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.answers.fields import select
-from poqi_runner.answers.model import Complaints, ModelAnswers
+from poqi_runner.answers.model import Complaints, ModelAnswers, most
 from poqi_runner.answers.paths import path_of
 from poqi_runner.answers.schema import Paths, Schema
 from poqi_runner.answers.scores import ONE_NUMBER
@@ -134,8 +134,12 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
                 f"no vote for {', '.join(silent)}; if these are models, list all with "
                 f"{setting('answer')}"
             )
+    # A model was asked about a sample if its own list or file has a place for it.
+    were_asked = most(at is None for at in axis.positions.values())
+    may_be_crowd = len(files.tables) < len(found.models) or not were_asked
     answers = reading.answers._replace(
-        warnings=(*files.warnings, *complaints.warnings, *reading.answers.warnings)
+        warnings=(*files.warnings, *complaints.warnings, *reading.answers.warnings),
+        may_be_crowd=may_be_crowd,
     )
     left_out = (
         [*files.left_out, *(one.name for one in found.models if one not in chosen)]
@@ -145,6 +149,7 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
     return replace(
         reading,
         answers=answers,
+        numbers=reading.numbers and reading.numbers._replace(may_be_crowd=may_be_crowd),
         schemas=schemas,
         used=used,
         left_out=tuple(left_out),

@@ -21,7 +21,7 @@ from poqi_runner.report.page import Report, ShortAnswer, section
 from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_of
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
-from poqi_runner.voting.table import doubts_of, is_mask
+from poqi_runner.voting.table import doubts_of, is_mask, rule_of
 from poqi_runner.voting.tally import is_mostly_empty, labels_of, matches_of
 
 _MODELS = 14
@@ -97,6 +97,7 @@ def _facts(findings: VoteFindings, dissent: Dissent) -> Iterator[str]:
         yield "decided by the published protocol"
     else:
         yield "the weights choose" if findings.evidence.is_weighted else "most votes win"
+        yield rule_of(findings.evidence)
 
 
 def _notes(findings: VoteFindings, names: Sequence[Hashable]) -> Iterator[str]:

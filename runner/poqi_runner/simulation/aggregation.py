@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 
 from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.voting.decisions import Gate, decide
+from poqi_runner.voting.decisions import ROUNDING, Gate, decide
 
 
 def argmax_labels(vectors: NDArray[np.float64]) -> NDArray[np.int64]:
@@ -45,10 +45,6 @@ def votes_in_protocol(config: Config, outputs: NDArray[np.float64]) -> NDArray[n
     ``outputs`` has the shape (..., classes).
     """
     return labels_or_abstentions(outputs) if config.uses_evidence else argmax_labels(outputs)
-
-
-ROUNDING = 1e-12
-"""Relative difference up to which two sums count as equal, such as 0.1 + 0.2 and 0.3."""
 
 
 def received(

@@ -112,8 +112,8 @@ def agree(
     """Let models vote on an answer for each sample, even if some of them lie.
 
     The answer with most votes wins, by the rule of a cluster that runs each model on its own node.
-    If it has no more than f votes, the sample stays undecided.  So if at most f of the N >= 3f+1
-    models that answer a sample lie, an honest model gave the agreed answer.
+    If it has no more than f votes, the sample stays undecided.  So if at most f models lie, an
+    honest model gave the agreed answer.
 
     Args:
         answers: one array, tensor, list or table per model, in a list or in a dict keyed by model
@@ -122,7 +122,8 @@ def agree(
             or logits of shape (samples, classes)), or the results of ``transformers`` pipelines.
         faulty: the models that lie, by zero-based index or by name.
         faults: f, the maximum number of liars to tolerate.  The default is the largest f that
-            satisfies N >= 3f+1, where N is the number of models that answer the sample.
+            satisfies N >= 3f+1, where N is the number of models.  In a crowd, which is a mostly
+            empty table of eight or more voters, N is the number of votes of each sample.
         attack: how the models in ``faulty`` lie: ``random``, ``colluding``, ``equivocating`` or
             ``experts``, as in ``poqi evaluate``.  By default, these models simply vote with their
             entries in ``answers``.

@@ -7,8 +7,10 @@ from numpy.typing import NDArray
 
 from poqi_core import Config
 from poqi_core.protocols.plurality import liars_withstood, liars_withstood_with_weights
+from poqi_core.protocols.thresholds import most_faults
+from poqi_runner.voting.crowd import liars_leaving_a_crowd
 from poqi_runner.voting.decisions import Gate
-from poqi_runner.voting.tally import Integers, VoteTable, tallies
+from poqi_runner.voting.tally import Integers, VoteTable, size_of, tallies
 
 
 class Evidence(NamedTuple):
@@ -16,18 +18,22 @@ class Evidence(NamedTuple):
 
     Attributes:
         is_weighted: True if weights chose among the labels that passed the gate.
+        gated: the number of decided samples in which the user's weights prefer a label that did not
+            pass the gate.
     """
 
     votes: VoteTable
     gate: Gate
     is_weighted: bool = False
+    gated: int = 0
 
 
 def evidence_of_nodes(config: Config, signed: Integers) -> Evidence | None:
     """Return the evidence of simulated nodes; None unless they decide by plurality."""
     if not config.counts_votes:
         return None
-    return Evidence(signed, Gate(0, config.support(config.nodes)))
+    support = config.support(config.nodes)
+    return Evidence(signed, Gate(min(config.faults, support - 1), support))
 
 
 class Certainty(NamedTuple):
@@ -53,11 +59,20 @@ class Certainty(NamedTuple):
 
 def certainty_of(evidence: Evidence, agreed: Integers) -> Certainty:
     """Count the votes for and against the ``agreed`` labels, which are -1 if there is none."""
-    withstood = liars_withstood_with_weights if evidence.is_weighted else liars_withstood
-    found = np.zeros((len(Certainty._fields), len(agreed)), dtype=np.int64)
+    counts = np.zeros((3, len(agreed)), dtype=np.int64)
     for tally in tallies(evidence.votes):
         own = tally.count * (tally.label == agreed[tally.where][tally.sample])
-        support, rival_votes = tally.greatest(own), tally.greatest(tally.count - own)
-        liars = withstood(support, rival_votes, evidence.gate.support(tally.cast))
-        found[:, tally.where] = tally.cast, support, rival_votes, liars
-    return Certainty(*found)
+        counts[:, tally.where] = tally.cast, tally.greatest(own), tally.greatest(tally.count - own)
+    cast, support, rival_votes = counts
+
+    def withstood(faults: int | None) -> Integers:
+        rule = liars_withstood_with_weights if evidence.is_weighted else liars_withstood
+        return rule(support, rival_votes, evidence.gate._replace(faults=faults).support(cast))
+
+    liars = withstood(evidence.gate.faults)
+    if evidence.gate.is_inferred:
+        # By answering more samples or fewer, liars may decide whether the voters are a crowd.
+        either_way = np.minimum(withstood(None), withstood(most_faults(size_of(evidence.votes)[0])))
+        harmless = liars_leaving_a_crowd(evidence.votes, int(liars.max(initial=0)))
+        liars = np.maximum(either_way, liars.clip(max=harmless))
+    return Certainty(cast, support, rival_votes, liars)

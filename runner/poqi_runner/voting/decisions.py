@@ -24,6 +24,9 @@ BY_WEIGHTS = "weights"
 _RULES = ("undecided", DecisionRule.CONSENSUS.value, DecisionRule.TIE_BREAK.value, BY_WEIGHTS)
 _CLEAR, _TIED, _OVERRULED = range(1, len(_RULES))
 
+ROUNDING = 1e-12
+"""Relative difference up to which two sums are equal, so that the order of terms never matters."""
+
 _SCORES = 1 << 20
 """Number of probabilities that are asked for at a time."""
 
@@ -32,12 +35,15 @@ class Gate(NamedTuple):
     """How many votes a label needs to win.
 
     Attributes:
-        faults: f, so that a label needs f+1 votes; None if f follows from the votes of each sample.
+        faults: f, so that a label needs f+1 votes; None in a crowd, where f follows from the votes
+            of each sample.
         min_support: the number of votes that a label needs in any case.
+        is_inferred: True if the votes themselves have told whether the voters are a crowd.
     """
 
     faults: int | None = None
     min_support: int = 1
+    is_inferred: bool = False
 
     def faults_among(self, cast: Integers) -> Integers:
         """Return f for samples with ``cast`` votes."""
@@ -139,7 +145,8 @@ def _best(
     is_left = np.ones(len(rivals), dtype=np.bool_)
     for key in (*keys, -tally.label[rivals]):
         left = np.where(is_left, key, -np.inf)
-        is_left = left == np.maximum.reduceat(left, firsts)[group]
+        best = np.maximum.reduceat(left, firsts)[group]
+        is_left &= left >= best - ROUNDING * abs(best)
     return rivals[is_left]
 
 

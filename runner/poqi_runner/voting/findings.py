@@ -113,6 +113,15 @@ class VoteFindings:
         return np.flatnonzero(self.labels == UNDECIDED)
 
     @property
+    def faults(self) -> int | None:
+        """The f of the vote, so that an answer needs f+1 votes; None in a crowd.
+
+        In a crowd, f follows from the votes of each sample.  The published protocol has no such
+        rule, and also gives None.
+        """
+        return None if self.evidence is None else self.evidence.gate.faults
+
+    @property
     def support(self) -> NDArray[np.int64]:
         """For each sample, the number of models that gave the agreed answer; 0 if undecided."""
         return self._certainty.support.reshape(self.labels.shape)

@@ -205,11 +205,12 @@ def agree_on_numbers(
     if rules.weights is not None:
         raise ValueError(f"the median of numbers has no weights; leave out {setting('weights')}")
     numbers = np.stack([*matched.nodes.values()])
+    gate = rules.gate(np.where(np.isnan(numbers), -1, 0), may_be_crowd=matched.may_be_crowd)
     return AgreedNumbers(
-        *medians_of(numbers, rules.faults, rules.min_support),
+        *medians_of(numbers, gate.faults, gate.min_support),
         predictions=numbers,
         faults=rules.tolerated_faults(len(numbers)),
         nodes=tuple(matched.nodes) if are_named else (),
         samples=matched.samples,
-        gate=Gate(rules.faults, rules.min_support),
+        gate=gate,
     )

@@ -10,6 +10,8 @@ from numpy.typing import NDArray
 from poqi_common.output import AGREED_SETS
 from poqi_common.terminal import table
 from poqi_runner.answers.votes import SparseVotes
+from poqi_runner.errors import setting
+from poqi_runner.voting.certainty import Evidence
 from poqi_runner.voting.decisions import UNDECIDED
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.tally import labels_of, part_of, tallies, votes_of_models
@@ -97,43 +99,57 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
         f"{'samples' if agreement.labels.ndim == 1 else 'places'}; "
         f"{holding:,} {'answer holds' if holding == 1 else 'answers hold'} if any one node lies."
     )
+    if agreement.evidence is not None:
+        rule = rule_of(agreement.evidence)
+        yield f"{rule[0].upper()}{rule[1:]}."
     yield from doubts_of(agreement)
     if agreement.unreadable:
         yield f"Texts without a clear answer: {agreement.unreadable:,}."
+
+
+def rule_of(evidence: Evidence) -> str:
+    """Return a clause that says which votes an answer needs, and where f comes from."""
+    gate, nodes = evidence.gate, evidence.votes.shape[0]
+    if gate.faults is None:
+        least = f"{gate.min_support} votes and " if gate.min_support > 1 else ""
+        return f"the nodes are a crowd, so an answer needs {least}a third of its sample's votes"
+    needed = max(gate.faults + 1, gate.min_support)
+    return (
+        f"an answer needs {needed} vote{'s' * (needed > 1)}, with f = {gate.faults} for "
+        f"{nodes} node{'s' * (nodes > 1)}"
+    )
 
 
 def doubts_of(agreement: VoteFindings) -> Iterator[str]:
     """Yield sentences that count the answers without a clear majority, and say why."""
     decided, is_empty = agreement.labels != UNDECIDED, agreement.cast == 0
     alone = decided & (agreement.support < min(len(agreement.node_names), 2))
-    why, overruled = _why_undecided(agreement), "went by the weights, against the majority"
-    for found, one, several in (
+    evidence, without_f = agreement.evidence, setting("faults", 0)
+    why = "" if evidence is None else ", as no answer has enough votes"
+    if evidence is not None and evidence.gate.min_support <= (agreement.faults or 1):
+        why += f"; {without_f} takes the leading one, which may be a liar's"
+    gated = f"went against the weights, whose answer has too few votes; {without_f} follows them"
+    overruled = "went by the weights, against the majority"
+    for count, singular, plural in (
         (
-            agreement.tied,
+            agreement.tied.sum(),
             "is a tie, which votes do not settle",
             "are ties, which votes do not settle",
         ),
+        (alone.sum(), "has the answer of only one node", "have the answer of only one node"),
+        (agreement.overruled.sum(), overruled, overruled),
+        (0 if evidence is None else evidence.gated, gated, gated),
+        ((~decided & ~is_empty).sum(), f"is undecided{why}", f"are undecided{why}"),
         (
-            alone & ~agreement.tied,
-            "has the answer of only one node",
-            "have the answer of only one node",
+            (~decided & is_empty).sum(),
+            "is undecided, as it has no votes",
+            "are undecided, without votes",
         ),
-        (agreement.overruled, overruled, overruled),
-        (~decided & ~is_empty, f"is undecided{why}", f"are undecided{why}"),
-        (~decided & is_empty, "is undecided, as it has no votes", "are undecided, without votes"),
     ):
-        if found.any():
-            yield f"{found.sum():,} {one if found.sum() == 1 else several}."
-
-
-def _why_undecided(agreement: VoteFindings) -> str:
-    """Return a clause that says which votes an answer needs; "" for the published protocol."""
-    if agreement.evidence is None:
-        return ""
-    faults, least = agreement.evidence.gate
-    if faults is not None:
-        return f", as no answer has {max(faults + 1, least)} votes"
-    return f", as no answer has {f'{least} votes and ' if least > 1 else ''}a third of the votes"
+        if count:
+            yield f"{count:,} {singular if count == 1 else plural}."
+    if evidence is not None and agreement.faults is None and not alone.any():
+        yield "None has the answer of only one node."
 
 
 def rows_of(agreement: VoteFindings) -> Iterator[list[str]]:

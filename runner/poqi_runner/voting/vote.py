@@ -17,9 +17,10 @@ from poqi_runner.errors import setting
 from poqi_runner.simulation.evaluation import Settings, check_settings, simulation_of
 from poqi_runner.simulation.run import NodeRun
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
+from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.decisions import UNDECIDED, Gate, decide
 from poqi_runner.voting.result import Agreement
-from poqi_runner.voting.tally import Integers
+from poqi_runner.voting.tally import Integers, VoteTable
 from poqi_runner.voting.weights import GivenWeights, weights_of
 
 _NODES_FOR_EACH_FAULT = {"hardened": 3, "synchronous": 2}
@@ -32,7 +33,7 @@ class Rules(NamedTuple):
     Attributes:
         faulty: the numbers of the lying models, in ascending order.
         faults: f, the maximum number of liars to tolerate; None for the largest f with N >= 3f+1,
-            where N counts the votes of each sample, or the nodes if they exchange messages.
+            where N counts the models, or in a crowd the votes of each sample.
         attack: how the models in ``faulty`` lie; None if they only send their own answers.
         profile: the name of the protocol, such as ``hardened``.
         seed: the seed of random lies.
@@ -76,6 +77,16 @@ class Rules(NamedTuple):
                 f"{setting('faults', (nodes - 1) // for_each)}, or add models"
             )
         return self.faults
+
+    def gate(self, votes: VoteTable, *, may_be_crowd: bool = False) -> Gate:
+        """Return how many votes an answer needs.  A model that abstains does not lower f.
+
+        Raises:
+            ValueError: there are too few models for the f that the user chose.
+        """
+        is_inferred = may_be_crowd and self.faults is None
+        faults = None if is_inferred and is_crowd(votes) else self.tolerated_faults(votes.shape[0])
+        return Gate(faults, self.min_support, is_inferred)
 
 
 class _Histories(Mapping[int, tuple[Entry, ...]]):
@@ -131,7 +142,7 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
             asked = "--weights needs" if IN_COMMAND.get() else asked
             raise ValueError(f"{asked} the profile hardened or synchronous, and no attack")
         return _simulated(settings, answers)
-    gate, weights = Gate(rules.faults, rules.min_support), None
+    gate, weights = rules.gate(answers.votes, may_be_crowd=answers.may_be_crowd), None
     if rules.weights is not None:
         names = answers.nodes or [f"node {node}" for node in range(nodes)]
         try:
@@ -139,13 +150,17 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
         except ValueError as error:
             raise ValueError(f"--weights: {error}" if IN_COMMAND.get() else str(error)) from None
     are_masks = len(answers.votes.shape) > 2 and not answers.labels_of_sets
-    decisions = decide(
+    decided = partial(
+        decide,
         answers.votes,
-        gate,
         scores=answers.scores,
         weights=weights,
         independent=are_masks if rules.independent is None else rules.independent,
     )
+    decisions, gated = decided(gate), 0
+    if gate.faults != 0 and rules.weights is not None and not isinstance(rules.weights, str):
+        preferred = decided(gate._replace(faults=0)).labels
+        gated = int(((decisions.labels != UNDECIDED) & (decisions.labels != preferred)).sum())
     history = partial(_history_of_labels, decisions.labels)
     return Agreement(
         labels=decisions.labels.reshape(answers.votes.shape[1:]),
@@ -158,7 +173,7 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
         classes=answers.classes,
         samples=answers.samples,
         labels_of_sets=answers.labels_of_sets,
-        evidence=Evidence(answers.votes, gate, is_weighted=weights is not None),
+        evidence=Evidence(answers.votes, gate, weights is not None, gated),
         guess=answers.guess,
         unreadable=answers.unreadable,
     )

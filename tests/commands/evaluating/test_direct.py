@@ -59,12 +59,13 @@ def votes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> pd.DataFrame:
 )
 def test_many_voters_get_the_labels_of_agree(votes, option, weights, capsys) -> None:
     command = ["evaluate", "--outputs", "votes.csv", "--save-labels", "agreed.csv"]
+    command += ["--assumed-faults", "9"]
     command += [] if option is None else ["--weights", option]
     assert main(command) == 0
     assert "and 30 more" in capsys.readouterr().out
-    wanted = poqi.agree(votes, weights=weights)
+    wanted = poqi.agree(votes, faults=9, weights=weights)
     saved = pd.read_csv("agreed.csv")
-    assert saved.agreed_label.tolist() == wanted.answers.tolist()
+    assert saved.agreed_label.fillna("").tolist() == [answer or "" for answer in wanted.answers]
     assert main([*command, "--json"]) == 0
     overruled = json.loads(capsys.readouterr().out)["decided_by"]["weights"]
     assert overruled == wanted.overruled.sum()
@@ -100,7 +101,8 @@ def test_a_voter_of_a_crowd_is_measured_on_the_samples_that_it_answers(truth) ->
     origin = Outputs(tuple(Source(name, Path(name), "votes") for name in "abcd"), np.eye(2)[votes])
     labels = truth and TrueLabels(Path("truth"), np.array(truth))
     settings = Settings((), 1, PROFILES["hardened"], "hardened")
-    found, _ = evaluate_directly(NodeAnswers(votes, (), (), ()), labels, settings, Rules(), origin)
+    answers = NodeAnswers(votes, (), (), ())
+    found, _ = evaluate_directly(answers, labels, settings, Rules(faults=0), origin)
     if truth is None:
         assert found.accuracy.nodes[:3] == (1, 1, 1)
     else:
