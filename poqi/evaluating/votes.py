@@ -8,6 +8,7 @@ from numpy.typing import NDArray
 
 from poqi_core import Config
 from poqi_core.readings import Readings
+from poqi_runner.answers.texts import about_unread
 from poqi_runner.answers.votes import SparseVotes
 from poqi_runner.loading.checks import warnings_about_accuracy
 from poqi_runner.loading.outputs import LoadedAnswers, Outputs, VoteOutputs
@@ -41,7 +42,7 @@ def all_warnings(reading: LoadedAnswers) -> tuple[str, ...]:
     answers, truth = reading.answers, reading.truth
     found = answers.warnings
     if answers.unreadable:
-        found += (f"texts without a clear answer: {answers.unreadable:,}",)
+        found += (about_unread(answers.unreadable),)
     if truth is None or isinstance(answers.votes, SparseVotes):
         return found
     # A model that answers few samples is not worse than chance for that.

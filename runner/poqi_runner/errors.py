@@ -18,7 +18,16 @@ _OPTIONS = {
 }
 """Setting -> its option, where the option has another name."""
 
-_WITHOUT_OPTION = ("answer", "scores", "model", "missing", "ignore", "quotes")
+_WITHOUT_OPTION = (
+    "answer",
+    "scores",
+    "model",
+    "missing",
+    "ignore",
+    "quotes",
+    "extract",
+    "json_field",
+)
 """Keys of a schema that the command line takes only through ``--schema``."""
 
 

@@ -3,6 +3,8 @@
 In these tests, no list of possible answers is given.
 """
 
+import json
+from pathlib import Path
 from random import Random
 from typing import cast
 
@@ -205,7 +207,7 @@ def test_no_text_changes_how_the_others_are_read(lie: str | None) -> None:
 
 @pytest.mark.parametrize(
     "piece",
-    ["\n", "a\n", "<think>", "answer is ", "not ", "1,", "1", "(", "*", "$", "a is ", "A. "],
+    ["\n", "a\n", "<think>", "answer is ", "not ", "1,", "1", "(", "*", "$", "a is ", "A. ", "{'a"],
 )
 def test_a_long_text_of_one_model_does_not_stop_the_vote(piece: str) -> None:
     texts = [["Paris"]] * 3 + [["So" + piece * 100_000 + "Rome"]]
@@ -213,15 +215,141 @@ def test_a_long_text_of_one_model_does_not_stop_the_vote(piece: str) -> None:
     assert poqi.agree(texts, options=["Paris", "Rome", "1"]).answers.tolist() == ["Paris"]
 
 
-def test_the_result_counts_the_texts_that_could_not_be_read() -> None:
+def test_the_result_counts_unread_texts_and_names_extract() -> None:
     result = poqi.agree([["A", "B"], ["A", None], ["I cannot say.", "B"]], kind="texts")
     assert result.unreadable == 1
-    assert "Texts without a clear answer: 1." in repr(result)
+    assert "Texts without a clear answer: 1; to say where it is, use extract=" in repr(result)
 
 
-def test_one_number_in_different_units_is_not_equal_without_a_word() -> None:
-    texts = {"a": ["5 hours", "5 km"], "b": ["5 hrs", "5 metres"], "c": ["5", "5 kilometers"]}
-    with pytest.warns(
-        UserWarning, match=r"in 1 of the questions, such as 5 km and 5 m in question 1"
-    ):
-        poqi.agree(texts, kind="texts")
+def labels_of(*texts: str) -> list[int]:
+    """Return the class of each of several answers to one question."""
+    return poqi.agree([[text] for text in texts], kind="texts").predictions[:, 0].tolist()
+
+
+@pytest.mark.parametrize(
+    ("one", "same", "other"),
+    [
+        ("5 km", "5 kilometres", "5 m"),
+        ("$5", "5 dollars", "\N{EURO SIGN}5"),
+        ("5 apples", "5", "5 pears"),
+        ("5 km per hour", "5 km/hour", "5 km per second"),
+        ("So he has 3 cats.", "3 cats", "So he has 3 dogs."),
+        ("x = 5", "5", "y = 5"),
+        ("90^\\circ", "90 degrees", "90%"),
+        ("3", "3 in total", "3 tenths"),
+        ("Paris (France)", "Paris", "Paris (Texas)"),
+        ("Co", "It is Co.", "CO"),
+        ("red; green", "Answer: red; green", "red; blue"),
+        ("[[A=B]]", "A=B", "B"),
+        ("[[A>B]]", "A > B", "[[A>>B]]"),
+    ],
+)
+def test_answers_differ_if_a_detail_tells_them_apart(one: str, same: str, other: str) -> None:
+    first, _, second, third = labels_of(one, one, same, other)
+    assert first == second != third >= 0
+
+
+def test_one_model_changes_the_support_of_an_answer_by_one_vote_at_most() -> None:
+    random = Random(0)
+    pool = ["5", "5 km", "5 m", "5 km per hour", "5 km per day", "5 km m", "7"]
+    questions = [random.choices(pool, k=7) for _ in range(300)]
+    changed = [[random.choice(pool), *rest] for _, *rest in questions]
+    counts = []
+    for rows in questions, changed:
+        result = poqi.agree([*map(list, zip(*rows, strict=True))], kind="texts")
+        counts.append((result.predictions == result.classes.index("5")).sum(axis=0))
+    assert abs(counts[0] - counts[1]).max() == 1
+
+
+def test_a_true_answer_in_another_unit_is_not_met() -> None:
+    table = pd.DataFrame({name: ["5 km", "5 km"] for name in "abc"} | {"gold": ["5 m", "5"]})
+    result = poqi.agree(table, kind="texts", answer=[*"abc"], truth="gold")
+    assert (result.labels == result.truth).tolist() == [False, True]
+
+
+ESSAY = "Both replies go through the steps with care, and neither skips anything. " * 6
+
+VERDICTS = {
+    "The submitted answer is B, which fits the key.\n\nGRADE: C": "C",
+    "The correct answer is B. Grade: I": "I",
+    "Reference answer: B\nStudent answer: A\n**Judgment:** incorrect": "incorrect",
+    "Verdict: FAIL\nThe correct answer is 42.": "FAIL",
+    "The answer is 42.\n## Verdict\nPass": "Pass",
+    "The answer is B.\nGRADE: C\nConfidence: high": "C",
+    "The correct answer is 12.\n\nINCORRECT": "INCORRECT",
+    "The correct answer is 12. So the submission is incorrect.": "incorrect",
+    "The right answer is B.\nEQUIVALENT: no": "no",
+    "The right answer is B.\nSame meaning: no": None,
+    "The answer is 7.\nScore: 4": "4",
+    "Score: 4\nThe answer is 7, as it says.": "4",
+    "Feedback: the answer is 7. [RESULT] 2": "2",
+    "The answer is 7. <verdict>yes</verdict>": "yes",
+    "The student's answer is 5.": None,
+    "Assistant A's answer is slightly better.": None,
+    "Answer: B\nScore: 0.9": "B",
+    "The answer is B.\nConfidence: 90%": "B",
+    "Grade: 5\nIt has 20 pupils, so we get \\boxed{20}.": "20",
+    "The verdict was guilty. The answer is (B).": "B",
+    "My verdict is that the second reply wins: [[B>A]]": "B>A",
+    f"Rating: [[7]]\n{ESSAY} The answer is 12.": "7",
+    "The first gets [[A>B]], but in style [[B>A]].": None,
+    "The form is [[A]] or [[B]].\nMy verdict: [[B]]": "B",
+    "<reasoning>The answer is 5.</reasoning>7": "7",
+    "<Thought>The answer is 5.</Thought>7": "7",
+    "[THINK]The answer is 5.[/THINK]7": "7",
+    "<|begin_of_thought|>The answer is 5.<|end_of_thought|><|begin_of_solution|>7": "7",
+    "<|channel|>analysis<|message|>Answer: 5<|end|><|channel|>final<|message|>7<|return|>": "7",
+    "<answer>7</answer><analysis>Some say the answer is 5.</analysis>": "7",
+    "<scratchpad><reflection>No.</reflection>The answer is 5.": None,
+    '{"answer": 42, "confidence": 0.9}': "42",
+    '{"reason": "The answer is Oslo.", "verdict": "no"}': "no",
+    "{'is_correct': False, 'why': 'The answer is Oslo.'}": "false",
+    '```json\n{"label": "cat", "score": 0.9}\n```': "cat",
+    'Here it is: {"answer": "B", "note": "the answer is not A"} Anything else?': "B",
+    '{"answer": ["red", "blue"]}': "red, blue",
+    '{"answer": null, "reason": "The answer is Oslo."}': None,
+    '{"answer": "B", "verdict": "wrong"}': None,
+    '{"style": 3, "facts": 5}': None,
+    '{"reason": "The answer is Oslo. But': None,
+    f"Great question! {ESSAY}": None,
+    f"{ESSAY} The answer is detailed. {ESSAY}": None,
+    f"{ESSAY}\nAnswer: Paris\n{ESSAY}": "Paris",
+    "The answer is " + "very " * 100 + "good.": None,
+    "The answer is " + "1 + " * 100 + "1": None,
+    f"Answer: 5\n{ESSAY * 30}\nNo, the answer is 7.\n{ESSAY * 30}": None,
+    f"Answer: 5\n{ESSAY * 60}": "5",
+    "The answer is 5. No: \\boxed{7": None,
+    "Answer:\n1. Wash it.\n2. Dry it.": None,
+    "```python\nimport os\nprint(os.name)\n```": None,
+}
+
+
+def test_a_verdict_beats_quoted_answers_and_leftovers_are_no_answers() -> None:
+    result = poqi.agree([[*VERDICTS]] * 4, kind="texts")
+    answers = [answer and answer.casefold() for answer in result.answers]
+    assert dict(zip(VERDICTS, answers, strict=True)) == {
+        text: verdict and verdict.casefold() for text, verdict in VERDICTS.items()
+    }
+
+
+def test_extract_skips_reasoning_and_tells_of_misses_and_of_rivals() -> None:
+    texts = {
+        "a": ["<think>GRADE=I?</think>GRADE=C", "GRADE=I"],
+        "b": ["GRADE=C", "Fine."],
+        "c": ["GRADE=C or GRADE=I", None],
+    }
+    with pytest.warns(UserWarning, match="different parts in 1 of the texts of c, and the first"):
+        result = poqi.agree(texts, extract=r"GRADE=(\w)")
+    assert (result.answers.tolist(), result.support.tolist()) == (["C", "I"], [3, 1])
+    assert result.unreadable == 1
+
+
+def test_the_user_names_the_field_of_json_in_a_file(tmp_path: Path) -> None:
+    cells = [json.dumps({"marks": {"style": 3, "facts": row % 3}}) for row in range(9)]
+    plain = [json.dumps({"answer": row % 3, "confidence": 0.5}) for row in range(9)]
+    for texts, keywords in (cells, {"json_field": "marks/facts"}), (plain, {"kind": "texts"}):
+        table = pd.DataFrame({"id": [*"rstuvwxyz"], "a": texts, "b": texts, "c": texts})
+        table.loc[0, "c"] = '{"marks": '
+        table.to_csv(tmp_path / "replies.csv", index=False)
+        result = poqi.agree(tmp_path / "replies.csv", **keywords)
+        assert (result.answers.tolist(), result.unreadable) == (["0", "1", "2"] * 3, 1)

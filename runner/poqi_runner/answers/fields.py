@@ -23,6 +23,7 @@ from poqi_runner.answers.paths import (
     paths_in,
     unfolded,
 )
+from poqi_runner.answers.replies import Extracted, extracted, part_of
 from poqi_runner.answers.schema import Schema
 from poqi_runner.arrays import AnyArray, rows_in_order, side_by_side, zeros
 from poqi_runner.errors import DataError
@@ -143,7 +144,7 @@ def select(
             name = " ".join(filter(None, (outer, one.name))) or default
             alias = one.name if outer and not one.alias else one.alias
             parts.setdefault(name, []).append(replace(one, name=name, alias=alias))
-    return Selected([_by_sample(_joined(own)) for own in parts.values()], columns)
+    return Selected([_by_sample(_counted(_joined(own))) for own in parts.values()], columns)
 
 
 class _Reader:
@@ -190,20 +191,27 @@ class _Reader:
 
     def _extracted(self, column: Column, key: str) -> Coded:
         """Return the cells of a column, or the part of each that the schema extracts."""
-        cells = column.texts if self._table.is_file and not column.is_nested else column.coded
-        regexes = dict(self._schema.extract)
-        # True answers can be written like the models' answers, or be the answer alone.
-        regex = regexes.get(key, regexes.get("answer") if key == "truth" else None)
+        cells, schema = self._cells(column), self._schema
+        regex = dict(schema.extract).get(key)
+        if key == "number" and schema.has_replies:
+            return cells.mapped(lambda cell: self._in_reply(cell, key).text)
+        if key == "truth" and regex is None and schema.has_replies:
+            # True answers can be written like the models' answers, or be the answer alone.
+            return cells.mapped(lambda cell: self._in_reply(cell, "answer").text or cell)
         if regex is None:
             return cells
+        matches = (re.search(regex, text_of(cell)) for cell in cells.values)
+        return Coded.of(text_of(match and part_of(match)) or None for match in matches).take(
+            cells.codes
+        )
 
-        def part(value: Hashable) -> Hashable:
-            match = re.search(regex, text_of(value))
-            if match is None:
-                return None if key in regexes else value
-            return text_of(match[match.lastindex or 0]) or None
+    def _cells(self, column: Column) -> Coded:
+        return column.texts if self._table.is_file and not column.is_nested else column.coded
 
-        return cells.mapped(part)
+    def _in_reply(self, cell: Hashable, key: str) -> Extracted:
+        schema = self._schema
+        part = extracted(text_of(cell), schema.json_field, dict(schema.extract).get(key))
+        return part._replace(text=text_of(part.text) or None)
 
     def _key(self, key: str, rows: int) -> Coded | None:
         """Return each row's ``sample``, ``model`` or ``class``; None if nothing names it."""
@@ -323,7 +331,7 @@ class _Reader:
         if role == "tags" and len(fields) == 1 and not fields[0].captured.get("class"):
             if classes is None and (sets := self._sets(first)):
                 return replace(found, values=sets)
-        if role == "number" and "number" in dict(self._schema.extract):
+        if role == "number" and self._schema.has_replies:
             fields = [MatchedField(Column(first.name, self._extracted(first, "number")), {})]
         parts = [self._numbers(one.column) for one in fields]
         problem = next(filter(None, [found.problem, *(problem for _, problem in parts)]), "")
@@ -385,8 +393,18 @@ class _Reader:
         return not text or is_marker or text in self._missing
 
     def _votes(self, column: Column) -> Coded:
-        values, codes = self._extracted(column, "answer")
-        present = [None if self._is_missing(value) else value for value in values]
+        """Return the votes in a column; those from replies stay :class:`Extracted` for now."""
+
+        def vote(cell: Hashable) -> Hashable:
+            if self._is_missing(cell):
+                return None
+            if not self._schema.has_replies:
+                return cell
+            part = self._in_reply(cell, "answer")
+            return None if part.text and self._is_missing(part.text) else part
+
+        values, codes = self._cells(column)
+        present = [*map(vote, values)]
         return Coded(present, codes[:, 0] if codes.shape[1:] == (1,) else codes)
 
     def _sets(self, column: Column) -> Coded | None:
@@ -544,6 +562,20 @@ def _joined(parts: Sequence[_Rows]) -> _Rows:
         field=lambda name: joined(one.field(name) for one in sound),
         labels=joined(one.labels for one in sound),
         numbers=np.concatenate(numbers) if any(one.numbers is not None for one in sound) else None,
+    )
+
+
+def _counted(model: _Rows) -> _Rows:
+    """Replace the parts of replies by their texts, and count those that are absent or in doubt."""
+    if not isinstance(model.values, Coded) or Extracted not in map(type, model.values.values):
+        return model
+    values, codes = model.values
+    parts = [part if isinstance(part, Extracted) else Extracted("") for part in values]
+    return replace(
+        model,
+        values=Coded.of(part.text or None for part in parts).take(codes),
+        unread=int(np.array([part.text is None for part in parts])[codes].sum()),
+        doubtful=int(np.array([part.has_rivals for part in parts])[codes].sum()),
     )
 
 

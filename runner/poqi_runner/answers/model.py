@@ -45,6 +45,8 @@ class ModelAnswers:
         problem: why some of the answers are missing, as the rest of a sentence about the model.
         fault: why the model has no answers at all, as a whole sentence.
         field: gives, by its name, another column of the model's table with a cell for each row.
+        unread: the number of texts in which ``extract`` or ``json_field`` finds nothing.
+        doubtful: the number of texts in which ``extract`` matches several different parts.
     """
 
     name: str
@@ -58,6 +60,8 @@ class ModelAnswers:
     problem: str = ""
     fault: str = ""
     field: Callable[[str], Coded | None] = _no_field
+    unread: int = 0
+    doubtful: int = 0
 
     @property
     def array(self) -> AnyArray:

@@ -5,16 +5,14 @@ from collections.abc import Sequence
 from functools import lru_cache
 from unicodedata import east_asian_width
 
-from poqi_runner.answers.statements import (
+from poqi_runner.answers.conclusions import (
     NEGATION,
-    NO_ANSWER,
-    TextType,
     conclusions,
     first_sentence,
     plain_text,
-    read_text,
     without_questions,
 )
+from poqi_runner.answers.statements import NO_ANSWER, TextType, read_text
 
 _AROUND = " .,;:!?()[]{}'"
 """Spaces and punctuation that are ignored before and after an answer."""
@@ -50,7 +48,7 @@ def match_option(answer: str, options: Sequence[str]) -> str | None:
     if text_type == "letter" or (stated and not stated.is_phrase and stated.key in keys):
         return keys.get(stated.key) if stated else None
     said = conclusions(text)
-    part = first_sentence(said[0]) if said else without_questions(text)
+    part = first_sentence(said[0].text) if said else without_questions(text)
     named, rest = _named(_BOTH.sub("", part.casefold()), words)
     return named.pop() if len(named) == 1 and not NO_ANSWER.search(rest) else None
 

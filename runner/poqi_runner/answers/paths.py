@@ -114,7 +114,8 @@ def use_of(schema: Schema, name: str) -> str:
         return "texts"
     if not any(map(reaches, schema.values)):
         return ""
-    return "texts" if schema.role == "answer" or dict(schema.extract).get("number") else "numbers"
+    is_in_text = schema.role == "number" and schema.has_replies
+    return "texts" if schema.role == "answer" or is_in_text else "numbers"
 
 
 def fields_at(

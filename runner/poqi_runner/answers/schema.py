@@ -51,6 +51,7 @@ class SchemaKeys(TypedDict, total=False):
     missing: _Given
     ignore: _Given
     extract: str | Mapping[str, str]
+    json_field: str
     split: str
     width: int
     sep: str
@@ -93,6 +94,7 @@ class Schema(NamedTuple):
         width: the number of rows with the scores of one sample, if no path names the samples.
         header: the row with the names of the columns, from 0, or ``NO_HEADER``.
         quotes: False if quotation marks do not protect separators.
+        json_field: the field with the answer, if each text has an object in JSON.
     """
 
     files: Paths = ()
@@ -119,6 +121,7 @@ class Schema(NamedTuple):
     encoding: str | None = None
     header: int | None = None
     quotes: bool | None = None
+    json_field: str | None = None
 
     @property
     def role(self) -> str:
@@ -142,10 +145,20 @@ class Schema(NamedTuple):
         return {key: value for key, value in self._asdict().items() if value not in (None, ())}
 
     @property
+    def has_replies(self) -> bool:
+        """True if the cells are texts of which a part is the answer."""
+        return self.json_field is not None or bool({"answer", "number"} & {*dict(self.extract)})
+
+    @property
     def dialect(self) -> TableOptions:
         """The options with which the files are read."""
         return TableOptions(
-            self.sep, self.decimal, self.encoding, self.header, self.quotes is not False
+            self.sep,
+            self.decimal,
+            self.encoding,
+            self.header,
+            self.quotes is not False,
+            keeps_texts=not self.role and (self.kind == "texts" or self.has_replies),
         )
 
     def with_values(self, role: str, paths: Paths) -> "Schema":

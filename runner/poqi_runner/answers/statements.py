@@ -1,15 +1,24 @@
 """Read the answer that one text states: a letter, yes or no, a number, a formula or a phrase.
 
-A text is read by itself, so that no model can change how another is understood.  A *conclusion* is
-what follows a mark such as "the answer is"; the last one counts.  In doubt there is no answer.
+A text is read by itself, so that no model can change how another is understood.  Its last
+conclusion counts.  In doubt there is no answer.
 """
 
 import re
 from collections.abc import Callable, Iterator, Mapping
-from itertools import accumulate
 from typing import Literal, NamedTuple, TypeAlias
-from unicodedata import normalize
 
+from poqi_runner.answers.conclusions import (
+    CUT,
+    END_OF_SENTENCE,
+    LONGEST_ANSWER,
+    NEGATION,
+    conclusions,
+    first_sentence,
+    plain_text,
+    without_latex,
+    without_questions,
+)
 from poqi_runner.answers.formulas import formula_key
 
 TextType: TypeAlias = Literal["letter", "yes-no", "number", "formula"]
@@ -23,60 +32,18 @@ class Statement(NamedTuple):
         key: equal for answers that mean the same, such as ``0.5`` and ``1/2``.
         spelling: the answer as the model wrote it.
         is_phrase: True if the answer has none of the types of :data:`TextType`.
-        unit: the unit of measurement after a number, such as ``km``; it is not part of the key.
+        details: words that are not part of the key, but can tell two answers apart: the unit in
+            ``5 km``, the variable in ``x = 5``, or the state in ``Paris (Texas)``.
     """
 
     key: str
     spelling: str
     is_phrase: bool = False
-    unit: str | None = None
+    details: tuple[str, ...] = ()
 
-
-_READ_AT_EACH_END = 10_000
-"""Number of characters that are read at the start and at the end of a longer text."""
-
-_LONGEST_ANSWER = 300
-"""Number of characters that an answer can have."""
-
-_MOST_CONCLUSIONS = 20
-"""Number of conclusions, from the last one backwards, in which an answer is looked for."""
 
 _FEW_WORDS = 5
 """Number of words up to which the start of a longer text can be its answer."""
-
-_THOUGHTS = re.compile(r"<(/?)think(?:ing)?>")
-
-_NEXT_QUESTION = re.compile(r"\n(?:Question|Q|Problem|Human|User):|\nThe following are ")
-"""Start of a further question, which a model without a stop sequence invents and answers."""
-
-_CHARACTERS = str.maketrans(
-    {"\N{RIGHT SINGLE QUOTATION MARK}": "'", "\N{MINUS SIGN}": "-", "\N{FRACTION SLASH}": "/"}
-    | dict.fromkeys('`"\N{LEFT DOUBLE QUOTATION MARK}\N{RIGHT DOUBLE QUOTATION MARK}', "")
-)
-
-_EMPHASIS = re.compile(r"(?<![\w)}*])[*_]++(?=\S)|(?<=[^\s*_])[*_]++(?![\w({\\])")
-"""Markdown's bold and italics, but not the operators in ``2*3``, ``2 * 3`` and ``x_1``."""
-
-_MARK = re.compile(
-    r"(?P<boxed>\\(?:boxed|fbox) ?\{)|<answer>|\[\[(?=\w{1,3}\]\])"
-    r"|^#### (?=[-$\d.,/]+$|.*\Z)|(?-i:^A: )(?=[-$.]*\d.*\Z)"
-    r"|(?<!this )(?<!that )\b(?:answer|verdict)(?: \([^()\n]{1,30}\)| (?:to|for) th[\w ]{1,30}?)?"
-    r"(?:'s|(?: is| was| (?:would|should|must|will) be)(?: therefore| thus)?\b"
-    r"| ?[:=]|(?<=^answer)$)"
-    r"|\b(?:correct|best|right|closest|final|my|likely|appropriate) (?:answer )?(?:option|choice)"
-    r"(?: is\b| would be\b|:)"
-    r"|(?:is|be):\n(?=(?-i:\(?[A-J][.)] ).*\Z)"
-    r"|(?P<weak>(?<!of the )\b(?:option|choice|result|solution)(?: is\b| was\b| would be\b|:))",
-    re.I | re.M,
-)
-"""What introduces a conclusion.  A weak mark counts only alone, and in the last sentence."""
-
-NEGATION = re.compile(
-    r"(?:\b(?:not|never|neither|nor|than|instead of)|n't)(?: [\w']+){0,3} $", re.I
-)
-"""End of a text that rules out what follows, as in "it is not Paris"."""
-
-_CONDITION = re.compile(r"\b(?:if|whether|suppose|assume)(?: that)?(?: the)? $", re.I)
 
 NO_ANSWER = re.compile(
     r"\b(?:can ?not|can't|could not|couldn't|unable|don't know|do not know|not sure|no idea|refuse|"
@@ -91,14 +58,6 @@ _REFUSAL = re.compile(
     rf"{NO_ANSWER.pattern}|{_OWN_REFUSAL.pattern}|^i(?:'m| am) sorry\b|^(?:n/a|unknown)\W*$", re.I
 )
 
-_QUESTION = re.compile(r"(?:^|(?<=[.!?] ))[^.!?\n]*+\?\s(?=\S)", re.M)
-"""A question that the text repeats before it answers."""
-
-_END_OF_SENTENCE = re.compile(
-    r"(?<!\b[A-Z])(?<!\b[A-Z][a-z])(?<!\bMrs)\. |(?<!\\)[!;?] |\n|(?<=\b[A-Z][a-z])\. (?=It |Th)"
-)
-"""A full stop after one or two letters does not end a sentence, as in "St. Louis"."""
-
 _EXPLANATION = re.compile(
     r",? (?:because|since|where)\b|, (?:which|as|so)\b| \((?=[A-Za-z]{2})|</|\]\]"
 )
@@ -108,8 +67,6 @@ _LEAD_IN = re.compile(
     r"(?:(?:it|that|this)(?:'s| is| was| would be) )?",
     re.I,
 )
-
-_HEDGE = re.compile(r"^(?:probably|(?:most )?likely|clearly|simply|I think),? ")
 
 _GREETING = re.compile(r"^(?:sure|certainly|of course|okay)[!,.]\s", re.I)
 
@@ -135,7 +92,8 @@ _YES_OR_NO = re.compile(r"(yes|no|true|false)(?=$|[,;:!)}<\]]|\.(?! ?\d)| [-(]| 
 _DIGITS = r"(?:\d{1,3}(?:,\d{3})+(?!\d)|\d+)(?:\.\d+)?|\.\d+"
 
 _NUMBER = re.compile(
-    rf"(?P<sign>[-+]?)[$\N{{EURO SIGN}}\N{{POUND SIGN}}]? ?(?P<digits>-?(?:{_DIGITS}))"
+    r"(?P<sign>[-+]?)(?P<currency>[$\N{EURO SIGN}\N{POUND SIGN}]?) ?"
+    rf"(?P<digits>-?(?:{_DIGITS}))"
     r"(?P<rest>[eE][-+]?\d{1,3}|(?: \d+)?/\d+)?(?: (?P<scale>thousand|million|billion|trillion))?"
 )
 
@@ -143,7 +101,8 @@ _POWERS_OF_TEN = {"thousand": 3, "million": 6, "billion": 9, "trillion": 12}
 
 _UNIT = re.compile(
     r"(?: ?(?:%|\N{DEGREE SIGN}[CF]?))?(?: (?!(?:or|and|to|than|not|am|pm|pi|squared|cubed|plus|"
-    r"minus|hundred|dozen|halves|thirds|quarters of)\b)(?:[a-z][a-z'/]+|[amgs]\b)(?:\^[23])?){0,6}"
+    r"minus|below|root|factorial|hundred|dozen|lakhs?|crores?|[mb]n|\w+illions?|halves|thirds|"
+    r"quarters of|(?!mon|len|pa|bir|dea|mou)\w+ths)\b)(?:[a-z][a-z'/]+|[amgs]\b)(?:\^[23])?){0,6}"
 )
 """Words after a number that do not change it, such as "dollars a day"."""
 
@@ -151,11 +110,10 @@ _MEASURES = {
     spelling: spellings.split()[0]
     for spellings in [
         "% percent",
-        "°C",
-        "°F",
+        "° degree",
         "cent",
-        "dollar",
-        "euro",
+        "dollar $ usd",
+        "euro \N{EURO SIGN}",
         "mm millimeter millimetre",
         "cm centimeter centimetre",
         "m meter metre",
@@ -168,7 +126,7 @@ _MEASURES = {
         "g gram",
         "kg kilogram",
         "oz ounce",
-        "lb pound",
+        "pound lb \N{POUND SIGN}",
         "ton",
         "ml milliliter millilitre",
         "liter litre",
@@ -185,6 +143,9 @@ _MEASURES = {
     for spelling in spellings.split()
 }
 """Spelling of a common unit of measurement, without a plural's s -> the unit."""
+
+_FILLERS = frozenset({"a", "an", "the", "per", "each", "every", "in", "of", "total", "altogether"})
+"""Words after a number that do not tell it from another."""
 
 _MATH = re.compile(r"[\\^=+*/<>\N{SQUARE ROOT}\N{GREEK SMALL LETTER PI}]|\d ?[-,]|-\w|^\d+[a-z]$")
 
@@ -211,10 +172,10 @@ def read_text(text: str, text_type: TextType | None = None) -> Statement | None:
     said = conclusions(text)
     if not said:
         return _without_conclusion(without_questions(_GREETING.sub("", text)), text_type)
-    if len({one.key for one in map(_letter, said) if one}) > 2:
+    if len({one.key for one in (_letter(part.text) for part in said) if one}) > 2:
         return None  # The text answers several questions.
     last, denied = None, set()
-    for conclusion in said:
+    for conclusion, is_in_passing in said:
         if conclusion.startswith("not ") and (found := _typed(conclusion[4:], text_type)):
             denied.add(found.key)
             continue
@@ -226,7 +187,7 @@ def read_text(text: str, text_type: TextType | None = None) -> Statement | None:
             break
         if text_type == "letter" and _NAMED_LETTER.search(conclusion):
             return _named_letter(conclusion)
-        last = last or conclusion
+        last = last or (CUT if is_in_passing else conclusion)
         # Only a remark, such as "the answer is plausible", leaves an earlier conclusion standing.
         if not conclusion[0].islower():
             break
@@ -238,72 +199,10 @@ def is_refusal(text: str) -> bool:
     return _REFUSAL.search(plain_text(text)) is not None and read_text(text) is None
 
 
-def plain_text(text: str) -> str:
-    """Strip a text of reasoning in ``<think>`` tags, invented questions, quotes and Markdown."""
-    *_, tag, text = "/", *_THOUGHTS.split(text)
-    if not tag:  # The reasoning was cut off.
-        return ""
-    text = "\n".join(filter(None, (" ".join(line.split()) for line in text.splitlines())))
-    text = _NEXT_QUESTION.split(text, maxsplit=1)[0]
-    if len(text) > 2 * _READ_AT_EACH_END:
-        text = f"{text[:_READ_AT_EACH_END]}\n{text[-_READ_AT_EACH_END:]}"
-    if not text.isascii():
-        # NFKC alone would turn five squared into 52, and one and a half into 11/2.
-        text = re.sub("[\xb2\xb3\xb9\u2070\u2074-\u207b]+", r"^{\g<0>}", text)
-        text = normalize("NFKC", re.sub(r"(?<=\d)(?=[\xbc-\xbe\u2150-\u215e])", " ", text))
-    return _EMPHASIS.sub("", text.translate(_CHARACTERS)).strip()
-
-
-def without_questions(text: str) -> str:
-    """Remove the questions that a plain text repeats before it answers."""
-    return _QUESTION.sub("", text) if "?" in text else text
-
-
-def conclusions(text: str) -> list[str]:
-    """Return the conclusions of a plain text, the last one first; "" for one that it denies."""
-    marks = [*_MARK.finditer(text)]
-    firm = [mark for mark in marks if not mark["weak"]]
-    weak = [mark for mark in marks[-1:] if not _END_OF_SENTENCE.search(text, mark.end() + 1)]
-    found = []
-    for mark in (firm or weak)[-_MOST_CONCLUSIONS:]:
-        before = text[max(mark.start() - 60, 0) : mark.start()]
-        after = text[mark.end() : mark.end() + _LONGEST_ANSWER]
-        if mark["boxed"]:
-            after = _in_braces(after)
-        else:
-            after = re.sub(r"^(?:[\s:=,]|\\\[|\$\$)+", "", after).partition("\n")[0]
-        after = _HEDGE.sub("", _without_latex(after))
-        if after.strip(" .([") and not _CONDITION.search(before):
-            found.append("" if NEGATION.search(before) else after)
-    return found[::-1]
-
-
-def first_sentence(text: str) -> str:
-    """Return a text up to the end of its first sentence."""
-    return _END_OF_SENTENCE.split(text, maxsplit=1)[0]
-
-
-def _in_braces(text: str) -> str:
-    """Return a text up to the brace that closes one before its start; "" if there is none."""
-    depths = accumulate((one == "{") - (one == "}") for one in text)
-    return text[: next((at for at, depth in enumerate(depths) if depth < 0), 0)]
-
-
-def _without_latex(text: str) -> str:
-    """Remove the delimiters, fonts and spacing of LaTeX."""
-    if "\\" in text or "{" in text:
-        text = re.sub(r"\\(?:text(?:bf|rm|it)?|math(?:rm|bf)|mbox)\{([^{}]*)\}", r" \1", text)
-        text = re.sub(r"\\[()\[\]!$]|\\(?=%)", "", text.replace("{,}", ","))
-        text = re.sub(r"\\[,;: ]", " ", text)
-    return " ".join(re.sub(r"\$\$?([^$]+)(?<! )\$\$?(?!\d)|\$\$", r"\1", text).split())
-
-
 def _bare(text: str) -> str:
     """Return the first sentence of a text without explanation and surrounding punctuation."""
     text = _EXPLANATION.split(first_sentence(text), maxsplit=1)[0]
     text = re.sub(r"(?<![\d)])!+$", "", text.strip(" ,;:?").rstrip(" .,;:?"))
-    if text.count("}") > text.count("{"):  # The end of an object in JSON.
-        text = text.removesuffix("}")
     return text.strip()
 
 
@@ -339,30 +238,47 @@ def _yes_or_no(text: str) -> Statement | None:
 def _number(text: str) -> Statement | None:
     """Read a number, with a currency or unit, or as the result of a calculation."""
     text = _bare(text).rstrip("!")
+    variable = re.findall(r"^([a-zA-Z]) ?=", text)
     if re.fullmatch(r"(?:[a-zA-Z] ?=|[-+*/x\d.,$() ]*=)+[^=]+", text):
         text = text.rpartition("=")[2].strip()
     text = re.sub(r"^(?:about|approximately|exactly) |^\(([^(),]+)\)$", r"\1", text)
     found = _NUMBER.match(text)
-    return _statement_of(found) if found and _UNIT.fullmatch(text, found.end()) else None
+    if found is None or not _UNIT.fullmatch(text, found.end()):
+        return None
+    return _statement_of(found, [*_words_after(found), *(f"for {name}" for name in variable)])
 
 
-def _statement_of(number: re.Match[str]) -> Statement:
+def _words_after(number: re.Match[str]) -> list[str]:
+    """Return the currency of a match of ``_NUMBER`` and the words after it, spelled alike."""
+    words = re.findall(r"[%\N{DEGREE SIGN}]|[^\W\d]+(?:\^\d)?", number.string[number.end() :])
+    singular = (
+        word if word in _MEASURES else re.sub(r"(?<=\w[^s])s$", "", word)
+        for word in (*number["currency"], *words)
+        if word not in _FILLERS
+    )
+    return [*dict.fromkeys(_MEASURES.get(word, word) for word in singular)]
+
+
+def _statement_of(number: re.Match[str], details: list[str]) -> Statement:
     """Convert a match of ``_NUMBER`` to a statement."""
     digits = number["sign"].strip("+") + number["digits"].replace(",", "") + (number["rest"] or "")
     formula = re.sub("[eE](.+)", r"*10^(\1)", digits)
     if scale := number["scale"]:
         digits, formula = f"{digits} {scale}", f"({formula})*10^{_POWERS_OF_TEN[scale]}"
-    word = "".join(number.string[number.end() :].split()[:1]).rstrip(".,!")
-    unit = _MEASURES.get(word) or _MEASURES.get(word.removesuffix("s"))
-    return Statement(formula_key(formula), digits, unit=unit)
+    return Statement(formula_key(formula), digits, details=tuple(details))
 
 
 def _formula(text: str) -> Statement | None:
     formula = _bare(text)
     if not _MATH.search(formula) or _WORD.search(re.sub(r"\\(?:begin|end)\{\w+\}", "", formula)):
         return None
-    formula = re.sub(r"^[a-zA-Z] ?= ?(?=[^=]+$)", "", formula)
-    return Statement(formula_key(formula), formula)
+    if CUT in formula:
+        return None
+    details = ["\N{DEGREE SIGN}"] * ("\\circ" in formula) + ["%"] * formula.endswith("%")
+    # A=B compares two things, and does not give A a value.
+    if solved := re.fullmatch(r"([a-zA-Z]) ?= ?(?![A-Z]$)([^=]+)", formula):
+        formula, details = solved[2], [*details, f"for {solved[1]}"]
+    return Statement(formula_key(formula), formula, details=tuple(details))
 
 
 _READERS: Mapping[TextType, Callable[[str], Statement | None]] = {
@@ -381,16 +297,23 @@ def _phrase(text: str) -> Statement | None:
     """Read a few words as they are, without a leading article."""
     words = _ARTICLE.sub("", re.sub(r"^[(\['{](.+)[)\]'}]$", r"\1", _bare(text)))
     spelling = f"{words}." if re.search(r"\.[A-Z]$", words) else words  # As in U.S.
-    return Statement(words.casefold(), spelling, is_phrase=True) if words else None
+    if not words or CUT in words:
+        return None
+    aside = re.search(r" \(([^()]+)\)", first_sentence(text).partition(words)[2])
+    details = tuple(re.findall(r"\w+", aside[1].casefold())) if aside else ()
+    if len(words) == 2 and not words.islower():  # Co is a metal, and CO a gas.
+        details = (f"as {words}", *details)
+    return Statement(words.casefold(), spelling, is_phrase=True, details=details)
 
 
 def _without_conclusion(text: str, text_type: TextType | None) -> Statement | None:
     """Read a text that does not mark its answer: it must begin or end with it."""
-    sentences = [one for one in _END_OF_SENTENCE.split(text) if one.strip(" .")]
+    sentences = [one for one in END_OF_SENTENCE.split(text) if one.strip(" .")]
     if not sentences or _OWN_REFUSAL.search(text):
         return None
-    start = _LEAD_IN.sub("", _without_latex(sentences[0][:_LONGEST_ANSWER]))
-    end = _without_latex(sentences[-1]) if len(sentences[-1]) <= _LONGEST_ANSWER else ""
+    opening = sentences[0][:LONGEST_ANSWER] + CUT * (len(sentences[0]) > LONGEST_ANSWER)
+    start = _LEAD_IN.sub("", without_latex(opening))
+    end = without_latex(sentences[-1]) if len(sentences[-1]) <= LONGEST_ANSWER else ""
     # Neither the number that begins a list nor the first step of a calculation is the answer.
     is_list = re.search(r"^\(?[1Aa][.):] (?s:.*)\s\(?[2Bb][.):] ", text) is not None
     is_step = len(sentences) > 1 and "=" in start
@@ -413,7 +336,7 @@ def _without_conclusion(text: str, text_type: TextType | None) -> Statement | No
         if is_finished and (found := _only_number(end)):
             return found
     is_short = len(_bare(start).split()) <= _FEW_WORDS and not (is_list or _OPENING.match(start))
-    if len(sentences[0]) > _LONGEST_ANSWER or not (len(sentences) == 1 or is_short):
+    if CUT in opening or not (len(sentences) == 1 or is_short):
         return None
     for part in _subject_or_complement(start):
         if not part:
@@ -421,7 +344,9 @@ def _without_conclusion(text: str, text_type: TextType | None) -> Statement | No
         if found := _typed(part, text_type):
             return found
         start = part
-    return None if text_type or sentences[0].endswith(":") else _phrase(start)
+    # The first words of an essay are its title, and those of a list or a program only a part.
+    is_all = len(sentences) == 1 or (len(text) <= LONGEST_ANSWER and text.endswith((".", "!")))
+    return _phrase(start) if is_all and not (text_type or sentences[0].endswith(":")) else None
 
 
 def _named_letter(sentence: str) -> Statement | None:
@@ -443,7 +368,10 @@ def _only_number(sentence: str) -> Statement | None:
     (found,) = numbers
     before, after = sentence[: found.start("digits")], sentence[found.end() :]
     is_part = re.search(r"\w-?$|\w [A-Z]\w* $", before) or re.match(r"\w|-\w| [ap]m\b", after)
-    return None if is_part else _statement_of(found)
+    # Of the rest of a sentence, only a unit or the name of what is counted belongs to the number.
+    unit = _words_after(found)[:1]
+    is_unit = found["currency"] or re.match(r" [a-z]{2,}s\b", after) or {*unit} & _MEASURES.keys()
+    return None if is_part else _statement_of(found, unit if is_unit else [])
 
 
 def _subject_or_complement(sentence: str) -> Iterator[str]:

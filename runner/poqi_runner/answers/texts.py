@@ -47,7 +47,7 @@ def read_texts(
         options: the possible answers; empty if any answer is possible.
         match: finds the option in a text.
         text_type: what the texts state if there are no options; None to go by their form.
-        truth: the true answer of each question, which is read like a model's text.
+        truth: the true answer of each question, or None; it is read like a model's text.
 
     Raises:
         ValueError: the numbers of questions or of option lists differ, or the settings conflict.
@@ -60,8 +60,7 @@ def read_texts(
     nodes = {name: np.atleast_1d(node) for name, node in matched.nodes.items()}
     check_shapes(nodes)
     texts = [_as_texts(node.tolist()) for node in nodes.values()]
-    true = _as_texts(truth)
-    warnings: tuple[str, ...] = ()
+    true = _as_texts(truth) or [None] * len(texts[0])
     check_names(matched.samples, len(texts[0]))
     if options:
         lists = _option_lists(options, matched.samples or range(len(texts[0])))
@@ -70,9 +69,11 @@ def read_texts(
         classes = tuple(dict.fromkeys(option for among in lists for option in among))
     else:
         state = cache(partial(read_text, text_type=text_type))
-        stated = [[None if text is None else state(text) for text in own] for own in (*texts, true)]
-        warnings = _about_units(stated[:-1], matched.samples)
-        *read, true_read = _spelled(stated)
+        questions = (
+            _told_apart([None if text is None else state(text) for text in row])
+            for row in zip(*texts, true, strict=True)
+        )
+        *read, true_read = _spelled([*zip(*questions, strict=True)])
         classes = tuple(sorted({one for column in read for one in column if one is not None}))
     numbers: dict[str | None, int] = {None: ABSTAINS}
     numbers |= {name: number for number, name in enumerate(classes)}
@@ -80,7 +81,7 @@ def read_texts(
         raise ValueError(f"match= has returned {unknown.pop()!r}, which is none of the options")
     given = [len(column) - column.count(None) for column in texts]
     unread = [one.count(None) - own.count(None) for one, own in zip(read, texts, strict=True)]
-    warnings += tuple(
+    warnings = tuple(
         f"{name} names none of the options in any of its answers"
         if options
         else f"no text of {name} states an answer; to compare whole texts, use "
@@ -116,25 +117,42 @@ def _option_lists(options: Options, questions: Sequence[Hashable]) -> list[tuple
     return [*map(tuple, options)]
 
 
-def _about_units(
-    stated: Sequence[Sequence[Statement | None]], questions: Sequence[Hashable]
-) -> tuple[str, ...]:
-    """Return a warning if models give one number in different units, which counts as agreement."""
-    # Comparing the units as well would part "5 hours" from "5", which is far more common.
-    clashes: dict[int, str] = {}
-    for row, answers in enumerate(zip(*stated, strict=True)):
-        first: dict[str, Statement] = {}
-        for one in answers:
-            if one and one.unit and (other := first.setdefault(one.key, one)).unit != one.unit:
-                clashes[row] = f"{other.spelling} {other.unit} and {one.spelling} {one.unit}"
-    if not clashes:
-        return ()
-    row = min(clashes)
+def about_unread(count: int) -> str:
+    """Say how many texts have no clear answer, and how the user can say where it is."""
     return (
-        f"units are not compared, so different answers count as equal in {len(clashes):,} of the "
-        f"questions, such as {clashes[row]} in question {questions[row] if questions else row}; "
-        "ask the models for one unit",
+        f"texts without a clear answer: {count:,}; to say where it is, use "
+        f"{setting('extract', 'REGEX')} or {setting('json_field', 'NAME')}"
     )
+
+
+def _told_apart(answers: Sequence[Statement | None]) -> Sequence[Statement | None]:
+    """Give keys of their own to the answers to a question whose details contradict the usual ones.
+
+    So ``5 m`` differs from ``5 km``, though each agrees with ``5``.  The largest group of answers
+    without a contradiction keeps the key.  One model can change its size by one vote at most.  The
+    last of ``answers`` is the true one, and has no say.
+    """
+    if not any(answer and answer.details for answer in answers):
+        return answers
+    given: defaultdict[str, Counter[tuple[str, ...]]] = defaultdict(Counter)
+    for answer in filter(None, answers[:-1]):
+        given[answer.key][answer.details] += 1
+    usual = {
+        key: min(
+            (-sum(counts[details[:end]] for end in range(len(details) + 1)), details)
+            for details in counts
+        )[1]
+        for key, counts in given.items()
+    }
+
+    def apart(answer: Statement) -> Statement:
+        pairs = zip(answer.details, usual.get(answer.key, ()), strict=False)
+        if all(own == common for own, common in pairs):
+            return answer
+        details = f" ({' '.join(answer.details)})"
+        return answer._replace(key=answer.key + details, spelling=answer.spelling + details)
+
+    return [answer and apart(answer) for answer in answers]
 
 
 def _spelled(stated: Sequence[Sequence[Statement | None]]) -> list[_Column]:

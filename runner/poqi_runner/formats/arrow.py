@@ -170,8 +170,7 @@ def _columns(
         elif types.is_integer(kind):
             yield Column(name, cast("AnyArray", np.concatenate([*map(_numbers, parts)])))
         else:
-            column = Column(name, _texts(parts))
-            yield column_with_lists(column) if options.may_parse(name) else column
+            yield column_with_lists(Column(name, _texts(parts)), options)
 
 
 def _filled(array: AnyArray, parts: Iterable[AnyArray]) -> AnyArray:

@@ -130,7 +130,7 @@ def table_of_rows(
     columns = distinct_columns(path, table.columns(is_checked=options.use_of is None))
     return Table(
         path,
-        tuple(column_with_lists(one) if options.may_parse(one.name) else one for one in columns),
+        tuple(column_with_lists(one, options) for one in columns),
         doubtful=doubtful,
         has_names=bool(header),
         unread=unread,

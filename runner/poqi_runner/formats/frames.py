@@ -150,4 +150,4 @@ def _column(name: str, cells: object, options: TableOptions) -> Column:
     if column is None:
         objects = (np.asarray(cells) if array is None else array).tolist()
         column = column_of_objects(name, [*map(without_tensors, objects)])
-    return column_with_lists(column) if options.may_parse(name) and not column.is_nested else column
+    return column_with_lists(column, options)

@@ -68,9 +68,7 @@ def table_of_document(path: Path, content: object, options: TableOptions) -> Tab
         if len(cells) != usual:
             other_arrays[name] = column_of_objects(name, cells).cells
         elif options.needs(name):
-            column = column_of_objects(name, cells)
-            is_parsed = options.may_parse(name) and not column.is_nested
-            columns.append(column_with_lists(column) if is_parsed else column)
+            columns.append(column_with_lists(column_of_objects(name, cells), options))
     skipped = tuple(name for name in fields if not options.needs(name))
     return Table(path, tuple(columns), other_arrays, skipped=skipped, document=lambda: content)
 

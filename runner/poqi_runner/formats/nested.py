@@ -19,7 +19,14 @@ import numpy as np
 
 from poqi_runner.arrays import AnyArray, zeros
 from poqi_runner.formats.coded import Coded, text_of
-from poqi_runner.formats.table import ROWS_LOOKED_AT, Column, cleaned, is_text, thinned
+from poqi_runner.formats.table import (
+    ROWS_LOOKED_AT,
+    Column,
+    TableOptions,
+    cleaned,
+    is_text,
+    thinned,
+)
 
 _HEAD = 20
 """Number of cells that are examined to find the form of a column."""
@@ -43,14 +50,17 @@ _LONGEST_PAIRS = 100_000
 """Number of characters above which a cell is not searched for labels with scores."""
 
 
-def column_with_lists(column: Column) -> Column:
+def column_with_lists(column: Column, options: TableOptions) -> Column:
     """Parse a column whose cells are lists or dicts written as text; return others unchanged."""
+    if column.is_nested or not options.may_parse(column.name):
+        return column
     if len(column.shape) > 1 or (not isinstance(column.held, Coded) and not is_text(column.held)):
         return column
     texts = column.coded.values
     head = [*map(str, _spread([*map(texts.__getitem__, thinned(column.coded.codes).tolist())]))]
     head = head or [str(text) for text in islice(filter(None, texts), _HEAD)]
-    if 2 * sum(_parsed(text) is not text for text in head) <= len(head):
+    lists = [text for text in head if not options.keeps_texts or re.match(r"\[[^\[{]", text)]
+    if 2 * sum(_parsed(text) is not text for text in lists) <= len(head):
         if head and all(re.fullmatch(r"\[[-+\d\s.,e]* \.\.\.[-+\d\s.,e]*\]", t) for t in head):
             problem = (
                 "has abbreviated arrays, with only their first and last numbers, in the column "

@@ -148,6 +148,8 @@ class TableOptions(NamedTuple):
         use_of: tells by its name whether a column is needed as ``numbers``, as ``texts``, or not at
             all (""); None if the meaning of the columns is not known yet.
         names: column names that are known to occur, and so mark the header.
+        keeps_texts: True if the cells are replies of language models, and so are not converted if
+            they look like a dict or like ``[[1]]``.
     """
 
     sep: str | None = None
@@ -158,6 +160,7 @@ class TableOptions(NamedTuple):
     nrows: int | None = None
     use_of: Callable[[str], str] | None = None
     names: tuple[str, ...] = ()
+    keeps_texts: bool = False
 
     @property
     def most_rows(self) -> int | None:

@@ -134,12 +134,21 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
                 f"no vote for {', '.join(silent)}; if these are models, list all with "
                 f"{setting('answer')}"
             )
+    complaints.warn(
+        *(
+            f"extract matches different parts in {model.doubtful:,} of the texts of {model.name}, "
+            "and the first counts; for the last, begin the regex with (?s).*"
+            for model in models
+            if model.doubtful
+        )
+    )
     # A model was asked about a sample if its own list or file has a place for it.
     were_asked = most(at is None for at in axis.positions.values())
     may_be_crowd = len(files.tables) < len(found.models) or not were_asked
     answers = reading.answers._replace(
         warnings=(*files.warnings, *complaints.warnings, *reading.answers.warnings),
         may_be_crowd=may_be_crowd,
+        unreadable=reading.answers.unreadable + sum(model.unread for model in models),
     )
     left_out = (
         [*files.left_out, *(one.name for one in found.models if one not in chosen)]
@@ -299,16 +308,17 @@ def _of_texts(job: Encoding, search: TruthSearch, request: ReadRequest) -> Loade
     truth = true_labels(search, Known(are_votes=True, are_texts=True))
     values = np.empty(0, np.int64) if truth is None else truth.values[: job.axis.size].copy()
     is_known = values != ABSTAINS
-    true = [truth.never_predicted[n] for n in values[is_known].tolist()] if truth else []
+    true = [None if n < 0 else truth.never_predicted[n] for n in values.tolist()] if truth else []
+    true += [None] * (job.axis.size - len(true))
     options = request.options or [*map(text_of, job.classes)]
     try:
         answers, stated = read_texts(texts, options, request.match, request.text_type, true)
     except ValueError as error:
         raise DataError(str(error)) from None
-    classes = tuple(dict.fromkeys([*answers.classes, *stated]))
+    classes = tuple(dict.fromkeys([*answers.classes, *filter(None, stated)]))
     if truth is not None:
         numbers = {name: number for number, name in enumerate(classes)}
-        values[is_known] = [numbers[one] for one in stated]
+        values[is_known] = [numbers[name] for name in filter(None, stated)]
         truth = truth._replace(values=values, never_predicted=())
     return LoadedAnswers(
         answers._replace(classes=classes), _sources(job.models, {}, "votes"), len(classes), truth

@@ -9,6 +9,7 @@ from numpy.typing import NDArray
 
 from poqi_common.output import AGREED_SETS
 from poqi_common.terminal import table
+from poqi_runner.answers.texts import about_unread
 from poqi_runner.answers.votes import SparseVotes
 from poqi_runner.errors import setting
 from poqi_runner.voting.certainty import Evidence
@@ -104,7 +105,7 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
         yield f"{rule[0].upper()}{rule[1:]}."
     yield from doubts_of(agreement)
     if agreement.unreadable:
-        yield f"Texts without a clear answer: {agreement.unreadable:,}."
+        yield f"T{about_unread(agreement.unreadable)[1:]}."
 
 
 def rule_of(evidence: Evidence) -> str:
