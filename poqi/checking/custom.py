@@ -9,8 +9,8 @@ import secrets
 import sys
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import contextmanager, redirect_stdout
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager, nullcontext, redirect_stdout
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -19,6 +19,8 @@ from poqi.checking.loading import load_protocol, run_as_json, this_command
 from poqi.checking.members import changes_of, protocol_name
 from poqi.checking.recorded import protocol_of
 from poqi.command_line.options import readings_of
+from poqi_checker.actors.scheduler import advice_on_speed
+from poqi_checker.actors.user_files import noting_files
 from poqi_checker.budget import STOP_REASONS, Budget
 from poqi_checker.model import ENGINES, EngineError, Findings, Model, ModelError, ModelResult
 from poqi_checker.poqi_protocol.membership import check_changes
@@ -43,6 +45,8 @@ from poqi_traces.text.words import counted
 
 _PRINTED_AFTER = 1.0
 """Seconds between finding a violation and printing it, if the search is still running."""
+_ADVISED_AFTER = 30.0
+"""Seconds after which advice on the speed does not wait for the answer."""
 
 
 def trace_file_of(violated: str, run: ToldRun, name: str, scope: str = "") -> str:
@@ -60,6 +64,7 @@ class EarlyViolations:
         self._name, self._trace, self._progress = name, trace, progress
         self._since: dict[str, float] = {}
         self._told: set[str] = set()
+        self._noted: set[str] = set()
 
     def print_new(self, violated: Mapping[str, ToldRun]) -> None:
         """Print the violations that are at least a second old and not printed yet.
@@ -83,6 +88,13 @@ class EarlyViolations:
                 "stop here"
             )
             print(fitted(f"{words}\n{goes_on}\n"), file=sys.stderr, flush=True)
+
+    def print_once(self, notes: Iterable[str]) -> None:
+        """Print those of ``notes`` that were not printed yet."""
+        for note in set(notes) - self._noted:
+            self._noted.add(note)
+            self._progress.clear()
+            print(fitted(f"note: {note}"), file=sys.stderr, flush=True)
 
 
 def counts_as_text(handled: Counter[str]) -> Iterator[str]:
@@ -112,6 +124,7 @@ def as_json(found: Findings, seconds: float) -> str:
                 {
                     "property": result.name,
                     "verdict": result.verdict.value,
+                    "vacuous": result.vacuous,
                     "reason": result.reason,
                     "steps": None if result.run is None else len(result.run.steps),
                     "run": None if result.run is None else run_as_json(result.run),
@@ -150,11 +163,11 @@ def as_text(found: Findings, seconds: float) -> str:
 
 def _line(result: ModelResult, width: int) -> str:
     """Return a line with the verdict on one property."""
-    line = f"{result.name:<{width}}  {result.verdict.value}"
+    line = f"{result.name:<{width}}  {result.verdict_as_text}"
     if result.run is not None:
         line += f" in {counted(result.length, 'step')}"
         line += ", and then forever" if result.run.for_ever else ""
-    return line if result.reason is None else f"{line}, since {result.reason}"
+    return line
 
 
 CHECK_OPTIONS = frozenset(
@@ -203,7 +216,6 @@ def other_options(
 def check_protocol(arguments: argparse.Namespace) -> int:
     """Run ``poqi check FILE.py``: search for violations, print them, and return the exit status."""
     _spare_overhead()
-    own = load_protocol(arguments.file)
 
     def check(engine: str, budget: Budget) -> Findings:
         asked = own.only(arguments.property) if arguments.property else own
@@ -215,7 +227,9 @@ def check_protocol(arguments: argparse.Namespace) -> int:
             )
         return asked.check(engine, budget, arguments.save)
 
-    return print_findings(check, arguments.file, arguments)
+    with nullcontext() if arguments.save is None else noting_files():
+        own = load_protocol(arguments.file)
+        return print_findings(check, arguments.file, arguments)
 
 
 def _spare_overhead() -> None:
@@ -253,6 +267,8 @@ def print_findings(
             occupied, violated = occupied_kibibytes(), tuple(budget.violated)
             progress.report(Progress(0, 1, states, depth, frontier, occupied, violated))
             early.print_new(budget.violated)
+            if time.monotonic() - began > _ADVISED_AFTER:
+                early.print_once(advice_on_speed(arguments.engine, _ADVISED_AFTER))
 
         budget = Budget(
             seconds=arguments.max_seconds,
@@ -271,6 +287,7 @@ def print_findings(
         except (ModelError, EngineError) as error:
             raise CommandError(f"{name}: {error}") from None
     seconds = time.monotonic() - began
+    found = replace(found, notes=(*found.notes, *advice_on_speed(arguments.engine, seconds)))
     print_answer(as_json(found, seconds) if arguments.json else as_text(found, seconds), trace)
     broken = next((result for result in found.results if result.run is not None), None)
     if trace is None or broken is None or broken.run is None:

@@ -104,9 +104,10 @@ def question_of(arguments: argparse.Namespace) -> Question:
     samples: int | None = arguments.samples
     readings = readings_of(arguments)
     if arguments.ballots is not None and readings.agree_on != "evidence":
-        raise CommandError(
-            "--ballots applies only to --profile hardened; for this protocol, use --views"
+        advice = (
+            "for this protocol, use --views" if readings.agree_on == "label" else "leave it out"
         )
+        raise CommandError(f"--ballots applies only to --profile hardened; {advice}")
     if arguments.views is not None and readings.agree_on != "label":
         raise CommandError("--views applies only to the published protocol; leave it out")
     if arguments.labels is not None and predictions is not None:
@@ -207,19 +208,22 @@ def warnings_about(question: Question, *, named: bool) -> Iterator[str]:
             "search may take very long; to look for violations, limit it with --max-seconds"
         )
     if proof_covers(question) and not agreement_is_proved(question):
+        limits = "--ballots 1 or --adversary-evidence 2"
+        if not config.has_ballots:
+            limits = "--adversary-labels 2"
         yield (
             "the proof that honest nodes agree does not cover these rules, so all "
-            "runs are searched, which may take very long; limit the search with --ballots 1 or "
-            "--adversary-evidence 2"
+            f"runs are searched, which may take very long; limit the search with {limits}"
         )
     if not config.has_ballots:
         return
     checks_termination = any(entry.when_stuck for entry in question.properties)
     if question.network == "asynchronous" and (checks_termination or not named):
         result = "cannot hold" if checks_termination else "is left out"
+        limit = " --adversary-evidence 2" if question.fault.forges else ""
         yield (
             f"termination {result}, as no protocol can promise it in an asynchronous network; to "
-            "check it, add --network rounds --adversary-evidence 2"
+            f"check it, add --network rounds{limit}"
         )
     elif not checks_termination and not named:
         yield "termination is left out; to check it, add --adversary-evidence 2"

@@ -7,9 +7,10 @@ integers, one for each field.  Nothing in the folder is code, or is run.
 """
 
 import json
+import os
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 from uuid import uuid4
@@ -22,6 +23,7 @@ from poqi_checker.actors.digest import Digests
 from poqi_checker.actors.fingerprint import ProtocolHash
 from poqi_checker.actors.journal import FieldJournal, NumberedProcesses, SearchJournal
 from poqi_checker.actors.properties.observation import Seen
+from poqi_checker.actors.user_files import digest_of_file
 from poqi_checker.budget import Budget
 from poqi_checker.engine.compiled.array_format import Numbers
 from poqi_checker.engine.resume import Images, SavedStates, UnfinishedSearch
@@ -37,6 +39,8 @@ FORMAT = 2
 _EVERY = 30.0
 """Seconds between two checkpoints."""
 _ABOUT = "search.json"
+_BESIDE = "<protocol>"
+"""Stands for the protocol's folder in a stored path, so that a project can be moved or copied."""
 _ROWS_AT_ONCE = 1 << 18
 
 
@@ -59,7 +63,8 @@ class _About(NamedTuple):
     """The content of ``search.json``.
 
     Attributes:
-        protocol, definition: the two parts of the :class:`.ProtocolHash`.
+        protocol, definition, reached: the hashes in the :class:`.ProtocolHash`.
+        read: path -> digest, of each further file that the protocol has imported or read.
         facts: what the checker had learnt about the protocol when the search began.
         lies: the digest of the messages that liars could send.
         sizes, transitions, beyond: as in :class:`.UnfinishedSearch`.
@@ -72,6 +77,8 @@ class _About(NamedTuple):
     poqi: str
     protocol: str
     definition: str
+    reached: str
+    read: dict[str, str]
     facts: Json
     lies: str
     sizes: list[int]
@@ -90,34 +97,67 @@ class SearchFolder:
         notes: a sentence for each saved search that could not be resumed.
     """
 
-    def __init__(self, path: Path, protocol: ProtocolHash) -> None:
+    def __init__(self, path: Path, protocol: ProtocolHash, noted: Mapping[str, str]) -> None:
         """Open or create the folder ``path``, for the protocol with the given hash.
+
+        ``noted`` comes from :func:`.noting_files`, and grows while the protocol runs.
 
         Raises:
             ModelError: the folder cannot be created, or has an earlier search of another protocol.
         """
         self.path, self.protocol = path, protocol
         self.notes: list[str] = []
+        self._noted = noted
+        self._read = {self._stored(file): digest_of_file(file) for file in protocol.files}
         with self.writing():
             path.mkdir(parents=True, exist_ok=True)
         earlier = next(path.glob(f"[0-9]*-[0-9]*/{_ABOUT}"), None)
         if earlier is not None and not any(path.glob(f"part-*/{_ABOUT}")):
             with self.reading():
                 source = json.loads(earlier.read_text("utf-8")).get("protocol", protocol.source)
-            self.require(protocol._replace(source=source))
+            self.require(source, protocol.definition)
             self.begin_anew("has the pickles of an earlier release, which stay there unread")
 
-    def require(self, saved: ProtocolHash) -> None:
-        """Check that a saved search is one of this protocol.
+    def require(self, source: str, definition: str) -> None:
+        """Check that a saved search with these hashes is one of this protocol.
 
         Raises:
             ModelError: it is not.
         """
-        if saved != self.protocol:
-            raise ModelError(
-                f"{self.path} contains a search that was saved for another protocol, or another "
-                "version of this protocol; name another folder"
-            )
+        if (source, definition) != (self.protocol.source, self.protocol.definition):
+            raise self.refusal("for another protocol, or another version of this protocol")
+
+    def require_inputs(self, reached: str, read: Mapping[str, str]) -> None:
+        """Check that the code, the values and the files that a saved search used are unchanged.
+
+        Raises:
+            ModelError: they are not.
+        """
+        known = self.files_read()
+        for stored, digest in read.items():
+            file = stored.replace(_BESIDE, str(self.protocol.folder), 1)
+            if digest != (known[stored] if stored in known else digest_of_file(file)):
+                raise self.refusal(f"before {os.path.normpath(file)} was changed")
+        if reached != self.protocol.reached:
+            raise self.refusal("with other values or code that the protocol uses")
+        self._read |= read
+
+    def files_read(self) -> dict[str, str]:
+        """Return path -> digest, for the files that this search and those before it rest on."""
+        return self._read | {self._stored(file): it for file, it in self._noted.items()}
+
+    def _stored(self, file: str) -> str:
+        if not Path(file).is_absolute():
+            return file  # Another working folder then means another file, as for the protocol.
+        with suppress(ValueError):  # On Windows, the file can be on another drive.
+            return f"{_BESIDE}/{os.path.relpath(file, self.protocol.folder)}"
+        return file
+
+    def refusal(self, saved: str) -> ModelError:
+        """Return the error for a folder that cannot be used; ``saved`` says how it was saved."""
+        return ModelError(
+            f"{self.path} contains a search that was saved {saved}; name another folder"
+        )
 
     def part(self, name: str, budget: Budget) -> "Checkpoint":
         """Open the checkpoint of one part of the search; see :class:`Checkpoint`."""
@@ -163,6 +203,8 @@ class Checkpoint:
         """
         self.folder, self.path = folder, folder.path / f"part-{name}"
         self.about: _About | None = None
+        self._is_of_one_file = False
+        """Whether the saved search names no files, and was resumed as none seemed to be needed."""
         if not (self.path / _ABOUT).exists():
             return
         with folder.reading():
@@ -175,8 +217,15 @@ class Checkpoint:
                     f"the search in {folder.path} has the format {found['format']}, and this PoQI "
                     f"reads {FORMAT}; resume it with PoQI {found['poqi']}, or name another folder"
                 )
+            folder.require(found["protocol"], found["definition"])
+            if "read" not in found:
+                if folder.protocol.reached or folder.files_read():
+                    folder.begin_anew("does not say which other code and files it rests on")
+                    return
+                found |= {"reached": "", "read": {}}
+                self._is_of_one_file = True
             about = _About(*(found[name] for name in _About._fields))
-            folder.require(ProtocolHash(about.protocol, about.definition))
+            folder.require_inputs(about.reached, about.read)
             self.about = about._replace(
                 files=[_StateFile(*one) for one in about.files],
                 journal=[FieldJournal(*one) for one in about.journal],
@@ -209,7 +258,13 @@ class Checkpoint:
         return np.split(states, np.cumsum(file.rows)[:-1])
 
     def write(self, about: _About) -> None:
-        """Replace ``search.json``, and delete the files of states that it no longer names."""
+        """Replace ``search.json``, and delete the files of states that it no longer names.
+
+        Raises:
+            ModelError: the resumed search may rest on other content of a file that was read since.
+        """
+        if self._is_of_one_file and about.read:
+            raise self.folder.refusal(f"without a record of {next(iter(about.read))}")
         with replacing(self.path / _ABOUT) as file:
             file.write(json.dumps(about._asdict(), separators=(",", ":")).encode())
         self.about = about
@@ -308,7 +363,10 @@ class SavedSearch(SavedStates[int, int, int, Seen, int]):
             about = _About(
                 FORMAT,
                 __version__,
-                *folder.protocol,
+                folder.protocol.source,
+                folder.protocol.definition,
+                folder.protocol.reached,
+                folder.files_read(),
                 self._facts,
                 self._lies,
                 list(search.sizes),

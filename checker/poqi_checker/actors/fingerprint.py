@@ -1,29 +1,38 @@
 """Hash a user's protocol, so that only the same protocol resumes a saved search."""
 
+import os
 import re
 import sys
-from collections.abc import Collection, Iterator, Sequence
-from functools import partial
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import cached_property, partial
 from hashlib import sha256
 from pathlib import Path
-from types import CellType, CodeType, FunctionType
+from types import CellType, CodeType, FunctionType, MethodType, ModuleType
 from typing import NamedTuple
 
 from poqi_checker.actors.process import Process
 from poqi_checker.actors.state import value_as_text
+from poqi_checker.actors.user_files import is_installed, is_of_poqi
 
 
 class ProtocolHash(NamedTuple):
-    """Two hashes that together identify a protocol.
+    """The hashes that together identify a protocol.
 
     Attributes:
         source: hash of the settings, and of the files that define the classes and properties.
         definition: hash of the processes and properties with their parameters.  One file can
             define several protocols, for example with three nodes and with five.
+        reached: hash of the code and the values that these use in turn, such as an imported
+            function or a constant; empty if there are none.
+        files: the files of the modules in which those were found.
+        folder: the folder of the file that defines the first process.
     """
 
     source: str
     definition: str
+    reached: str
+    files: Collection[str]
+    folder: Path
 
 
 def hash_of_protocol(
@@ -45,10 +54,26 @@ def hash_of_protocol(
         for one in (*kinds, *functions)
         if hasattr(one, "__module__") and not _is_ours(one)
     }
-    text = "\n".join(_parts([*processes, *functions], modules, {}))
+    walk = _Walk(modules)
+    definition = _digest(walk.parts([*processes, *functions]))
+    reached = list(walk.remaining_parts())
+    first = _file_of(type(processes[0]).__module__)
+    return ProtocolHash(
+        digest.hexdigest(),
+        definition,
+        _digest(reached) if reached else "",
+        {*filter(None, map(_file_of, walk.other_modules))},
+        Path(first).resolve().parent if first else Path.cwd(),
+    )
+
+
+def _digest(parts: Iterable[str]) -> str:
     # Memory addresses differ from one start of the program to the next.
-    text = re.sub(r" at 0x[0-9a-fA-F]+", "", text)
-    return ProtocolHash(digest.hexdigest(), sha256(text.encode()).hexdigest())
+    return sha256(re.sub(r" at 0x[0-9a-fA-F]+", "", "\n".join(parts)).encode()).hexdigest()
+
+
+def _file_of(module: str) -> str:
+    return getattr(sys.modules.get(module), "__file__", None) or ""
 
 
 def _is_ours(value: object) -> bool:
@@ -67,27 +92,111 @@ def _sources(kinds: Collection[type], functions: Collection[object]) -> set[byte
     return {Path(file).read_bytes() for file in files if file and Path(file).is_file()}
 
 
-def _parts(value: object, modules: Collection[object], seen: dict[int, int]) -> Iterator[str]:
-    """Yield texts that describe ``value`` and all values that it depends on.
+class _Walk:
+    """A walk through the values that a protocol depends on.
 
-    Only functions, classes and objects from the user's ``modules`` are inspected.  ``seen`` stops
-    the recursion at cyclic references: it maps the ``id`` of each value inspected so far to a
-    number, which stands for the value if it occurs again.
+    Attributes:
+        other_modules: the names of the modules that were met, apart from those of the protocol
+            itself, of PoQI and of the standard library.
     """
-    if isinstance(value, list | tuple | dict | partial | CodeType):
-        content = _content(value)
-    elif getattr(value, "__module__", None) not in modules or not hasattr(value, "__dict__"):
-        yield name_of(value) if isinstance(value, type) else value_as_text(value)
-        return
-    elif id(value) in seen:
-        yield f"object {seen[id(value)]}"
-        return
-    else:
-        seen[id(value)] = len(seen)
-        content = _content(value)
-    yield f"{type(value).__name__} of {len(content)}"
-    for part in content:
-        yield from _parts(part, modules, seen)
+
+    def __init__(self, modules: Collection[object]) -> None:
+        self._modules = modules
+        self._seen: dict[int, tuple[int, object]] = {}
+        """``id`` of an inspected value -> the number that stands for it if it occurs again.
+
+        The value is kept, so that Python cannot reuse its ``id``.
+        """
+        self._remaining: list[object] = []
+        self._functions: list[FunctionType] = []
+        self.other_modules: set[str] = set()
+
+    def parts(self, value: object) -> Iterator[str]:
+        """Yield texts that describe ``value`` and what it uses in the protocol's own modules."""
+        if isinstance(value, list | tuple | dict | partial | CodeType):
+            content = _content(value)
+        elif getattr(value, "__module__", None) not in self._modules or not hasattr(
+            value, "__dict__"
+        ):
+            self._remaining.append(value)
+            yield name_of(value) if isinstance(value, type) else value_as_text(value)
+            return
+        elif id(value) in self._seen:
+            yield f"object {self._seen[id(value)][0]}"
+            return
+        else:
+            self._seen[id(value)] = len(self._seen), value
+            self._remaining += _wrapped(value)
+            self._functions += [value] if isinstance(value, FunctionType) else []
+            content = _content(value)
+        yield f"{type(value).__name__} of {len(content)}"
+        for part in content:
+            yield from self.parts(part)
+
+    def remaining_parts(self) -> Iterator[str]:
+        """Yield texts for what :meth:`parts` has only named or passed over.
+
+        That is what other modules of the user define, wrapped functions such as properties, and
+        the environment variables that a function names.
+        """
+        for value in self._remaining:  # This list grows while the loop runs.
+            self._remaining += _wrapped(value)
+            is_inspected = self._is_users(_module_of(value)) and hasattr(value, "__dict__")
+            if is_inspected and id(value) not in self._seen and not isinstance(value, ModuleType):
+                self._seen[id(value)] = len(self._seen), value
+                self._functions += [value] if isinstance(value, FunctionType) else []
+                yield from self.parts(_content(value))
+        functions, self._functions, self._remaining = self._functions, [], []
+        for function in functions:
+            names = [*dict.fromkeys(_names(function.__code__))]
+            used = [function.__globals__.get(name) for name in names]
+            for module in used:  # This list grows, too: a module can have modules as attributes.
+                if isinstance(module, ModuleType) and self._is_users(module.__name__):
+                    attributes = [vars(module)[name] for name in names if name in vars(module)]
+                    used += [it for it in attributes if all(it is not other for other in used)]
+                    yield from self.parts(attributes)
+            # A function can import a module that the program has imported before.
+            self.other_modules.update(filter(_is_users_module, names))
+            if not {"environ", "getenv"}.isdisjoint(names):
+                texts = [it for it in function.__code__.co_consts if isinstance(it, str)]
+                yield repr([os.environ.get(text) for text in texts if text.isidentifier()])
+        if functions:
+            yield from self.remaining_parts()
+
+    def _is_users(self, module: str) -> bool:
+        """Note that the protocol uses ``module``, and return whether the user has written it."""
+        if module in self._modules:
+            return True
+        if is_of_poqi(module) or module.partition(".")[0] in sys.stdlib_module_names:
+            return False
+        self.other_modules.add(module)
+        return _is_users_module(module)
+
+
+def _is_users_module(name: str) -> bool:
+    if name not in sys.modules or is_of_poqi(name) or name in sys.builtin_module_names:
+        return False
+    return not (_file_of(name) and is_installed(_file_of(name)))  # A package may have no file.
+
+
+def _module_of(value: object) -> str:
+    if isinstance(value, ModuleType):
+        return value.__name__
+    return str(getattr(value, "__module__", "builtins"))
+
+
+def _wrapped(value: object) -> list[object]:
+    """Return the functions and objects inside a property, a bound method or a decorator."""
+    match value:
+        case property():
+            return [value.fget, value.fset]
+        case cached_property():
+            return [value.func]
+        case MethodType():
+            return [value.__func__, value.__self__]
+        case staticmethod() | classmethod():
+            return [value.__func__]
+    return [vars(value)["__wrapped__"]] if "__wrapped__" in getattr(value, "__dict__", ()) else []
 
 
 def _content(value: object) -> Sequence[object]:

@@ -4,6 +4,7 @@ import math
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from copy import copy
 from dataclasses import astuple, replace
 from functools import partial
@@ -222,8 +223,7 @@ class Protocol(Generic[Kind]):
         budget.begin_check()
         kinds, tested = dict.fromkeys(map(type, self._prototypes)), set[str]()
         before = global_values(kinds)
-        folder = None if save is None else self._saving(Path(save))
-        with method_timeout():
+        with method_timeout(), self._saving(save) as folder:
             found = explore_every_choice(self._runs(tested), self._lies, engine, budget, folder)
         return replace(
             found,
@@ -265,15 +265,20 @@ class Protocol(Generic[Kind]):
             return result
         return replace(result, reason=NEVER_CHANGES)
 
-    def _saving(self, path: Path) -> "SearchFolder":
-        """Open the folder ``path`` for the checkpoints of this protocol.
+    @contextmanager
+    def _saving(self, path: str | Path | None) -> Iterator["SearchFolder | None"]:
+        """Open the folder ``path``, if there is one, for the checkpoints of the block's search.
 
         Raises:
             ModelError: the folder cannot be created.
         """
+        if path is None:
+            yield None
+            return
         # Lazy import: the modules are slow to load, and only checkpointing needs them.
         from poqi_checker.actors.checkpoint import SearchFolder
         from poqi_checker.actors.fingerprint import hash_of_protocol
+        from poqi_checker.actors.user_files import noting_files
 
         functions: list[object] = [*self.never.values(), *self.in_the_end.values(), self._within]
         functions += [*self.settles.values(), *chain(*self.leads_to.values())]
@@ -282,7 +287,9 @@ class Protocol(Generic[Kind]):
         # The default network adds nothing, so that the hash is the one in a folder of format 1.
         network = () if self._network.is_default else astuple(self._network)
         settings = repr((self.crashes, self.liars, self._restarts, self.properties, *network))
-        return SearchFolder(path, hash_of_protocol(settings, self._prototypes, functions))
+        hashes = hash_of_protocol(settings, self._prototypes, functions)
+        with noting_files() as noted:
+            yield SearchFolder(Path(path), hashes, noted)
 
     def _remarks(self, results: Sequence[ModelResult]) -> Iterator[str]:
         """Yield a warning for each likely mistake in the definition of the protocol."""

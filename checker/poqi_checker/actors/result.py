@@ -3,6 +3,7 @@
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from poqi_checker.actors.diagnostics.lint import VACUOUS
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.simulation import RandomRunResults
 from poqi_checker.budget import Budget, Resource
@@ -50,6 +51,17 @@ class ModelResult:
             return ModelResult(name, Verdict.UNDETERMINED)
         verdict = Verdict.HOLDS if unknown is None else Verdict.UNDETERMINED
         return ModelResult(name, verdict, reason=unknown)
+
+    @property
+    def vacuous(self) -> bool:
+        """Whether the property holds only because nothing in any run could have broken it."""
+        return self.verdict is Verdict.HOLDS and self.reason in VACUOUS
+
+    @property
+    def verdict_as_text(self) -> str:
+        """The verdict with its reason, such as "undetermined, since some run leaves the bounds"."""
+        verdict = "holds (vacuous)" if self.vacuous else self.verdict.value
+        return verdict if self.reason is None else f"{verdict}, since {self.reason}"
 
     @property
     def length(self) -> int:
@@ -139,8 +151,7 @@ class Findings:
     def __str__(self) -> str:
         lines = []
         for result in self.results:
-            reason = "" if result.reason is None else f", since {result.reason}"
-            lines.append(f"{result.name}: {result.verdict.value}{reason}")
+            lines.append(f"{result.name}: {result.verdict_as_text}")
             if result.run is not None:
                 lines.append(str(result.run))
         counts = f"{self.states:,} states, {self.transitions:,} transitions"

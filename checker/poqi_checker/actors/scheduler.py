@@ -41,8 +41,17 @@ _FEW = 20_000
 If the user's limit stops ``full`` or ``fast`` after fewer than ``_FEW`` states, the search is
 repeated with ``reduced``.  That engine needs fewer states, so it may finish within the limit.
 """
+_LONG = 2.0
+"""Seconds from which a search in plain Python counts as long."""
 
 Found = TypeVar("Found")
+
+
+def advice_on_speed(engine: str, seconds: float) -> list[str]:
+    """Return how to get the compiled search, if it would have sped up ``seconds`` of search."""
+    if engine != "auto" or seconds < _LONG or find_spec("numba") is not None:
+        return []
+    return [f"a compiled search is about ten times as fast; to get it, {install_hint('fast')}"]
 
 
 class EngineError(Exception):

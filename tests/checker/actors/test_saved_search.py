@@ -1,14 +1,18 @@
 """A search that is stopped, saved and resumed gives the same result as an uninterrupted one."""
 
 import json
+import sys
 from collections import defaultdict
 from fractions import Fraction
+from importlib import import_module, invalidate_caches
 from pathlib import Path
 from typing import NamedTuple
 
+import bounded_time
 import pytest
 
 from poqi import Process, Protocol, timer
+from poqi.main import main
 from poqi_checker.actors import explore
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.engine import hybrid
@@ -241,3 +245,85 @@ def test_a_search_with_symmetry_reduction_is_saved_reduced(
     assert parts > 2
     assert told(found) == told(protocol.check("full"))
     assert sum(path.stat().st_size for path in tmp_path.glob("*/*.bin")) < found.states
+
+
+VOTERS = """
+import os
+from pathlib import Path
+from poqi import Process, Protocol, timer
+from poqi.main import main
+{head}
+
+class Voter(Process):
+    def start(self):
+        self.votes = 0
+
+    @property
+    def most(self):
+        {body}
+
+    @timer
+    def votes_again(self):
+        self.votes = min(self.votes + 1, self.most)
+
+protocol = Protocol([Voter], never={{"twice": lambda all: all[0].votes > 1}})
+"""
+SOURCES = {
+    "an imported function": ("from rules import most", "return most()"),
+    "a constant of a module": ("import rules", "return rules.MOST"),
+    "an import in a method": ("", "import rules; return rules.MOST"),
+    "a file read at the start": ("MOST = int(Path('most.txt').read_text())", "return MOST"),
+    "a file read in a step": ("", "return int(Path(__file__).with_name('most.txt').read_text())"),
+    "the environment at the start": ("MOST = int(os.environ['MOST'])", "return MOST"),
+    "the environment in a step": ("", "return int(os.environ['MOST'])"),
+}
+
+
+@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize("way", ["command", "library"])
+def test_a_search_belongs_to_all_that_its_protocol_imports_or_reads(
+    source, way, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys
+) -> None:
+    head, body = SOURCES[source]
+    (tmp_path / "voters.py").write_text(VOTERS.format(head=head, body=body))
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+
+    def status(most: int) -> int:
+        (tmp_path / "rules.py").write_text("from limits import MOST\ndef most(): return MOST")
+        (tmp_path / "limits.py").write_text(f"MOST = {most}")
+        (tmp_path / "most.txt").write_text(str(most))
+        monkeypatch.setenv("MOST", str(most))
+        invalidate_caches()
+        try:
+            if way == "command":
+                return main(["check", "voters.py", "--engine", "full", "--save", "saved"])
+            found = import_module("voters").protocol.check("full", save="saved")
+            print(found)
+            return int(found.verdict.value == "violated")
+        except ModelError:
+            return 2
+        finally:
+            for name in "voters", "rules", "limits":
+                sys.modules.pop(name, None)
+
+    assert [status(2), status(2), status(1), status(2)] == [1, 1, 2, 1]
+    assert "anew" not in capsys.readouterr().out
+
+
+def test_a_search_that_names_no_files_is_resumed_only_for_a_single_file(tmp_path: Path) -> None:
+    for protocol, is_resumed in (climbers(), True), (Protocol([Importer]), False):
+        folder = tmp_path / str(is_resumed)
+        protocol.check("full", Budget(states=300), folder)
+        (path,) = folder.glob("*/search.json")
+        about = json.loads(path.read_text())
+        del about["read"], about["reached"]
+        path.write_text(json.dumps(about))
+        notes = protocol.check("full", save=folder).notes
+        assert any("began anew" in note for note in notes) != is_resumed
+
+
+class Importer(Process):
+    def start(self):
+        self.seconds = bounded_time.SECONDS

@@ -31,6 +31,11 @@ TRUE_AT_FIRST = "it is true in the initial state"
 CAUSE_NEVER_TRUE = "its first condition is never true"
 """Reason why a ``leads_to`` property holds vacuously: its cause is never true."""
 
+NOTHING_RETURNS = "no call ever returns"
+"""Reason why ``linearizable`` holds vacuously."""
+
+VACUOUS = NOTHING_RECORDED, NEVER_CHANGES, TRUE_AT_FIRST, CAUSE_NEVER_TRUE, NOTHING_RETURNS
+
 
 def check_conditions(argument: str, given: object) -> None:
     """Validate an argument of :class:`.Protocol` that defines properties, such as ``never``.

@@ -9,6 +9,7 @@ C. Gong ("Testing and verifying concurrent objects", 1993), applied one return a
 from collections.abc import Hashable, Iterator
 from typing import NamedTuple, cast
 
+from poqi_checker.actors.diagnostics.lint import NOTHING_RETURNS
 from poqi_checker.actors.freeze import freeze, same_types, thaw, without_order
 from poqi_checker.actors.order import Shuffle
 from poqi_checker.actors.properties.history import (
@@ -176,7 +177,7 @@ class Linearizable(HistoryRule):
     def doubt(self) -> Doubt | None:
         """Return a doubt if nothing returned, or only an earlier call explained a result."""
         if not self._has_returned:
-            return Doubt(Verdict.HOLDS, "no call ever returns")
+            return Doubt(Verdict.HOLDS, NOTHING_RETURNS)
         if not self._has_guessed:
             return None
         if self._waits_for_several:

@@ -1,0 +1,101 @@
+"""What an answer says beside its verdict is so, and a command that it advises is accepted."""
+
+import json
+import re
+import shlex
+import sys
+from itertools import product
+
+import pytest
+
+from poqi.checking import options
+from poqi.main import main
+from poqi_checker.actors import scheduler
+
+OPTIONS = r"--(?!max-seconds)[a-z-]+ [^\s,;)]+(?: --[a-z-]+ [^\s,;)]+)*"
+ADVICE = re.compile(rf"(?:add|with|or|use) ({OPTIONS})")
+MISUSE = 2
+
+
+def refused_advice(question: str, capsys: pytest.CaptureFixture[str]) -> list[str]:
+    """Ask ``question``, follow each piece of advice once, and return what was refused."""
+
+    def asked(words: list[str]) -> tuple[int, str]:
+        status = main([*words, "--workers", "1", "--max-seconds", "0.05"])
+        return status, "".join(capsys.readouterr())
+
+    words = ["check", *shlex.split(question)]
+    status, printed = asked(words)
+    commands = re.findall(r"^  poqi (check .*)", printed, re.M)
+    advised = [shlex.split(command) for command in commands]
+    if status != MISUSE:
+        advised += [words + more.split() for more in ADVICE.findall(" ".join(printed.split()))]
+    answers = [(shlex.join(command), *asked(command)) for command in advised]
+    return [f"{command}: {text}" for command, status, text in answers if status == MISUSE]
+
+
+PROTOCOLS = (
+    "-n 4 -f 1 --predictions ?AAB",
+    "-n 4 -f 1 --profile hardened",
+    "-n 3 -f 1 --profile synchronous --network rounds",
+)
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS[1:])
+def test_the_advice_for_edited_rules(protocol, capsys, monkeypatch) -> None:
+    monkeypatch.setattr(options, "agreement_is_proved", lambda question: False)
+    assert refused_advice(f"{protocol} --property agreement", capsys) == []
+
+
+def test_the_advice_without_faults(capsys) -> None:
+    assert refused_advice("-n 4 -f 1 --profile hardened --fault none", capsys) == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "protocol",
+    [
+        *PROTOCOLS,
+        "-n 3 -f 1 --profile experiments",
+        "-n 2 -f 0 --profile literal",
+        "-n 3 -f 1 --profile hardened",
+        "-n 2 -f 1 --profile synchronous --network rounds",
+        "-n 4 -f 1 --profile hardened --reading outcome=median",
+    ],
+)
+def test_the_advice_for_every_network_and_fault(protocol, capsys) -> None:
+    networks = "", "--network rounds", "--network lossy --losses 1"
+    others = "", "--fault crash", "--fault none", "--byzantine none", "--engine composed"
+    questions = map(" ".join, product([protocol], networks, others))
+    assert [text for question in questions for text in refused_advice(question, capsys)] == []
+
+
+IDLE = """
+from poqi import Process, Protocol
+
+class Idler(Process):
+    def start(self):
+        self.leads = False
+
+protocol = Protocol([Idler], never={"a leader": lambda all: all[0].leads})
+"""
+
+
+def test_a_custom_protocol_says_vacuous(tmp_path, capsys) -> None:
+    (tmp_path / "idle.py").write_text(IDLE)
+    assert main(["check", str(tmp_path / "idle.py")]) == 0
+    assert "a leader  holds (vacuous), since" in capsys.readouterr().out
+    main(["check", str(tmp_path / "idle.py"), "--json"])
+    assert json.loads(capsys.readouterr().out)["results"][0]["vacuous"]
+
+
+@pytest.mark.parametrize("has_numba", [True, False])
+def test_a_long_search_says_how_to_get_the_compiled_one(
+    has_numba, tmp_path, capsys, monkeypatch
+) -> None:
+    (tmp_path / "idle.py").write_text(IDLE)
+    monkeypatch.setattr(scheduler, "_LONG", 0)
+    if not has_numba:
+        monkeypatch.setitem(sys.modules, "numba", None)
+    assert main(["check", str(tmp_path / "idle.py")]) == 0
+    assert ("poqi[fast]" in capsys.readouterr().out) != has_numba
