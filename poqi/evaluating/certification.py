@@ -92,7 +92,7 @@ def certified_answer(
     liars: int, who: str, profile: str, certified: NDArray[np.bool_], breakable: NDArray[np.bool_]
 ) -> ShortAnswer:
     """Say for a report what a number of ``liars`` can do, such as "any 2 of 7 models"."""
-    share = percent(float(certified.mean()), is_bound=True)
+    share = percent(float(certified.mean()))
     return ShortAnswer(
         f"{share} %",
         f"If {who} {'lies' if liars == 1 else 'lie'}, {certified.sum():,} of {len(certified):,} "

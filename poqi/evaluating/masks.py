@@ -26,6 +26,7 @@ from poqi_runner.answers.pictures import matched_pictures
 from poqi_runner.layouts.columns import true_columns
 from poqi_runner.loading.models import choose_nodes, faulty_numbers
 from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.report.markup import percent
 from poqi_runner.report.page import Report
 from poqi_runner.report.vote import vote_report
 from poqi_runner.voting.export import (
@@ -192,5 +193,5 @@ def _comparison_with_truth(
         if isinstance(result, AgreedNumbers):
             rows.append([name, f"{np.nanmean(abs(answers - right)):g}"])
         else:
-            rows.append([name, f"{100 * (answers == right)[counted].mean():.2f}"])
+            rows.append([name, percent((answers == right)[counted].mean(), 2)])
     return table(rows)

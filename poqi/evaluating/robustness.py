@@ -139,7 +139,7 @@ class Robustness:
 
 def _percent(share: float) -> str:
     """Format a share as a percentage, rounded down so that a guarantee is never overstated."""
-    return percent(share, is_bound=True)
+    return percent(share)
 
 
 def robustness(outputs: Outputs, labels: TrueLabels, readings: Readings = HARDENED) -> Robustness:

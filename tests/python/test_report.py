@@ -58,8 +58,8 @@ def test_the_page_answers_three_questions_and_is_what_a_notebook_shows(tmp_path:
     assert "Do they agree? 50.0 % All models that answer say the same on 2 of 4 samples." in text
     assert "Who is suspicious? Nobody" in text
     assert f"stays the same on {result.holds_if_one_lies.sum()} of 4 samples" in text
-    assert "ann 100.0 % bob 100.0 % joe 100.0 % eve 66.7 %" in text
-    assert "A ann 67 50 75 B bob 67 33 67" in text
+    assert "ann 100.0 % bob 100.0 % joe 100.0 % eve 66.6 %" in text
+    assert "A ann 66 50 75 B bob 66 33 66" in text
     assert cards(page) == [
         "sample 3 undecided a 1 ann b 1 bob c 1 eve d 1 joe",
         "sample 1 dog agreed 3 ann, bob, joe cat 1 eve",
@@ -70,7 +70,7 @@ def test_accuracy_counts_only_samples_with_a_true_label() -> None:
     result = poqi.agree(VOTES)
     cat, fox = map(result.classes.index, ["cat", "fox"])
     page = replace(result, truth=np.array([cat, cat, -1, fox]))._repr_html_()
-    assert "3 samples with a true label. agreed answer 33.3 % eve 66.7 % ann 33.3 %" in words(page)
+    assert "3 samples with a true label. agreed answer 33.3 % eve 66.6 % ann 33.3 %" in words(page)
     assert cards(page)[0].endswith("fox truth 0 no model")
     assert cards(page)[1].endswith("cat truth 1 eve")
 
@@ -242,3 +242,12 @@ def test_boxes_are_disputed_object_by_object(tmp_path: Path) -> None:
 def test_numbers_say_that_they_have_no_page(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="numbers have no report page"):
         poqi.agree([[1.5], [2.5]], kind="numbers").save(tmp_path / "a.html")
+
+
+def test_one_share_is_shown_as_one_number() -> None:
+    same = ["cat", "dog"] * 30
+    result = poqi.agree({"a": same, "b": same, "c": same, "d": ["fox"] * 11 + same[11:]})
+    assert {*re.findall(r"\b8[12](?:\.\d)?(?= %)", result._repr_html_() + result.svg())} == {
+        "81.6",
+        "81",
+    }

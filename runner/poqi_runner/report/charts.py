@@ -59,7 +59,7 @@ def matrix_chart(shares: NDArray[np.float64], names: Sequence[str], roles: Seque
             return tag("td", "" if row == column else "·")
         return tag(
             "td.heat",
-            tag("span", f"{min(round(100 * share), 100 if share == 1 else 99)}"),
+            tag("span", percent(share, 0)),
             style=f"--heat:{(share - low) / (high - low):.0%}",
             title=f"{letters[row]} and {letters[column]}: {percent(share)} %",
         )
@@ -73,7 +73,7 @@ def matrix_chart(shares: NDArray[np.float64], names: Sequence[str], roles: Seque
         )
         for row, (name, role) in enumerate(zip(names, roles, strict=True))
     )
-    scale = tag("p.scale", f"{100 * low:.0f} %", tag("span"), f"{100 * high:.0f} %")
+    scale = tag("p.scale", f"{percent(low, 0)} %", tag("span"), f"{percent(high, 0)} %")
     return tag("div", tag(f"table.matrix.{'many' * (len(names) > _FEW)}", head, *rows), scale)
 
 

@@ -45,12 +45,18 @@ def shortened(text: str, length: int, gap: str = "…") -> str:
     return f"{text[: length - end - len(gap)]}{gap}{text[-end:]}"
 
 
-def percent(share: float, *, is_bound: bool = False) -> str:
-    """Format a share without a unit; 100.0 means all, and a lower bound is rounded down."""
+def percent(share: float, decimals: int = 1) -> str:
+    """Format a share without a unit.  Every share is rounded down, as a guarantee must be.
+
+    So 100.0 means all, and 0.0 means none: a share in between is at least ``<0.1``.
+    """
     if share != share:
         return "–"
-    tenths = int(1000 * share + 1e-9) if is_bound else round(1000 * share)
-    return f"{min(tenths, 1000 if share >= 1 else 999) / 10:.1f}"
+    unit = 10**decimals
+    steps = min(int(100 * unit * share + 1e-9), 100 * unit - (1 if share < 1 else 0))
+    if share > 0 and not steps:
+        return f"<{1 / unit:.{decimals}f}"
+    return f"{steps / unit:.{decimals}f}"
 
 
 def counted(number: int, noun: str) -> str:

@@ -135,7 +135,7 @@ def _lies(findings: VoteFindings, place: str) -> ShortAnswer:
     holds = findings.holds_if_one_lies
     total, holding = holds.size, int(holds.sum())
     return ShortAnswer(
-        f"{percent(holding / max(total, 1), is_bound=True)} %",
+        f"{percent(holding / max(total, 1))} %",
         f"The agreed answer stays the same on {holding:,} of {counted(total, place)}, whatever "
         "any one model answers.",
     )

@@ -7,6 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.report.markup import percent
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.table import MODELS_SHOWN
 from poqi_runner.voting.tally import Integers, labels_of, votes_of_models
@@ -75,6 +76,6 @@ def svg_of(agreement: VoteFindings) -> str:
                 f'fill="rgb({red},{green},{blue})"/>'
                 f'<text x="{left + _CELL / 2 - 1:.0f}" y="{top + _CELL / 2 + 4:.0f}" '
                 f'text-anchor="middle" fill="{"white" if share > 0.5 else "black"}">'
-                f"{100 * share:.0f} %</text>"
+                f"{escape(percent(share, 0))} %</text>"
             )
     return "\n".join([*parts, "</svg>\n"])

@@ -12,6 +12,7 @@ from poqi_common.terminal import table
 from poqi_runner.answers.texts import about_unread
 from poqi_runner.answers.votes import SparseVotes
 from poqi_runner.errors import setting
+from poqi_runner.report.markup import percent
 from poqi_runner.voting.certainty import Evidence
 from poqi_runner.voting.decisions import UNDECIDED
 from poqi_runner.voting.findings import VoteFindings
@@ -74,7 +75,7 @@ def table_of_differences(agreement: VoteFindings) -> str:
             given, instead = _named(agreement, np.array([wrong, right]))
             of = labels[1][labels[0].searchsorted(right)]
             often = f"{given} instead of {instead}: {times.max():,} of {of:,}"
-        share = f"{100 * times.sum() / answers:.1f} %" if answers else "-"
+        share = f"{percent(times.sum() / answers)} %" if answers else "-"
         found.append((times.max(initial=0), [name, share, often]))
     found.sort(key=lambda one: -one[0])
     rows = [row for _, row in found[:MODELS_SHOWN]]

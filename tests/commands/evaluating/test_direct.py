@@ -91,6 +91,7 @@ def test_scores_keep_the_protocol_of_the_paper_and_classes_have_names(capsys) ->
     assert main(["evaluate", "--samples", "100"]) == 0
     shown = capsys.readouterr().out
     assert "profile paper" in shown
+    assert "For the paper's figure, add --profile experiments;" in shown
     assert "with --profile hardened, most votes win" in shown
     assert " instead of horse" in shown
 

@@ -87,7 +87,7 @@ def test_masks_are_compared_with_the_truth_where_it_is_known() -> None:
         Image.fromarray(np.array(pixels, np.uint8).reshape(2, 2)).save(f"masks/{name}/a.png")
     assert main(["evaluate", "--outputs", "masks", "--kind", "masks", *PAGE]) == 0
     assert (
-        "3 pixels with a true label. agreed answer 66.7 % ann 66.7 % bob 66.7 % eve 33.3" in words()
+        "3 pixels with a true label. agreed answer 66.6 % ann 66.6 % bob 66.6 % eve 33.3" in words()
     )
 
 
