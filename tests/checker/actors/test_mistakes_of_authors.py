@@ -692,3 +692,16 @@ def test_a_late_message_that_is_never_dealt_with_is_reported(
     found = Protocol([LateEndless], never={"anything": lambda all: False}).check()
     (run,) = [result.run for result in found.results if result.run is not None]
     assert "TimeoutError" in run.steps[-1].changes[0]
+
+
+@pytest.mark.long
+def test_messages_that_double_do_not_hold_up_the_answer() -> None:
+    class Echo(Process):
+        def start(self):
+            self.send(self.others, "x")
+
+        def receive(self, sender, message):
+            self.send(sender, (message, message))
+
+    found = Protocol([Echo] * 2).check("full", Budget(states=20))
+    assert any("messages seem to grow forever" in note for note in found.notes)

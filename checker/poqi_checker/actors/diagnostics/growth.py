@@ -4,13 +4,15 @@ Unbounded growth makes the state space infinite, so the search never ends.
 """
 
 import re
-from collections.abc import Collection, Hashable, Iterator
+import time
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
 from random import Random
 
 from poqi_checker.actors.freeze import thaw
-from poqi_checker.actors.state import message_as_text
+from poqi_checker.actors.process import Packet
+from poqi_checker.actors.state import ProcessState, message_as_text
 from poqi_checker.actors.step import HandlerSystem
 from poqi_checker.system import LearnedError, ModelError, Outcome
 
@@ -21,6 +23,10 @@ During a random run, each attribute is measured ``_PARTS`` times.  The gaps betw
 ``_STEPS`` steps, then twice as many, three times as many, and so on.  The warning is given if every
 measurement is larger than the one before.
 """
+_SECONDS = 1.0
+"""Processor seconds after which the random run ends, since the search's time may be up already."""
+_HUGE = 10_000
+"""The size from which a value counts as growing if the run had to end early."""
 
 
 def what_grows(system: HandlerSystem) -> Iterator[str]:
@@ -28,7 +34,7 @@ def what_grows(system: HandlerSystem) -> Iterator[str]:
 
     If no attribute grows but the messages keep getting larger, warn about the messages instead.
     """
-    random = Random(0)
+    random, ends = Random(0), time.thread_time() + _SECONDS
     states = {one: system.initial(one)[0] for one in system.processes}
     sent = [packet for state in states.values() for packet in state.unsent]
     seen, largest = set(sent), sent[:1]
@@ -39,6 +45,8 @@ def what_grows(system: HandlerSystem) -> Iterator[str]:
                 known.setdefault((one, name), []).append(value)
         with suppress(LearnedError, ModelError):
             for _ in range(part * _STEPS):
+                if time.thread_time() > ends:
+                    break
                 one = random.choice(list(states))
                 if not system.in_scope(one, states[one]):
                     continue
@@ -49,6 +57,9 @@ def what_grows(system: HandlerSystem) -> Iterator[str]:
                     states[one] = made.state
                     sent += [packet for packet in made.sends if packet not in seen]
                     seen.update(made.sends)
+        if time.thread_time() > ends:
+            yield from _huge_values(system, states, sent[-1:])
+            return
         largest += [max(sent, key=lambda packet: _size(packet.message))] if sent else []
     found = dict[tuple[type, str], str]()
     for (one, name), values in known.items():
@@ -68,6 +79,24 @@ def what_grows(system: HandlerSystem) -> Iterator[str]:
             f"messages seem to grow forever, such as {words[:60]}; the process that sends them "
             "has to stop at some size"
         )
+
+
+def _huge_values(
+    system: HandlerSystem, states: Mapping[int, ProcessState], sent: Sequence[Packet]
+) -> Iterator[str]:
+    """Yield a warning about a value that has grown so fast that steps have become slow."""
+    values = {"messages seem": [packet.message for packet in sent]} | {
+        f"{name} of {system.name(process)} seems": [value]
+        for process, state in states.items()
+        for name, value in state.memory
+    }
+    for subject, parts in values.items():
+        # The parts are counted only up to the limit, since their number may double in each step.
+        for part in parts:
+            if len(parts) > _HUGE or (isinstance(part, str | bytes) and len(part) > _HUGE):
+                yield f"{subject} to grow forever; the process has to stop at some size"
+                return
+            parts.extend(part if isinstance(part, tuple | frozenset) else ())
 
 
 def _bound(attribute: str, first: object, last: object) -> str:
