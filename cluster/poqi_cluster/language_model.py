@@ -17,7 +17,7 @@ from urllib.request import Request, urlopen
 
 from msgspec import Struct, convert
 
-from poqi_cluster.retry import TransientError, retry, retry_after
+from poqi_common.retry import TransientError, retry, retry_after
 from poqi_runner.answers.options import match_option
 
 MODEL_SECONDS = "POQI_MODEL_SECONDS"

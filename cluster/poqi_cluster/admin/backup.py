@@ -29,12 +29,12 @@ from poqi_cluster.membership.keys import NEXT_KEYS
 from poqi_cluster.network.wire import StateFrame
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.requests import KeptForOthers
-from poqi_cluster.retry import TransientError, retry
 from poqi_cluster.storage.documents import FORMAT, check_format, read_text
 from poqi_cluster.storage.journal import EARLIER_JOURNAL, JOURNAL
 from poqi_cluster.storage.lock import LOCK
 from poqi_common.errors import CommandError
 from poqi_common.fileio import replacing
+from poqi_common.retry import TransientError, retry
 from poqi_core.version import __version__
 
 BACKUP_FILE = "backup.json"

@@ -30,7 +30,7 @@ from poqi_cluster.inputs import Inputs, inputs_of, request_of
 from poqi_cluster.membership.changes import MemberChange, next_cluster
 from poqi_cluster.membership.epochs import EpochLink, apply_changes, clusters_after
 from poqi_cluster.monitoring.metrics import NodeStatus
-from poqi_cluster.retry import TransientError, retry
+from poqi_common.retry import TransientError, retry
 from poqi_runner.models.pictures import with_pixels
 
 _CHECK_EVERY = 0.1

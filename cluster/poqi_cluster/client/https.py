@@ -23,7 +23,7 @@ from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.tls import client_context
 from poqi_cluster.network.transport import NEXT_ADDRESS, reason_of
 from poqi_cluster.network.wire import MESSAGE_PACK
-from poqi_cluster.retry import retry_after
+from poqi_common.retry import retry_after
 from poqi_core.version import __version__
 
 _PATIENCE, _TIMES_SLOWER = 1.0, 4.0

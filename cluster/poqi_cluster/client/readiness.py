@@ -12,7 +12,7 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.membership.changes import new_members, too_few_afterwards, too_few_to_decide
 from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_cluster.network.sockets import host_and_port
-from poqi_cluster.retry import TransientError, retry
+from poqi_common.retry import TransientError, retry
 from poqi_traces.text.words import node_names
 
 LOADING = 60.0

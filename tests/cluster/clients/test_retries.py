@@ -6,7 +6,7 @@ from cluster_world import free_port
 from poqi.client import Cluster, UnreachableError
 from poqi_cluster.admin.create import create
 from poqi_cluster.client.https import NodeRequests, RateError
-from poqi_cluster.retry import TransientError, retry, retry_after
+from poqi_common.retry import TransientError, retry, retry_after
 
 
 @pytest.mark.parametrize("pause", [0, 3600])

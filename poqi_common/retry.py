@@ -1,4 +1,4 @@
-"""Retries with a deadline, for clients, commands and language models."""
+"""Retries with a deadline, for the clients of clusters and of model servers."""
 
 import math
 from collections.abc import Callable
