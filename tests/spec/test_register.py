@@ -8,9 +8,8 @@ import re
 import sys
 from collections.abc import Iterator
 from importlib import import_module
-from inspect import isroutine
-from pathlib import Path
-from types import FrameType
+from inspect import isroutine, unwrap
+from types import CodeType, FrameType
 from typing import NamedTuple
 
 import pytest
@@ -165,7 +164,7 @@ class Exercised:
     """A pytest plugin that records which functions and rules of ``poqi_core`` each test uses."""
 
     def __init__(self) -> None:
-        self.by: dict[str, set[str]] = {}
+        self.by: dict[str, set[str | CodeType]] = {}
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_call(self, item: pytest.Function) -> Iterator[None]:
@@ -176,7 +175,7 @@ class Exercised:
         def look(frame: FrameType, event: str, _: object) -> None:
             code = frame.f_code
             if event == "call" and "poqi_core" in code.co_filename:
-                called.add(f"{Path(code.co_filename).stem}.{code.co_qualname}")
+                called.add(code)
                 if code is Node.applies.__code__:
                     called.add(frame.f_locals["clause"].name)
 
@@ -200,8 +199,11 @@ def test_the_tests_named_for_a_rule_apply_that_rule() -> None:
     assert pytest.main(["-q", "-p", "no:xdist", "-k", chosen, str(TESTS)], [exercised]) == 0
     for rule in RULES:
         assert rule.shown_by, rule.sentence
-        functions = {name for name in rule.functions if isroutine(found(name))}
-        shown = set[str]().union(*(exercised.by[name] for name in rule.shown_by))
+        # By their code, as a class may have inherited the method that the page names.
+        named = map(found, rule.functions)
+        routines = [getattr(routine, "func", routine) for routine in named if isroutine(routine)]
+        functions = {unwrap(routine).__code__ for routine in routines}
+        shown = set().union(*(exercised.by[name] for name in rule.shown_by))
         assert functions.union(rule.clauses) - shown == set(), rule.sentence
 
 
