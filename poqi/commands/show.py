@@ -38,14 +38,14 @@ def configure(parser: argparse.ArgumentParser) -> None:
         metavar="OUT",
         help="write a web page on which you can go through the run",
     )
-    parser.add_argument("--svg", type=Path, metavar="OUT", help="write a picture")
+    parser.add_argument("--svg", type=Path, metavar="OUT", help="write a picture for a slide")
     parser.add_argument("--png", type=Path, metavar="OUT", help="write the same picture as PNG")
     parser.add_argument("--json", action="store_true", help="print one JSON object with every step")
     parser.add_argument(
         "--all",
         action="store_true",
         dest="everything",
-        help="also show steps that do not matter for the violation",
+        help="also show steps that do not matter; a picture then has the text of each",
     )
 
 

@@ -56,7 +56,8 @@ def test_the_keyboard_goes_through_the_steps_and_shows_every_state(
         "decided-validity is violated after 11 steps"
     )
     assert cursor(page) == "1"
-    for key, step in (("ArrowDown", "2"), ("ArrowUp", "1"), ("ArrowUp", "1"), ("End", "11")):
+    keys = "ArrowDown", "ArrowRight", "ArrowLeft", "ArrowUp", "ArrowUp", "End"
+    for key, step in zip(keys, ("2", "3", "2", "1", "1", "11"), strict=True):
         page.keyboard.press(key)
         assert cursor(page) == step
     chosen = page.locator(".step[aria-current=step]")

@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 from trace_runs import at_random, by_name
 
+import poqi
 import poqi_traces
 from poqi_core.messages.events import Received
 from poqi_core.node.step_outputs import Send
@@ -29,13 +30,10 @@ def numbers(element: ElementTree.Element, *names: str) -> tuple[float, ...]:
 
 
 @pytest.mark.parametrize("name", RUNS)
-@pytest.mark.parametrize("everything", [False, True])
-def test_every_step_that_is_asked_for_is_drawn_with_its_message(
-    name: str, everything: bool
-) -> None:
+def test_every_step_is_drawn_with_its_message(name: str) -> None:
     trace = RUNS[name].trace()
-    shown = [step for step in poqi_traces.story(trace) if everything or step.needed]
-    root = ElementTree.fromstring(poqi_traces.svg(trace, everything=everything))
+    shown = poqi_traces.story(trace)
+    root = ElementTree.fromstring(poqi_traces.svg(trace, everything=True))
     assert [element.text for element in of_class(root, "number")] == [
         str(step.number) for step in shown
     ]
@@ -79,8 +77,41 @@ def test_a_message_goes_from_the_step_that_sent_it_to_the_step_that_received_it(
         )
 
 
+@pytest.mark.parametrize("name", RUNS)
+def test_a_slide_has_an_arrow_with_a_label_for_each_message_that_matters(name: str) -> None:
+    trace = RUNS[name].trace()
+    root = ElementTree.fromstring(poqi_traces.svg(trace))
+    width, height = numbers(root, "width", "height")
+    assert width / height == pytest.approx(16 / 9, abs=0.01)
+    needed = [
+        trace.run.deliveries[step.number - 1] for step in poqi_traces.story(trace) if step.needed
+    ]
+    messages = [step for step in needed if isinstance(step.event, Received)]
+    arrows = [line for line in of_class(root, "arrow") if line not in of_class(root, "key")]
+    names = {numbers(text, "y")[0]: text.text for text in of_class(root, "node")}
+    for arrow, (node, event, _) in zip(arrows, messages, strict=True):
+        x1, x2, y1, y2 = numbers(arrow, "x1", "x2", "y1", "y2")
+        assert 0 < x1 < x2 < width, "time goes to the right"
+        assert (names[y1], names[y2]) == (f"node {event.sender}", f"node {node}")
+        assert ("lie" in arrow.get("class").split()) == (event.sender in trace.run.faulty)
+    assert sum(" ink" in tag.get("class") for tag in of_class(root, "label")) == len(messages)
+    boxes = [numbers(box, "x", "y", "width") for box in root.iterfind(f"{SVG}g/{SVG}rect")]
+    assert len(set(boxes)) == len(boxes), "no label hides another"
+
+
+def test_two_lies_look_different_and_fit_a_slide() -> None:
+    result = poqi.check(nodes=5, faults=1, predictions="?AABB", views=1, properties="agreement")
+    root = ElementTree.fromstring(result.counterexample.svg())
+    assert numbers(root, "width", "height") == (1280, 720)
+    names = {numbers(text, "y")[0]: text.text for text in of_class(root, "node")}
+    lies = [line for line in of_class(root, "lie") if line not in of_class(root, "key")]
+    styles = {names[numbers(line, "y2")[0]]: line.get("class") for line in lies}
+    assert styles["node 1"] == styles["node 2"] != styles["node 3"] == styles["node 4"]
+    assert {"decides A", "decides B", "pre-prepare A", "pre-prepare B"} <= {*root.itertext()}
+
+
 def test_the_picture_needs_nothing_else_and_no_colour_to_tell_who_lies() -> None:
-    text = poqi_traces.svg(by_name()["forged final"].trace())
+    text = poqi_traces.svg(by_name()["forged final"].trace(), everything=True)
     assert text.count("http") == 1, "the name of the format"
     assert "Byzantine" in words(ElementTree.fromstring(text))
     assert ".message.byzantine { stroke: var(--faulty); stroke-dasharray: 5 3;" in text
@@ -90,7 +121,8 @@ def test_a_walk_is_drawn_without_a_verdict() -> None:
     run = by_name()["forged final"].run
     for steps in (0, 6):
         walk = poqi_traces.record(replace(run, deliveries=run.deliveries[:steps]), None)
-        root = ElementTree.fromstring(poqi_traces.svg(walk))
+        root = ElementTree.fromstring(poqi_traces.svg(walk, everything=True))
+        assert f"a walk of {steps} steps" in poqi_traces.svg(walk)
         assert words(root).startswith(f"a walk of {steps} steps node 0 Byzantine node 1 A")
         assert of_class(root, "verdict") == of_class(root, "cross") == []
 

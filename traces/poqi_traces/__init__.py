@@ -8,8 +8,8 @@ and compares every state with the file, so it detects edited files.
 from poqi_traces.blame import Accusation, RecordedMessage, blame, unproved
 from poqi_traces.custom.drawing import own_html, own_svg
 from poqi_traces.custom.trace import OWN, OwnTrace, ToldRun, ToldStep, own_from_text, write_own
-from poqi_traces.drawings.diagram import svg
 from poqi_traces.drawings.page import html
+from poqi_traces.drawings.slide import svg
 from poqi_traces.itf.file import LARGEST_FILE, read, read_stream, write
 from poqi_traces.recording import record, replay
 from poqi_traces.shrink import shrink

@@ -15,9 +15,8 @@ from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import Received
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
-from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.shrink import causes
-from poqi_traces.text.run import headline, meaning, reason, violation_summary
+from poqi_traces.text.run import meaning, reason
 from poqi_traces.text.steps import Step, describe_steps
 from poqi_traces.text.words import counted, letter
 from poqi_traces.trace import Trace
@@ -173,8 +172,8 @@ class SequenceDiagram:
 
     def _names(self) -> Iterator[str]:
         for index, (name, role) in enumerate(self._heads):
-            yield _text("name", self._x(index), 18, name, anchor="middle")
-            yield _text("role", self._x(index), 36, role, anchor="middle")
+            yield svg_text("name", self._x(index), 18, name, anchor="middle")
+            yield svg_text("role", self._x(index), 36, role, anchor="middle")
 
     def _rows(self, steps: int) -> Iterator[str]:
         """Draw the text of the steps, and notes on omitted steps."""
@@ -196,7 +195,7 @@ class SequenceDiagram:
         top = self.height
         self.height += _PADDING
         self._marks[row.number] = self.height + _LINE // 2
-        number = _text("number", _GUTTER - 16, self.height + 12, str(row.number), anchor="end")
+        number = svg_text("number", _GUTTER - 16, self.height + 12, str(row.number), anchor="end")
         words = self._line("what", row.what)
         words += self._line("fact" if row.is_bold else "change", row.changes)
         words += "".join(self._line("sent", f"sends {sent}") for sent in row.sent)
@@ -217,7 +216,7 @@ class SequenceDiagram:
         top = self.height + 12
         self.height += _LINE * len(lines)
         return "".join(
-            _text(style, self._text_x, top + index * _LINE, line)
+            svg_text(style, self._text_x, top + index * _LINE, line)
             for index, line in enumerate(lines)
         )
 
@@ -233,7 +232,7 @@ class SequenceDiagram:
     def _lanes(self) -> Iterator[str]:
         for index, lane in enumerate(self._processes):
             style = "lane" if lane.follows else "lane byzantine"
-            yield _segment(style, self._x(index), HEAD - 4, self._x(index), self.height)
+            yield svg_line(style, self._x(index), HEAD - 4, self._x(index), self.height)
 
     def _messages(self) -> Iterator[str]:
         """Draw a line from each step that sends a message to the step that receives it.
@@ -246,12 +245,12 @@ class SequenceDiagram:
             for sender, sending in self._rows_by_number[number].arrivals:
                 sender_x = self._x(sender)
                 if sending is None:
-                    yield _segment("message byzantine", sender_x, y - _FLIGHT, x, y, f"{number}")
+                    yield svg_line("message byzantine", sender_x, y - _FLIGHT, x, y, f"{number}")
                     position = f"translate({sender_x} {y - _FLIGHT})"
                     yield f'<path class="forged" transform="{position}" d="M0-5L5 0L0 5L-5 0Z"/>\n'
                 elif sending in self._marks:
                     sending_y = self._marks[sending]
-                    yield _segment("message", sender_x, sending_y, x, y, f"{sending} {number}")
+                    yield svg_line("message", sender_x, sending_y, x, y, f"{sending} {number}")
 
     def _dots(self) -> Iterator[str]:
         for number, y in self._marks.items():
@@ -268,13 +267,13 @@ def _shortened(text: str) -> str:
     return text if len(text) <= _LONGEST_NAME else f"{text[: _LONGEST_NAME - 1]}…"
 
 
-def _text(style: str, x: int, y: int, words: str, anchor: str = "start") -> str:
+def svg_text(style: str, x: int, y: int, words: str, anchor: str = "start") -> str:
     """Draw one line of text, escaping XML special characters."""
     where = "" if anchor == "start" else f' text-anchor="{anchor}"'
     return f'<text class="{style}" x="{x}" y="{y}"{where}>{escape(words)}</text>\n'
 
 
-def _segment(style: str, x1: int, y1: int, x2: int, y2: int, steps: str = "") -> str:
+def svg_line(style: str, x1: int, y1: int, x2: int, y2: int, steps: str = "") -> str:
     """Draw a straight line.  ``steps`` lists the numbers of the steps that it connects."""
     data = f' data-steps="{steps}"' if steps else ""
     return f'<line class="{style}" x1="{x1}" y1="{y1}" x2="{x2}" y2="{y2}"{data}/>\n'
@@ -302,7 +301,7 @@ def svg_document(drawn: SequenceDiagram, title: str, sentences: Iterable[str]) -
     margin, top = 20, 28 + 20 * len(lines)
     width, height = drawn.width + 2 * margin, drawn.height + top + margin
     above = "".join(
-        _text(style, margin, 38 + 20 * index, line) for index, (line, style) in enumerate(lines)
+        svg_text(style, margin, 38 + 20 * index, line) for index, (line, style) in enumerate(lines)
     )
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
@@ -317,20 +316,6 @@ def svg_document(drawn: SequenceDiagram, title: str, sentences: Iterable[str]) -
 def asset(name: str) -> str:
     """Return the text of a file in the folder of this module, such as ``drawing.css``."""
     return Path(__file__).with_name(name).read_text(encoding="utf-8")
-
-
-def svg(trace: Trace, *, everything: bool = False) -> str:
-    """Draw ``trace`` as a self-contained SVG document.
-
-    Only steps that the violation depends on are drawn, unless ``everything`` is True.  A warning is
-    included if this version of PoQI does not reproduce the trace.
-    """
-    executed = recorded_steps(trace)
-    trace = executed.trace
-    drawn = Drawing(trace, executed.steps, everything=everything)
-    return svg_document(
-        drawn, headline(trace), (violation_summary(trace, drawn.steps), executed.caveat)
-    )
 
 
 class Drawing(SequenceDiagram):

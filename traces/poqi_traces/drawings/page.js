@@ -42,13 +42,16 @@
   if (!steps.length) return;
   const moves = {
     ArrowDown: () => cursor + 1,
+    ArrowRight: () => cursor + 1,
     ArrowUp: () => cursor - 1,
+    ArrowLeft: () => cursor - 1,
     Home: () => 0,
     End: () => steps.length - 1,
   };
   document.addEventListener("keydown", (event) => {
     if (event.ctrlKey || event.metaKey || event.altKey || !Object.hasOwn(moves, event.key)) return;
-    if (event.target.closest("aside")) return; // They scroll there.
+    const isSideways = ["ArrowLeft", "ArrowRight"].includes(event.key);
+    if (event.target.closest("aside") && !isSideways) return; // The other keys scroll there.
     event.preventDefault();
     const step = go(moves[event.key]());
     step.focus({ preventScroll: true });

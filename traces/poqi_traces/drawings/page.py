@@ -23,7 +23,7 @@ _HOW_TO_READ = """\
 and the line to it is the message that arrives, from the step that sent it. A dashed line from a
 diamond is sent by a faulty node, which can send at any time. At a large dot the node decides or
 shows something else, and a hollow one has no effect. A cross marks the nodes that the violation is
-about.</p><p>Click a step, or press <kbd>↓</kbd> and <kbd>↑</kbd>, <kbd>Home</kbd> and
+about.</p><p>Click a step, or press the arrow keys, <kbd>Home</kbd> and
 <kbd>End</kbd>, to see the state of every node after it.</p></details>"""
 
 _MOVE = """\

@@ -1,0 +1,286 @@
+"""A counterexample as a slide: the steps that matter, from left to right, with labelled arrows.
+
+Steps that do not depend on each other share a column, so the two halves of an equivocation stand
+above each other.  The colour of an arrow stands for what its message says.  A slide is 1280 by 720
+pixels, and grows in these proportions for a long run or for many nodes.
+"""
+
+import textwrap
+from collections.abc import Iterator, Mapping, Sequence
+from html import escape
+from typing import NamedTuple
+
+from poqi_core.messages.events import Crash, Received, Sample
+from poqi_core.messages.message_types import ViewChange
+from poqi_core.node.step_outputs import Conflicted, Decided, Rejected, Undecided
+from poqi_core.runs.possible_events import ExecutedStep
+from poqi_traces.drawings.diagram import Drawing, asset, svg_document, svg_line, svg_text
+from poqi_traces.itf.legacy_steps import recorded_steps
+from poqi_traces.shrink import causes
+from poqi_traces.text.run import headline, run_settings, violation_summary
+from poqi_traces.text.steps import describe_steps, message_in_short, name_in_words
+from poqi_traces.text.words import counted, letter
+from poqi_traces.trace import Trace
+
+_WIDTH, _HEIGHT = 1280, 720
+_MARGIN = 40
+_NAMES = 130
+"""The width of the column with the names of the nodes, in pixels."""
+_FOOT = 64
+"""The height of the legend and the settings, in pixels."""
+_LANE = 96
+"""The least distance between two lanes, in pixels."""
+_CHARACTER = 9
+"""The width of an average letter of a label in pixels, rounded up."""
+_INKS = 4
+"""The number of colours and dash patterns in ``slide.css``; further contents use them again."""
+
+
+class _Mark(NamedTuple):
+    """A step on the slide.
+
+    Attributes:
+        label: the message that arrives, or the timer that expires; empty for a sample.
+        says: the content of the message, which chooses its colour; empty if it has no label.
+        sender: the node that sent the message; None if no message arrives.
+        sending: the index of the step that sent it; None for a lie.
+        facts: what the node concludes, such as "decides A".
+    """
+
+    node: int
+    column: int
+    round: int
+    label: str
+    says: str
+    sender: int | None
+    sending: int | None
+    facts: tuple[str, ...]
+
+    @property
+    def is_lie(self) -> bool:
+        return self.sender is not None and self.sending is None
+
+
+def svg(trace: Trace, *, everything: bool = False) -> str:
+    """Draw ``trace`` as a self-contained SVG document: a slide with the steps that matter.
+
+    With ``everything``, it is the sequence diagram of all steps instead, with the text of each.  A
+    warning is included if this version of PoQI does not reproduce the trace.
+    """
+    executed = recorded_steps(trace)
+    trace = executed.trace
+    steps = describe_steps(trace, executed.steps)
+    sentences = violation_summary(trace, steps), executed.caveat
+    if everything:
+        drawn = Drawing(trace, executed.steps, everything=True)
+        return svg_document(drawn, headline(trace), sentences)
+    needed = [step.number - 1 for step in steps if step.needed]
+    return _Slide(trace, _marks(trace, executed.steps, needed), sentences).document()
+
+
+def _marks(trace: Trace, steps: Sequence[ExecutedStep], needed: Sequence[int]) -> dict[int, _Mark]:
+    """Put each needed step into the first column after its causes; return index -> mark."""
+    run, nodes = trace.run, trace.run.config.nodes
+    caused = causes(steps, run.network)
+    sendings = {caused[index].sending for index in needed}
+    marks: dict[int, _Mark] = {}
+    free: dict[int, int] = {}
+    first_of_round = current_round = 0
+    for index in needed:
+        node, event, in_round = steps[index].delivery
+        facts = tuple(_facts(steps[index], names_samples=len(run.predicted) > 1))
+        if isinstance(event, Sample) and index not in sendings and not facts:
+            continue  # The name of the lane has the prediction.
+        if run.network != "asynchronous" and in_round != current_round:
+            first_of_round, current_round = max(free.values(), default=0), in_round
+        sending = caused[index].sending
+        earlier = [marks[at].column + 1 for at in (sending, *caused[index].others) if at in marks]
+        node %= nodes  # In old traces node 0 can run twice, as 0 and N.
+        column = max(first_of_round, free.get(node, 0), *earlier)
+        free[node] = column + 1
+        sender = event.sender % nodes if isinstance(event, Received) else None
+        label, says = _label(steps[index])
+        marks[index] = _Mark(node, column, current_round, label, says, sender, sending, facts)
+    return marks
+
+
+def _label(step: ExecutedStep) -> tuple[str, str]:
+    """Return the label of a step's arrow or dot, and what its message says."""
+    match step.delivery.event:
+        case Received(message=ViewChange()):
+            return "view-change", "vote against the primary"
+        case Received(message=message):
+            says = " ".join(message_in_short(message)).removeprefix("evidence ")
+            kind = name_in_words(type(message))
+            if says.startswith("a "):  # Such as "a ballot change", which only repeats the kind.
+                return kind, kind
+            says = says.replace(" with final decision ", ", final ")
+            return f"{kind} {says}", says
+        case Sample():
+            return "", ""
+        case Crash():
+            return "crashes", ""
+    return "timer", ""
+
+
+def _facts(step: ExecutedStep, *, names_samples: bool) -> Iterator[str]:
+    for output in step.outputs:
+        match output:
+            case Decided(sample, label):
+                yield f"decides {letter(label)}" + (f" for {sample}" if names_samples else "")
+            case Rejected(view=view):
+                yield f"rejects view {view}"
+            case Conflicted():
+                yield "conflict"
+            case Undecided():
+                yield "undecided"
+
+
+class _Slide:
+    """The positions of lanes and columns, and the shapes that are drawn at them."""
+
+    def __init__(self, trace: Trace, marks: Mapping[int, _Mark], sentences: Sequence[str]) -> None:
+        self._trace, self._marks = trace, marks
+        self._nodes = _lanes(trace, marks)
+        lies_first = sorted(marks.values(), key=lambda mark: not mark.is_lie)
+        contents = dict.fromkeys(mark.says for mark in lies_first if mark.says)
+        self._inks = {says: f"ink{place % _INKS}" for place, says in enumerate(contents)}
+        widths = [0] * (max((mark.column for mark in marks.values()), default=-1) + 1)
+        for mark in marks.values():
+            letters = max(map(len, (mark.label, *mark.facts)))
+            widths[mark.column] = max(widths[mark.column], (letters + 3) * _CHARACTER)
+        left = _MARGIN + _NAMES
+        self._lines = [line for sentence in sentences for line in textwrap.wrap(sentence, 115)]
+        self._top = 84 + 26 * len(self._lines)
+        zoom = max(
+            1,
+            (left + sum(widths) + 2 * _MARGIN) / _WIDTH,
+            (self._top + _LANE * len(self._nodes) + _FOOT) / _HEIGHT,
+        )
+        self._width, self._height = round(zoom * _WIDTH), round(zoom * _HEIGHT)
+        self._bottom = self._height - _FOOT
+        spare = (self._width - left - sum(widths) - 2 * _MARGIN) // max(len(widths), 1)
+        self._edges = [left]
+        """The x coordinates between the columns.  A step is at the right edge of its column."""
+        for width in widths:
+            self._edges.append(self._edges[-1] + width + min(spare, 2 * _LANE))
+
+    def document(self) -> str:
+        title, size = headline(self._trace), f'width="{self._width}" height="{self._height}"'
+        tips = "".join(
+            f'<marker id="tip-{ink}" class="{ink}" viewBox="0 0 8 7" refX="12" refY="3.5" '
+            'markerWidth="13" markerHeight="12" markerUnits="userSpaceOnUse" orient="auto">'
+            '<path d="M0 0L8 3.5L0 7Z"/></marker>\n'
+            for ink in dict.fromkeys(self._inks.values())
+        )
+        shapes = [
+            svg_text("title", _MARGIN, 52, title),
+            *(
+                svg_text("summary", _MARGIN, 84 + 26 * place, line)
+                for place, line in enumerate(self._lines)
+            ),
+            *self._rounds(),
+            *self._names(),
+            *self._arrows(),
+            *(shape for mark in self._marks.values() for shape in self._step(mark)),
+            *self._legend(),
+        ]
+        return (
+            f'<svg xmlns="http://www.w3.org/2000/svg" {size} '
+            f'viewBox="0 0 {self._width} {self._height}">\n'
+            f"<!-- Created by PoQI -->\n<title>{escape(title)}</title>\n"
+            f"<style>\n{asset('drawing.css')}{asset('slide.css')}</style>\n"
+            f'<rect class="paper" {size}/>\n{tips}{"".join(shapes)}</svg>\n'
+        )
+
+    def _x(self, column: int) -> int:
+        return self._edges[column + 1] - 16
+
+    def _y(self, node: int) -> int:
+        distance = (self._bottom - self._top) / len(self._nodes)
+        return round(self._top + distance * (self._nodes.index(node) + 0.5))
+
+    def _rounds(self) -> Iterator[str]:
+        if self._trace.run.network == "asynchronous":
+            return
+        begins: dict[int, int] = {}
+        for mark in self._marks.values():
+            begins[mark.round] = min(mark.column, begins.get(mark.round, mark.column))
+        for number, column in begins.items():
+            x = self._edges[column]
+            yield svg_line("border", x, self._top - 12, x, self._bottom)
+            yield svg_text("note", x + 6, self._top, f"round {number}")
+
+    def _names(self) -> Iterator[str]:
+        run = self._trace.run
+        for node in self._nodes:
+            y, style = self._y(node), "" if node in run.honest else " byzantine"
+            labels = [letter(labels[node]) for labels in run.predicted if node in labels]
+            role = f"predicts {', '.join(labels[:2])}" + ("…" if len(labels) > 2 else "")
+            yield svg_line(f"lane{style}", self._edges[0] - 12, y, self._width - _MARGIN, y)
+            yield svg_text(f"node{style}", _MARGIN, y, f"node {node}")
+            yield svg_text("note", _MARGIN, y + 20, role if labels else run.fault.adjective)
+
+    def _start(self, mark: _Mark) -> tuple[int, int]:
+        """Return where the arrow to a step begins; a lie begins at the edge of its column."""
+        assert mark.sender is not None
+        if mark.sending is not None and mark.sending in self._marks:
+            return self._x(self._marks[mark.sending].column), self._y(mark.sender)
+        return self._edges[mark.column] + 10, self._y(mark.sender)
+
+    def _arrows(self) -> Iterator[str]:
+        for mark in self._marks.values():
+            if mark.sender is not None:
+                ink, (x, y) = self._inks[mark.says], self._start(mark)
+                style = f"arrow {ink}" + (" lie" if mark.is_lie else "")
+                yield svg_line(style, x, y, self._x(mark.column), self._y(mark.node))
+                if mark.is_lie:
+                    yield f'<path class="forged" d="M{x} {y - 7}l7 7l-7 7l-7-7Z"/>\n'
+
+    def _step(self, mark: _Mark) -> Iterator[str]:
+        """Draw a dot, the label at the arrow's tip, and the facts on the lane's other side."""
+        x, y = self._x(mark.column), self._y(mark.node)
+        side = 1 if mark.sender is not None and self._y(mark.sender) > y else -1
+        yield f'<circle class="dot" cx="{x}" cy="{y}" r="{7 if mark.facts else 5}"/>\n'
+        if mark.label:
+            ink = self._inks.get(mark.says, "")
+            yield _tag(f"label {ink}", x - 14, y + 19 * side, mark.label)
+        for place, fact in enumerate(mark.facts):
+            ink = self._inks.get(fact.removeprefix("decides ").partition(" ")[0], "")
+            style = f"decision {ink}" if fact.startswith("decides") else "label"
+            yield _tag(style, x + 14, y - side * (22 + 23 * place), fact)
+
+    def _legend(self) -> Iterator[str]:
+        x, y = _MARGIN, self._bottom + 20
+        lies = dict.fromkeys(mark.says for mark in self._marks.values() if mark.is_lie)
+        keys = [(f"arrow {self._inks[says]} lie", f"lie: {says}") for says in lies]
+        for style, words in (*keys[:_INKS], ("arrow", "message of an honest node")):
+            yield svg_line(f"{style} key", x, y - 5, x + 44, y - 5)
+            yield svg_text("note", x + 52, y, words)
+            x += 76 + len(words) * 8
+        settings, steps = run_settings(self._trace), self._trace.steps
+        facts = [settings["readings"], settings["nodes"], f"network {self._trace.run.network}"]
+        facts.append(f"{len(self._marks)} of {counted(steps, 'step')} are drawn")
+        yield svg_text("note", _MARGIN, y + 24, "; ".join(facts))
+
+
+def _lanes(trace: Trace, marks: Mapping[int, _Mark]) -> list[int]:
+    """Return the nodes that take part, from the top: the faulty ones between the honest ones."""
+    run = trace.run
+    involved = {mark.node for mark in marks.values()} | {*run.faulty}
+    involved |= {mark.sender for mark in marks.values() if mark.sender is not None}
+    involved |= {node % run.config.nodes for node in trace.breach.nodes} if trace.breach else set()
+    honest = sorted(
+        involved.intersection(run.honest) or run.honest,
+        key=lambda node: ([labels.get(node, 0) for labels in run.predicted], node),
+    )
+    middle = (len(honest) + 1) // 2
+    return [*honest[:middle], *sorted(involved.difference(run.honest)), *honest[middle:]]
+
+
+def _tag(style: str, right: int, y: int, words: str) -> str:
+    """Draw words on a background that ends at ``right`` and is centred on ``y``."""
+    width = len(words) * _CHARACTER + 8
+    box = f'<rect x="{right - width}" y="{y - 10}" width="{width}" height="21" rx="5"/>'
+    text = svg_text("", right - width // 2, y + 6, words, anchor="middle")
+    return f'<g class="{style.strip()}">{box}{text}</g>\n'
