@@ -2,13 +2,14 @@
 
 Examples:
   poqi paper tables > tables.md
-  poqi paper tables --samples 500 --seeds 1
+  poqi paper tables --all --samples 500 --seeds 1
   poqi paper tables --outputs svhn.npz --reading quorum=majority
 
 If the command was interrupted, run it again: it continues with the runs that are missing.  After
 you have changed the code, choose another folder for finished runs with --output.
 
---reading changes a rule of the protocol, and adds rows with the results of the changed protocol.
+PoQI is run with the profile experiments.  --profile and --reading add rows for another protocol;
+--reading alone changes the profile paper.
 """
 
 import argparse
@@ -25,14 +26,16 @@ from poqi_runner.loading.bundled import SHIPPED, shipped_outputs
 from poqi_runner.paper.experiments import (
     SEEDS,
     VARIANTS,
-    add_variant,
-    all_experiments,
+    Case,
+    CaseResult,
     earlier_variants,
+    experiments,
     is_of_earlier_release,
     run_experiment,
     source_of,
-    tables_page,
+    variant_with,
 )
+from poqi_runner.paper.tables import tables_page
 from poqi_runner.simulation.evaluation import SettingsError
 
 
@@ -47,7 +50,10 @@ def configure(parser: argparse.ArgumentParser) -> None:
         default=[shipped_outputs(name) for name in SHIPPED],
         help="files that poqi paper outputs wrote, one for each data set (those of PoQI)",
     )
-    add_readings_options(parser)
+    parser.add_argument(
+        "--all", action="store_true", help="every attack, profile and aggregation; takes an hour"
+    )
+    add_readings_options(parser, default=None)
     parser.add_argument("--samples", metavar="K", type=int, help="only the first K samples (all)")
     parser.add_argument(
         "--seeds",
@@ -89,19 +95,18 @@ def _run(arguments: argparse.Namespace) -> int:
     folder: Path = arguments.output
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        variant = readings_for_classes(arguments)
-        if variant not in VARIANTS.values():
-            changes = "".join(f", {change}" for change in sorted(arguments.reading))
-            add_variant(f"PoQI, {arguments.profile}{changes}", variant)
+        variants = _variants(arguments)
         sources = [source_of(path, arguments.samples) for path in arguments.outputs]
-        all_runs = list(all_experiments(sources, arguments.seeds))
-        found = {}
+        all_runs = list(experiments(sources, variants, arguments.seeds, every_attack=arguments.all))
+        # Runs with more liars take longer; they go first, so that no worker is idle in the end.
+        longest_first = sorted(all_runs, key=lambda run: -len(run[0].faulty))
+        finished = {}
         with StepProgress(len(all_runs), "runs") as progress:
-            for one, result in in_processes(
-                lambda one: run_experiment(*one, folder), all_runs, arguments.workers
+            for seeded, result in in_processes(
+                lambda seeded: run_experiment(*seeded, folder), longest_first, arguments.workers
             ):
-                found[one] = result
-                progress(len(found))
+                finished[seeded] = result
+                progress(len(finished))
     except (DataError, SettingsError) as error:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
@@ -110,6 +115,18 @@ def _run(arguments: argparse.Namespace) -> int:
             "there",
             Exit.INTERRUPTED,
         ) from None
-    cases = dict.fromkeys(case for case, _ in all_runs)
-    print(tables_page({case: [found[one] for one in all_runs if one[0] == case] for case in cases}))
+    results: dict[Case, list[CaseResult]] = {}
+    for case, seed in all_runs:
+        results.setdefault(case, []).append(finished[case, seed])
+    print(tables_page(results, every_attack=arguments.all))
     return Exit.OK
+
+
+def _variants(arguments: argparse.Namespace) -> list[str]:
+    """Return the variants of the protocol that get rows."""
+    variants = list(VARIANTS) if arguments.all else [next(iter(VARIANTS))]
+    if arguments.profile is not None or arguments.reading:
+        arguments.profile = arguments.profile or "paper"
+        name = ", ".join(["PoQI", arguments.profile, *sorted(arguments.reading)])
+        variants.append(variant_with(readings_for_classes(arguments), name))
+    return list(dict.fromkeys(variants))

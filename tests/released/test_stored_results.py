@@ -12,7 +12,7 @@ from poqi.main import main
 from poqi_core.version import __version__
 from poqi_runner.errors import DataError
 from poqi_runner.loading.bundled import read_outputs
-from poqi_runner.paper.experiments import all_experiments, run_experiment, source_of
+from poqi_runner.paper.experiments import VARIANTS, experiments, run_experiment, source_of
 
 STORED = Path(__file__).parent / "d83d1e6"
 
@@ -33,7 +33,9 @@ def test_outputs_are_evaluated_and_labels_replace_earlier_ones(
 def test_a_run_of_the_tables_is_taken_as_it_is_and_a_newer_one_refused(tmp_path: Path) -> None:
     source = source_of(STORED / "outputs.npz", None)
     case, seed = next(
-        run for run in all_experiments([source], 1) if run[0].variant == "PoQI, paper"
+        run
+        for run in experiments([source], [*VARIANTS], 1, every_attack=True)
+        if run[0].variant == "PoQI, paper"
     )
     (stored,) = (STORED / "tables").iterdir()
     kept = Path(shutil.copy(stored, tmp_path))
@@ -56,11 +58,11 @@ def test_a_folder_of_an_earlier_release_goes_on_with_the_rows_that_it_had(
     asked = f"paper tables --samples 2 --seeds 1 --workers 1 --outputs {STORED / 'outputs.npz'}"
     assert main([*asked.split(), "--output", str(tmp_path / "old")]) == 0
     printed = capsys.readouterr()
-    assert "PoQI, experiments" not in printed.out
+    assert "PoQI here is the profile paper" in printed.out
     assert "95.27" in printed.out, "the paper's own figure stands beside the profile paper"
     assert "name a new --output" in printed.err
     assert main([*asked.split(), "--output", str(tmp_path / "new")]) == 0
-    assert "PoQI, experiments" in capsys.readouterr().out
+    assert "PoQI here is the profile experiments" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("name", ["agreed.out", "agreed.csv.tmp"])

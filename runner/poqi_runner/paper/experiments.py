@@ -1,4 +1,4 @@
-"""The paper's experiments: who lies with which attack, and tables of the results beside its own.
+"""The paper's experiments: who lies with which attack, and the saved result of each run.
 
 Source: Papaioannou, Mygdalis, Pitas, "Proof of Quality Inference (PoQI)", section IV.
 
@@ -7,13 +7,11 @@ depends on the outputs and settings, but not on the code: remove the files after
 """
 
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, fields
 from hashlib import sha256
-from itertools import product
 from pathlib import Path
-from statistics import mean, stdev
 from typing import NamedTuple, TypeAlias
 
 from poqi_common.fileio import write_file
@@ -24,7 +22,7 @@ from poqi_runner.errors import DataError, writing
 from poqi_runner.loading.bundled import OUTPUTS_SCHEMA, read_outputs
 from poqi_runner.loading.reading import read
 from poqi_runner.loading.request import ReadRequest
-from poqi_runner.paper.published import AS_PUBLISHED, DATA_SETS, NETWORKS, TABLE_I, TABLE_II
+from poqi_runner.paper.published import AS_PUBLISHED, DATA_SETS, TABLE_II
 from poqi_runner.provenance import FORMAT, check_format, digest
 from poqi_runner.simulation.attacks import ATTACKS, RANDOM_ATTACKS
 from poqi_runner.simulation.evaluation import Settings, evaluate
@@ -32,16 +30,13 @@ from poqi_runner.simulation.evaluation import Settings, evaluate
 SEEDS = 3
 """Default number of random seeds with which a randomized experiment is repeated."""
 
-_WITH_BASELINES = "PoQI, paper"
-"""The variant from whose runs the tables take the figures of networks and aggregation rules."""
-
 VARIANTS = {
     AS_PUBLISHED: EXPERIMENTS,
-    _WITH_BASELINES: PAPER,
+    "PoQI, paper": PAPER,
     "PoQI, paper, quorum=majority": with_changes(PAPER, {"quorum": "majority"}),
     "PoQI, hardened": HARDENED,
 }
-"""Name of a protocol variant -> its readings."""
+"""Name of a protocol variant -> its readings.  Saved results are found by these names."""
 
 
 _EARLIER_VARIANTS = {
@@ -73,12 +68,11 @@ def earlier_variants() -> Iterator[None]:
         VARIANTS.update(current)
 
 
-def add_variant(name: str, readings: Readings) -> None:
-    """Add a variant of the protocol, which gets a row of its own in every table.
-
-    Results are saved under its name, so a changed variant needs a new name.
-    """
-    VARIANTS[name] = readings
+def variant_with(readings: Readings, name: str) -> str:
+    """Return the name of the variant that has ``readings``; a new one is added as ``name``."""
+    if readings not in VARIANTS.values():
+        VARIANTS[name] = readings
+    return next(known for known, its in VARIANTS.items() if its == readings)
 
 
 class EvaluatedFile(NamedTuple):
@@ -155,14 +149,18 @@ def source_of(path: Path, samples: int | None) -> EvaluatedFile:
     return EvaluatedFile(data_set, path, digest(path), file.names, samples or available)
 
 
-def all_experiments(sources: Sequence[EvaluatedFile], seeds: int) -> Iterator[tuple[Case, int]]:
-    """Yield every experiment with each of its seeds."""
+def experiments(
+    sources: Sequence[EvaluatedFile], variants: Sequence[str], seeds: int, *, every_attack: bool
+) -> Iterator[tuple[Case, int]]:
+    """Yield the experiments of the paper's tables, or with ``every_attack`` all, with each seed."""
     for source in sources:
         last = len(source.names) - 1
-        one = 4 if source.data_set == "svhn" else last  # The same faulty nodes as in Table II.
-        for faulty in ((), (one,), (0, (last + 1) // 2, last)):
-            for attack in ATTACKS if faulty else ("",):
-                for variant in VARIANTS:
+        alone = 4 if source.data_set == "svhn" else last  # The same faulty nodes as in Table II.
+        placements: list[tuple[int, ...]] = [(), (alone,), (0, (last + 1) // 2, last)]
+        is_in_table_ii = any(data_set == source.data_set for data_set, _ in TABLE_II)
+        for faulty in placements if every_attack or is_in_table_ii else [()]:
+            for attack in (ATTACKS if every_attack else ("random",)) if faulty else ("",):
+                for variant in variants:
                     for seed in range(seeds if attack in RANDOM_ATTACKS else 1):
                         yield Case(source, variant, attack, faulty), seed
 
@@ -205,7 +203,7 @@ def run_experiment(case: Case, seed: int, folder: Path) -> CaseResult:
         list(accuracy.nodes),
         {score: [scores[score] for scores in by_node] for score in by_node[0]},
         asdict(evaluation.differing),
-        {way: decided_by[way] / source.samples for way in _WAYS_TO_DECIDE.values()},
+        {way: decided_by[way] / source.samples for way in WAYS_TO_DECIDE.values()},
     )
     with writing(path):
         write_file(path, json.dumps({**format_fields(FORMAT), **asdict(result)}).encode())
@@ -223,7 +221,7 @@ def _saved_result(path: Path) -> CaseResult:
         raise DataError(f"{path} is damaged; remove it") from None
 
 
-_WAYS_TO_DECIDE = {
+WAYS_TO_DECIDE = {
     "consensus": "consensus",
     "experts": "experts",
     "most honest": "most_honest",
@@ -231,180 +229,3 @@ _WAYS_TO_DECIDE = {
     "undecided": "undecided",
 }
 """Column title -> key in :attr:`CaseResult.decided_by`."""
-
-_COMBINING_RULES = {
-    "Weighted Average": "weighted_average",
-    "Majority Voting": "majority",
-    "Median": "median",
-    "Trimmed mean": "trimmed_mean",
-    "Geometric median": "geometric_median",
-}
-"""Row title -> field of ``Scores``, for the aggregation rules that are compared with PoQI."""
-
-
-def rows_of_tables() -> dict[str, tuple[str, str]]:
-    """Return what each row of a result table shows.
-
-    Returns:
-        Row title -> ``(variant, rule)``.  ``variant`` is a name in :data:`VARIANTS`.  ``rule`` is
-        ``poqi`` for the protocol itself, or an aggregation rule such as ``majority``.
-    """
-    compared = {title: (_WITH_BASELINES, rule) for title, rule in _COMBINING_RULES.items()}
-    variants = {variant: (variant, "poqi") for variant in VARIANTS}
-    first = next(iter(variants))
-    return {first: variants[first]} | compared | variants
-
-
-def _in_the_paper(row: str) -> str:
-    """Return the key of a row's published figures; those of PoQI go with the first variant."""
-    return AS_PUBLISHED if row == next(iter(VARIANTS)) else row
-
-
-def tables_page(results: Results) -> str:
-    """Render all tables as a Markdown page."""
-    sources = list(dict.fromkeys(case.source for case in results))
-    blocks = {(case.source.data_set, case.faulty): case.source for case in results}
-    return "\n\n".join(
-        [
-            _notes(results, sources),
-            _table_i(results, sources),
-            *(
-                _table_ii(results, *block, blocks.get(block))
-                for block in dict.fromkeys((*TABLE_II, *blocks))
-            ),
-            *(table for source in sources for table in _every_attack(results, source)),
-        ]
-    )
-
-
-def _notes(results: Results, sources: Sequence[EvaluatedFile]) -> str:
-    lines = []
-    for source in sources:
-        nodes = ", ".join(f"{node} {name}" for node, name in enumerate(source.names))
-        quorums = ", ".join(
-            f"{results[Case(source, variant, '', ())][0].quorum} ({variant})"
-            for variant in VARIANTS
-        )
-        lines.append(
-            f"- {DATA_SETS[source.data_set]}: {source.samples:,} samples; nodes {nodes}; quorums "
-            f"{quorums}"
-        )
-    return "\n".join(
-        [
-            *lines,
-            "- A figure with ± is the mean over seeds and their standard deviation.  Undecided "
-            "samples count as wrong.",
-            "- Node 0 is N1 in the paper.  A dash is a faulty node, or what was not measured.",
-        ]
-    )
-
-
-def _table_i(results: Results, sources: Sequence[EvaluatedFile]) -> str:
-    here: dict[tuple[str, str], str] = {}
-    for source in sources:
-        own = results[Case(source, _WITH_BASELINES, "", ())][0].own
-        for network, share in zip(source.names, own, strict=True):
-            here[source.data_set, NETWORKS.get(network, network)] = _percent([share])
-        for name, figure in zip(
-            rows_of_tables(), _accuracies(results, source, "", ()), strict=True
-        ):
-            here[source.data_set, name] = figure
-    head = ["", *(text for name in DATA_SETS.values() for text in (f"{name} paper", "here"))]
-    rows = []
-    for name in (*NETWORKS.values(), *rows_of_tables()):
-        row = [name]
-        figures = TABLE_I.get(_in_the_paper(name), (None,) * 3)
-        for data_set, printed in zip(DATA_SETS, figures, strict=True):
-            row += ["-" if printed is None else f"{printed:.2f}", here.get((data_set, name), "-")]
-        rows.append(row)
-    return _table("Table I: accuracy in %, all nodes honest", head, rows)
-
-
-def _table_ii(
-    results: Results, data_set: str, faulty: tuple[int, ...], source: EvaluatedFile | None
-) -> str:
-    """Render the accuracy of each node with some nodes faulty, as in Table II of the paper.
-
-    The faulty nodes send random outputs.  Each row from the paper precedes the row computed here.
-    If ``source`` is None, only the figures of the paper are shown.
-    """
-    published = TABLE_II.get((data_set, faulty), {})
-    names = () if source is None else source.names
-    nodes = range(max(len(NETWORKS) if published else 0, len(names)))
-    rows = []
-
-    def add(name: str, where: str, figures: Iterable[str]) -> None:
-        honest = iter(figures)
-        rows.append(
-            [name, where, *("-" if node in faulty else next(honest, "-") for node in nodes)]
-        )
-
-    for name, (variant, score) in rows_of_tables().items():
-        if figures := published.get(_in_the_paper(name)):
-            add(name, "paper", (f"{figure:.2f}" for figure in figures))
-        if source is not None:
-            found = results[Case(source, variant, "random" if faulty else "", faulty)]
-            by_node = zip(*(result.accuracy[score] for result in found), strict=True)
-            add(name, "here", map(_percent, by_node))
-    who = ", ".join(map(str, faulty)) or "none"
-    title = f"Table II: {DATA_SETS[data_set]}, faulty: {who}, random outputs; accuracy in %"
-    return _table(title, ["", "", *(f"node {node}" for node in nodes)], rows)
-
-
-def _every_attack(results: Results, source: EvaluatedFile) -> Iterator[str]:
-    """Yield three tables with a row for each attack and number of faulty nodes.
-
-    They show the accuracy, the fraction of samples for which honest nodes got different labels, and
-    how the samples were decided.
-    """
-    placements = dict.fromkeys(case.faulty for case in results if case.source == source)
-    accuracy, differing, decided_by = [], [], []
-    for attack, faulty in product(ATTACKS, filter(None, placements)):
-        where = [attack, str(len(faulty))]
-        accuracy.append([*where, *_accuracies(results, source, attack, faulty)])
-        found = {variant: results[Case(source, variant, attack, faulty)] for variant in VARIANTS}
-        differing.append(
-            where
-            + [
-                _percent([one.differing[score] for one in found[variant]])
-                for variant, score in rows_of_tables().values()
-            ]
-        )
-        for variant, by_seed in found.items():
-            shares = (
-                [one.decided_by.get(way, 0) for one in by_seed] for way in _WAYS_TO_DECIDE.values()
-            )
-            decided_by.append([*where, variant, *map(_percent, shares)])
-    name, head = DATA_SETS[source.data_set], ["attack", "faulty", *rows_of_tables()]
-    yield _table(f"{name}: accuracy in %, mean over the honest nodes", head, accuracy)
-    yield _table(f"{name}: samples in % with different labels at honest nodes", head, differing)
-    yield _table(
-        f"{name}: samples in % by how every honest node decided them",
-        ["attack", "faulty", "rule", *_WAYS_TO_DECIDE],
-        decided_by,
-    )
-
-
-def _accuracies(
-    results: Results, source: EvaluatedFile, attack: str, faulty: tuple[int, ...]
-) -> Iterator[str]:
-    """Yield the honest nodes' mean accuracy in per cent, for each of :func:`rows_of_tables`."""
-    for variant, score in rows_of_tables().values():
-        found = results[Case(source, variant, attack, faulty)]
-        yield _percent([mean(result.accuracy[score]) for result in found])
-
-
-def _percent(shares: Sequence[float]) -> str:
-    """Format the mean of ``shares`` in per cent, ± the standard deviation if there are several."""
-    spread = f" ± {100 * stdev(shares):.2f}" if len(shares) > 1 else ""
-    return f"{100 * mean(shares):.2f}{spread}"
-
-
-def _table(title: str, head: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    """Render a Markdown table with aligned columns."""
-    widths = [max(3, *map(len, column)) for column in zip(head, *rows, strict=True)]
-    lines = [
-        f"| {' | '.join(map(str.ljust, cells, widths))} |"
-        for cells in (head, ["-" * width for width in widths], *rows)
-    ]
-    return "\n".join([f"**{title}**", "", *lines])

@@ -2,6 +2,7 @@
 
 import errno
 import os
+import re
 import subprocess
 import sys
 import time
@@ -39,27 +40,46 @@ def command(data: Path, *options: str) -> list[str]:
     return ["paper", "tables", "--outputs", str(data), "--output", folder, "--seeds", "2", *options]
 
 
-def test_the_tables_of_the_paper_beside_ours(
-    data: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert main(command(data, "--workers", "1")) == 0
+def rows_of(text: str) -> list[list[str]]:
+    return [[cell.strip() for cell in line.split("|")[1:-1]] for line in text.splitlines()]
+
+
+def test_the_tables_of_the_paper_beside_ours(tmp_path: Path, capsys) -> None:
+    options = "--samples 10 --seeds 1 --workers 1 --output"
+    assert main(["paper", "tables", *options.split(), str(tmp_path)]) == 0
     shown = capsys.readouterr()
     assert shown.err == ""
-    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in shown.out.splitlines()]
+    assert max(map(len, shown.out.splitlines())) <= 100
+    assert re.findall(r"^\*\*(Table I+).*?(all nodes honest|\d liars? of 7)", shown.out, re.M) == [
+        ("Table I", "all nodes honest"),
+        *(("Table II", f"{liars} of 7") for liars in ("0 liars", "1 liar", "3 liars")),
+    ]
+    rows = rows_of(shown.out)
+    assert {row[1] for row in rows if row and row[0].strip("-")} == {"published", "here"}
+    assert ["ResNet 20", "published", "90.63", "92.18", "90.90"] in rows
+    assert ["PoQI", "published", "SVHN", "-", *["93.18", "93.18", "-"] * 2] in rows
+
+
+def test_all_tables_for_who_asks(data: Path, capsys) -> None:
+    assert main(command(data, "--workers", "1", "--all")) == 0
+    rows = rows_of(capsys.readouterr().out)
     held = np.load(data)
     right = (held["vectors"].argmax(axis=-1) == held["labels"]).mean(axis=1)
-    assert ["ResNet 20", "90.63", "-", "92.18", f"{100 * right[0]:.2f}", "90.90", "-"] in rows
-    assert ["Weighted Average", "paper", *["95.12"] * 7] in rows
-    (ours,) = [row for row in rows if row[:2] == ["PoQI, hardened", "here"] and "±" in row[2]]
-    assert ours[5] == "-", "node 3 lies, with two seeds"
-    shares = [row[3:] for row in rows if row[:3] == ["experts", "1", "PoQI, hardened"]]
+    assert ["ResNet 20", "here", "-", f"{100 * right[0]:.2f}", "-"] in rows
+    hardened = [
+        row[3:] for row in rows if row[:3] == ["PoQI, profile hardened", "here", "Cifar-10"]
+    ]
+    assert [row.count("-") for row in hardened] == [0, 1, 3]
+    assert len(set(hardened[1][:3])) == 1, "the honest nodes hold one history"
+    shares = [row[3:] for row in rows if row[:3] == ["experts", "1", "PoQI, profile hardened"]]
     assert sum(map(float, shares[0])) == 100
 
 
 def test_a_variant_has_rows_of_its_own(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     options = ("--workers", "1", "--samples", "5", "--seeds", "1", "--reading", "conflict_after=2")
     assert main(command(data, *options)) == 0
-    assert "| PoQI, paper, conflict_after=2 | here |" in " ".join(capsys.readouterr().out.split())
+    titles = [row[:2] for row in rows_of(capsys.readouterr().out)]
+    assert ["PoQI, profile paper, conflict_after=2", "here"] in titles
     VARIANTS.popitem()
 
 
@@ -92,7 +112,8 @@ def test_ctrl_c_says_that_the_runs_are_kept(
 def test_after_kill_9_the_same_command_continues(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    process = subprocess.Popen([sys.executable, "-m", "poqi", *command(data, "--workers", "2")])
+    asked = command(data, "--all")
+    process = subprocess.Popen([sys.executable, "-m", "poqi", *asked, "--workers", "2"])
     kept = data.parent / "out"
     while not list(kept.glob("*.json")):
         assert process.poll() is None
@@ -100,10 +121,10 @@ def test_after_kill_9_the_same_command_continues(
     process.kill()
     process.wait()
     done = {path: path.stat().st_mtime_ns for path in kept.glob("*.json")}
-    assert main(command(data)) == 0
+    assert main(asked) == 0
     tables = capsys.readouterr().out
     assert {path: path.stat().st_mtime_ns for path in done} == done, "nothing is done twice"
-    assert main(command(data, "--workers", "1", "--output", str(kept / "undisturbed"))) == 0
+    assert main([*asked, "--workers", "1", "--output", str(kept / "undisturbed")]) == 0
     assert capsys.readouterr().out == tables
 
 
