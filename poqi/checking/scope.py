@@ -41,14 +41,15 @@ def _bounds(question: Question) -> str:
     if question.config.has_ballots:
         each = f"{counted(question.ballots_a_sample, 'ballot')} a sample"
     if agreement_is_proved(question):
-        length, option, proof = each, "--engine reduced", "Dolev and Strong, 1983"
+        length, proof = each, "Dolev and Strong, 1983"
         if question.config.has_ballots:
-            length, option, proof = "any number of ballots", "--ballots 1", "poqi prove"
+            length, proof = "any number of ballots", "poqi prove"
         each = (
             f"{length}; honest nodes agree on a set of predictions, which is proved for every N "
-            f"and f ({proof}), and the search covers what follows from each set; with "
-            f"{option} it also covers how they agree"
+            f"and f ({proof}), and the search covers what follows from each set"
         )
+        if question.config.has_ballots:
+            each += "; with --ballots 1 it also covers how they agree"
     return f"{counted(question.samples, 'sample')} from view 0, {each}"
 
 
@@ -72,7 +73,7 @@ def _extent(answer: QuestionResult) -> str:
         return "every run of"
     reached = f", every run of fewer than {answer.covered} steps was checked"
     return (
-        f"{answer.finished} of {answer.instances} instances were finished when "
+        f"{answer.finished} of {answer.instances} cases were finished when "
         f"{STOP_REASONS[answer.exhausted]}{reached if answer.covered else ''}, of"
     )
 

@@ -26,6 +26,7 @@ usage: poqi COMMAND [OPTION ...]     poqi COMMAND --help     poqi --version
 
 {commands}
 Examples:
+  poqi compare --paper
   poqi check --profile paper --nodes 5 --faulty 1 --property agreement
   poqi evaluate --outputs DIR --labels FILE --faulty-nodes 3,5
 

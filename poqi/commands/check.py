@@ -25,7 +25,7 @@ from poqi.command_line.options import seconds, whole_number_from
 from poqi_checker.answer import answer
 from poqi_checker.budget import STOP_REASONS, Limits
 from poqi_checker.poqi_protocol.assumptions.notes import failure_notes
-from poqi_checker.poqi_protocol.planner.shortest import seconds_for_shortest
+from poqi_checker.poqi_protocol.planner.shortest import FEW_NODES, seconds_for_shortest
 from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import SearchProgress
 from poqi_checker.question import ENGINES, Question
@@ -128,7 +128,7 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.ray is not None and question.engine != "fast":
         raise CommandError(f"--ray needs the engine fast, not {question.engine}")
     trace: Path | None = arguments.trace
-    limits = _limits(arguments, shows_runs=trace is not None or len(question.properties) == 1)
+    limits = limits_of(arguments, shows_runs=trace is not None or len(question.properties) == 1)
     check_writable(trace)
     for warning in warnings_about(question, named=bool(arguments.property)):
         print(fitted(f"poqi check: {warning}"), file=sys.stderr)
@@ -157,8 +157,7 @@ def run(arguments: argparse.Namespace) -> int:
         for result in found.results
     }
     report = _Report(found, scope, traces, notes, gaps, commands)
-    adjective = question.fault.adjective
-    text = _as_json(report, trace) if arguments.json else _as_text(report, adjective)
+    text = _as_json(report, trace) if arguments.json else _as_text(report, question)
     print_answer(text, trace)
     if trace is not None and traces:
         name = next(iter(traces))
@@ -170,7 +169,8 @@ def run(arguments: argparse.Namespace) -> int:
     return Exit.of_verdict(found.verdict.value)
 
 
-def _limits(arguments: argparse.Namespace, *, shows_runs: bool) -> Limits:
+def limits_of(arguments: argparse.Namespace, *, shows_runs: bool) -> Limits:
+    """Return the limits that the options set, with this machine's defaults for the others."""
     memory: int | None = arguments.max_memory
     workers: int | None = arguments.workers
     return Limits(
@@ -178,7 +178,7 @@ def _limits(arguments: argparse.Namespace, *, shows_runs: bool) -> Limits:
         states=arguments.max_states,
         mebibytes=affordable_mebibytes() if memory is None else memory,
         workers=cores() if workers is None else workers,
-        shortest=seconds_for_shortest(arguments.nodes),
+        shortest=seconds_for_shortest(arguments.nodes or FEW_NODES),
         shows_runs=shows_runs,
     )
 
@@ -242,11 +242,9 @@ def _as_json(report: _Report, file: Path | None) -> str:
     )
 
 
-def _as_text(report: _Report, adjective: str) -> str:
-    """Format the verdicts as text, preceded by the counterexample if only one property is checked.
-
-    ``adjective`` describes the faulty nodes, such as "Byzantine".
-    """
+def _as_text(report: _Report, question: Question) -> str:
+    """Format the verdicts as text, after the counterexample if only one property is checked."""
+    adjective = question.fault.adjective
     answer, scope, traces, notes, gaps, commands = report
     said = {gap.property: f"not checked: {gap.reason}" for gap in gaps}
     said |= {result.name: _verdict(answer, result, adjective) for result in answer.results}
@@ -263,21 +261,23 @@ def _as_text(report: _Report, adjective: str) -> str:
             lines += ["", f"for a verdict on {joined(its)}:", f"  {command}{options}"]
     if len(answer.results) > 1 and traces:
         lines += ["", f"add --property {next(iter(traces))} to see the run"]
-    text = fitted("\n".join([*lines, "", _effort(answer), *map("Note: {}.".format, notes), scope]))
+    effort = _effort(answer, names_engines=question.engine != "auto")
+    text = fitted("\n".join([*lines, "", effort, *map("Note: {}.".format, notes), scope]))
     if len(answer.results) > 1 or not traces:
         return text
     (trace,) = traces.values()
     return f"{run_as_text(replace(trace, origin=trace.origin._replace(scope='')))}\n{text}"
 
 
-def _effort(answer: QuestionResult) -> str:
-    """Describe the size and duration of the search."""
+def _effort(answer: QuestionResult, *, names_engines: bool) -> str:
+    """Describe the size and duration of the search; the engines only to who has named one."""
     engines = sorted({result.engine for result in answer.results})
-    parts = [f"engine {' and '.join(engines)}", f"{answer.seconds:.1f} s"]
+    parts = [f"engine {' and '.join(engines)}"] if names_engines else []
+    parts.append(f"{answer.seconds:.1f} s")
     if answer.states and engines != ["composed"]:  # Its counts are not comparable.
         parts = [f"{answer.states:,} states", f"{answer.transitions:,} transitions", *parts]
     if answer.instances > 1:
-        parts.insert(0, f"{answer.finished} of {answer.instances} instances finished")
+        parts.insert(0, f"{answer.finished} of {answer.instances} cases searched")
     if answer.exhausted is not None:
         parts.append(f"stopped: {STOP_REASONS[answer.exhausted]}")
     return ", ".join(parts)

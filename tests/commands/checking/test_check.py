@@ -111,7 +111,7 @@ def test_a_budget_that_runs_out_is_neither_success_nor_failure(
     assert answer["verdict"] == "undetermined"
     assert resource in str(answer["exhausted"])
     assert answer["instances_finished"] == 0
-    assert "0 of 1 instances were finished when" in answer["scope"]
+    assert "0 of 1 cases were finished when" in answer["scope"]
 
 
 def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
@@ -141,7 +141,7 @@ def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys:
 
     monkeypatch.setattr("poqi_checker.progress.SearchProgress.report", interrupted)
     question = "-n 4 -f 1 --property agreement --workers 1 --predictions A?AB"
-    assert "0 of 1 instances were finished when Ctrl-C" in ask(capsys, question, 3)["scope"]
+    assert "0 of 1 cases were finished when Ctrl-C" in ask(capsys, question, 3)["scope"]
 
 
 @pytest.mark.parametrize(

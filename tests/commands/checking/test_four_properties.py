@@ -2,6 +2,8 @@
 
 import json
 import shlex
+import subprocess
+import sys
 
 import pytest
 
@@ -91,9 +93,26 @@ def test_a_lost_broadcast_violates_validity(tmp_path, capsys) -> None:
     assert main(["trace", "shrink", trace]) == 0
 
 
+def test_side_by_side_a_limit_gives_no_verdict(capsys) -> None:
+    assert main(["compare", "--paper", "--max-seconds", "0.01", "--workers", "1"]) == 3
+    assert "undetermined" in capsys.readouterr().out
+    assert main(["compare", "--paper", "--network", "rounds"]) == 2
+    assert "leave out --network" in capsys.readouterr().err
+
+
 @pytest.mark.long
-def test_the_published_protocol_keeps_only_integrity_in_rounds(capsys) -> None:
-    named = " ".join(f"--property {name}" for name in OF_THE_PAPER)
-    report = checked(f"-n 4 -f 1 --samples 2 --network rounds {named}", capsys)
-    verdicts = [one["verdict"] for one in report["results"]]
-    assert verdicts == ["violated", "violated", "holds", "violated"]
+def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None:
+    assert main(["compare", "--paper", "--json"]) == 0
+    report = json.loads(capsys.readouterr().out)
+    published, repaired = (report[name]["results"] for name in ("published", "repaired"))
+    assert [(result["verdict"], result["vacuous"]) for result in repaired.values()] == [
+        ("holds", False)
+    ] * 4
+    violated = {name: result["command"] for name, result in published.items() if result["command"]}
+    assert list(violated) == ["validity", "agreement", "total-order"]
+    for name, command in violated.items():
+        ran = subprocess.run(
+            [sys.executable, "-m", *shlex.split(command)], capture_output=True, text=True
+        )
+        assert ran.returncode == 1
+        assert ran.stdout.startswith(f"{name} is violated after")

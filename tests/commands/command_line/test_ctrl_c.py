@@ -20,7 +20,7 @@ SWEEP = "check -n 4 -f 1 --samples 2 --views 1 --network rounds --property integ
 """Question with 128 instances that take a second or two each."""
 ONE = "check -n 4 -f 1 --views 3 --property agreement --predictions A?AB --engine"
 CHECKS = {
-    SWEEP: r"#*\.+ \d+ of 128 instances, [0-9,]+ states, [0-9,]+/s",
+    SWEEP: r"#*\.+ \d+ of 128 cases, [0-9,]+ states, [0-9,]+/s",
     f"{ONE} full": r"[0-9,]+ states, [0-9,]+/s, frontier [0-9,]+, depth \d+, \d+ MiB",
     f"{ONE} fast": r"[0-9,]+ states, ",
 }
@@ -75,7 +75,7 @@ def test_ctrl_c_ends_with_what_is_known(command: str, monkeypatch: pytest.Monkey
     if command in CHECKS:
         assert process.returncode == 3
         assert "  undetermined\n" in out
-        assert " instances were finished when Ctrl-C was pressed, " in out.splitlines()[-1]
+        assert " cases were finished when Ctrl-C was pressed, " in out.splitlines()[-1]
         assert shown.endswith("\r\x1b[K")
     else:
         assert process.returncode == 130

@@ -21,7 +21,7 @@ from poqi_common.terminal import fitted
     [
         (
             Progress(4, 16, 120_000, 9, 5_000, 52 * 1024),
-            "#####............... 4 of 16 instances, 120,000 states, 12,000/s, frontier 5,000, "
+            "#####............... 4 of 16 cases, 120,000 states, 12,000/s, frontier 5,000, "
             "depth 9, 52 MiB, 10 s",
         ),
         (

@@ -1,0 +1,162 @@
+"""The paper's four properties for the published and the repaired protocol, side by side."""
+
+import argparse
+import json
+import shlex
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+import poqi_traces
+from poqi.checking.options import question_of
+from poqi.checking.scope import scope_of
+from poqi_checker.answer import answer
+from poqi_checker.budget import STOP_REASONS, Limits
+from poqi_checker.poqi_protocol.evidence import agreement_is_proved
+from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult, QuestionResult
+from poqi_checker.progress import SearchProgress
+from poqi_checker.question import Question
+from poqi_checker.verdict import Verdict
+from poqi_common.errors import Exit
+from poqi_common.interrupt import ctrl_c_ends_searches
+from poqi_common.terminal import fitted, table
+from poqi_core.properties import OF_THE_PAPER
+from poqi_core.version import format_fields
+from poqi_traces.text.run import with_letters
+from poqi_traces.text.words import counted, node_names
+
+OPTIONS = ("paper", "nodes", "faulty", "json", "max_seconds", "max_memory", "workers")
+"""The options of ``poqi compare`` that can go with ``--paper``."""
+
+_PROFILES = {"published": "paper", "repaired": "synchronous"}
+"""Heading of a column -> its profile.  Both are made for the network that the paper assumes."""
+
+_MEANINGS = {
+    "validity": "honest nodes act on what an honest node broadcasts",
+    "agreement": "honest nodes decide the same label for a sample",
+    "integrity": "an honest node decides a sample at most once",
+    "total-order": "honest nodes decide the same, in the same order",
+}
+"""The properties in words that fit both protocols."""
+
+_NODES, _FAULTS = 4, 1
+"""The smallest system with a liar for which the paper's quorum of 2f+1 is meant."""
+
+_SAMPLES = 2
+"""The fewest samples that have an order."""
+
+
+class _Column(NamedTuple):
+    """The answer for one protocol."""
+
+    profile: str
+    question: Question
+    answer: QuestionResult
+
+
+def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
+    """Run ``poqi compare --paper``.  A violation is an answer here, so it exits with status 0."""
+    columns = {}
+    with ctrl_c_ends_searches(), SearchProgress() as progress:
+        for heading, profile in _PROFILES.items():
+            question = _question(arguments, profile)
+            columns[heading] = _Column(profile, question, answer(question, limits, progress.report))
+    if arguments.json:
+        print(json.dumps(_as_json(columns), indent=1))
+    else:
+        print(fitted("\n".join(_as_text(columns))))
+    verdicts = {result.verdict for column in columns.values() for result in column.answer.results}
+    return Exit.UNDETERMINED if Verdict.UNDETERMINED in verdicts else Exit.OK
+
+
+def _question(arguments: argparse.Namespace, profile: str) -> Question:
+    faults = _FAULTS if arguments.faulty is None else arguments.faulty
+    options = vars(arguments) | {
+        "nodes": max(_NODES, 3 * faults + 1) if arguments.nodes is None else arguments.nodes,
+        "faulty": faults,
+        "profile": profile,
+        "network": "rounds",
+        "samples": _SAMPLES,
+        "property": OF_THE_PAPER,
+    }
+    return question_of(argparse.Namespace(**options))
+
+
+def _as_text(columns: Mapping[str, _Column]) -> Iterator[str]:
+    question = columns["published"].question
+    yield (
+        f"The paper's four properties, with {counted(question.faults, 'liar')} among "
+        f"{counted(question.nodes, 'node')}, in the lock-step rounds that it assumes:"
+    )
+    rows = [["", *columns, ""], ["--profile", *_PROFILES.values(), ""]]
+    for place, name in enumerate(OF_THE_PAPER):
+        verdicts = [_verdict(column.answer.results[place]) for column in columns.values()]
+        rows.append([name.replace("-", " "), *verdicts, _MEANINGS[name]])
+    yield from ("", *table(rows).splitlines(), "")
+    for heading, column in columns.items():
+        for result in column.answer.results:
+            if result.run is not None:
+                where = "" if heading == "published" else f" ({heading})"
+                yield f"{result.name.replace('-', ' ')}{where}: {_violation(result)}."
+                yield f"  {_command(column, result)}"
+    yield from ("", _scope(columns))
+
+
+def _verdict(result: PropertyResult) -> str:
+    return "vacuous" if result.vacuous else result.verdict.value
+
+
+def _violation(result: PropertyResult) -> str:
+    """Say in one sentence who lies in the violating run, and what goes wrong."""
+    assert result.run is not None
+    conjunct = with_letters(poqi_traces.record(result.run, result.name).violation.conjunct)
+    liars = result.byzantine or ()
+    if not liars:
+        return f"no node lied, yet {conjunct}"
+    return f"{node_names(liars)} lied, so {conjunct}"
+
+
+def _command(column: _Column, result: PropertyResult) -> str | None:
+    """Return the command that prints a run in which a property is violated."""
+    if result.predictions is None:
+        return None
+    question = column.question
+    words = ["poqi", "check", "-n", str(question.nodes), "-f", str(question.faults)]
+    words += ["--profile", column.profile] if column.profile != "paper" else []
+    words += ["--network", "rounds", "--predictions", ",".join(result.predictions)]
+    return shlex.join([*words, "--property", result.name])
+
+
+def _scope(columns: Mapping[str, _Column]) -> str:
+    """Say briefly which runs were searched, and on what a ``holds`` rests."""
+    question = columns["published"].question
+    scope = (
+        f"Scope: {_SAMPLES} samples, all predictions of {question.labels} labels, any choice of "
+        "liars, any lies."
+    )
+    for heading, column in columns.items():
+        if column.answer.exhausted is not None:
+            reason = STOP_REASONS[column.answer.exhausted]
+            scope += f" The search of the {heading} protocol stopped: {reason}."
+    if agreement_is_proved(columns["repaired"].question):
+        scope += " The repaired protocol's broadcast is taken as proved (Dolev and Strong, 1983)."
+    return f"{scope} The search assumes symmetries of the rules that were tested at random."
+
+
+def _as_json(columns: Mapping[str, _Column]) -> dict[str, object]:
+    document: dict[str, object] = {**format_fields(1, "schema")}
+    for heading, column in columns.items():
+        results = {
+            result.name: {
+                "verdict": result.verdict.value,
+                "vacuous": result.vacuous,
+                "reason": result.reason if result.run is None else _violation(result),
+                "command": _command(column, result),
+            }
+            for result in column.answer.results
+        }
+        document[heading] = {
+            "profile": column.profile,
+            "results": results,
+            "scope": scope_of(*column),
+        }
+    return document
