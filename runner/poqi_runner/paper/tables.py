@@ -77,6 +77,7 @@ def _notes(
     if seeds > 1:
         yield f"- With liars, a figure here is the mean of {seeds} seeds."
     yield "- A dash is a liar, or what was not measured."
+    yield "- The networks are not the paper's.  docs/results/experiments.md says what reproduces."
 
 
 def _table_i(results: Results, sources: Sequence[EvaluatedFile], rows: Sequence[_Row]) -> str:
