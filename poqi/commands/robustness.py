@@ -3,7 +3,7 @@
 Examples:
   poqi robustness
   poqi robustness --outputs DIR --labels FILE
-  poqi robustness --data-set fashion_mnist --samples 5000 --json
+  poqi robustness --data-set fashion_mnist --json
 
 The table has a row for the case that nobody lies, a row for each model as the only liar, and a row
 for the worst pair of liars.  Its columns say for how many samples the agreed label is right:
@@ -11,6 +11,8 @@ for the worst pair of liars.  Its columns say for how many samples the agreed la
 random lies   if the liars answer at random
 guaranteed    whatever the liars send, and in whatever order messages arrive
 one machine   whatever the liars answer, if a machine that you trust takes a majority vote
+
+The last two count a tie and an undecided sample as wrong.
 """
 
 import argparse
@@ -27,8 +29,8 @@ from poqi.evaluating.report import (
     with_class_names,
     write_html,
 )
-from poqi.evaluating.robustness import MOST_LIARS, SAMPLES, as_text, robustness
-from poqi.evaluating.votes import all_warnings
+from poqi.evaluating.robustness import MOST_LIARS, as_text, robustness
+from poqi.evaluating.votes import all_warnings, warnings_about_first
 from poqi_checker.instance import QuestionError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import print_warnings
@@ -43,7 +45,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
     parser.usage = "%(prog)s [options]"
     add_model_options(parser)
-    add_outputs_options(parser, samples=SAMPLES)
+    add_outputs_options(parser)
     add_reading_option(parser)
     parser.set_defaults(profile="hardened")
     add_html_option(parser)
@@ -65,7 +67,7 @@ def run(arguments: argparse.Namespace) -> int:
             f"robustness needs at least three models, but there are only {outputs.nodes}; add the "
             "outputs of other models"
         )
-    warnings = [*all_warnings(reading)]
+    warnings = [*all_warnings(reading), *warnings_about_first(arguments.samples, reading)]
     try:
         answer = robustness(outputs, labels, readings)
     except (ConfigError, QuestionError, SettingsError) as error:
@@ -81,7 +83,7 @@ def run(arguments: argparse.Namespace) -> int:
         print(
             json.dumps(
                 {
-                    **format_fields(2, "schema"),
+                    **format_fields(3, "schema"),
                     "answer": answer.sentence,
                     "nodes": answer.names,
                     "samples": answer.samples,
@@ -97,6 +99,6 @@ def run(arguments: argparse.Namespace) -> int:
     else:
         print(as_text(answer) + how_it_was_read(arguments, reading))
     if arguments.html is not None:
-        vote = with_class_names(honest_vote(reading, arguments.previews), arguments)
+        vote = with_class_names(honest_vote(reading, arguments.previews, answer.faults), arguments)
         write_html(arguments.html, replace(answer, vote=vote).report, warnings)
     return Exit.OK

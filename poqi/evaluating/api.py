@@ -1,6 +1,6 @@
 """Functions :func:`poqi.certify` and :func:`poqi.robustness`: worst-case harm by liars."""
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeAlias
@@ -13,7 +13,6 @@ from poqi.evaluating.certification import (
     CertificationRequest,
     certified_answer,
     certify_protocol,
-    every_placement,
 )
 from poqi.evaluating.report import honest_vote
 from poqi.evaluating.robustness import Robustness
@@ -23,12 +22,11 @@ from poqi_core.readings import profile_named
 from poqi_runner.answers.classes import GivenClasses
 from poqi_runner.answers.containers import Networks, as_cells
 from poqi_runner.answers.schema import GivenSchema
-from poqi_runner.loading.outputs import Outputs
+from poqi_runner.loading.outputs import LoadedAnswers
 from poqi_runner.loading.reading import read
 from poqi_runner.loading.request import python_request
-from poqi_runner.loading.truth import TrueLabels
 from poqi_runner.models.result import AskedModels
-from poqi_runner.report.page import Report
+from poqi_runner.report.page import Report, ShortAnswer
 from poqi_runner.report.vote import vote_report
 from poqi_runner.voting.export import Results, save
 from poqi_runner.voting.findings import VoteFindings
@@ -42,8 +40,8 @@ class Certification:
     """Result of :func:`poqi.certify`: the samples for which lying models can cause a wrong label.
 
     Attributes:
-        certified: true for samples that get their true label whatever the liars do; bool, shape
-            (samples,).
+        certified: true for samples that get their true label whatever the liars do, without a
+            tie; bool, shape (samples,).  Under the published protocol, they may also get none.
         breakable: true for samples that the liars can give a wrong label; bool, shape (samples,).
             Both leave out samples without a true label; ``vote.samples`` names those that stay.
         faults: f, the number of models that lie.
@@ -72,19 +70,17 @@ class Certification:
         """Return the content of the report that :meth:`save` writes and a notebook shows."""
         if self.vote is None:
             raise ValueError("this result has no votes for a report; call poqi.certify again")
+        return vote_report(self.vote).with_analysis(self._answer())
+
+    def _answer(self) -> ShortAnswer:
         who = f"any {self.faults} of {self.nodes} models"
-        lies = certified_answer(self.faults, who, self.profile, self.certified, self.breakable)
-        return vote_report(self.vote).with_analysis(lies)
+        return certified_answer(self.faults, who, self.profile, self.certified, self.breakable)
 
     def _repr_html_(self) -> str | None:
         return None if self.vote is None else self.report().fragment()
 
     def __repr__(self) -> str:
-        liars = f"{self.faults} of {self.nodes} models {'lies' if self.faults == 1 else 'lie'}"
-        return (
-            f"If any {liars}, {self.certified.mean():.1%} of {len(self.certified):,} samples get "
-            f"the right label all the same, and {self.breakable.mean():.1%} can get a wrong one."
-        )
+        return self._answer().sentence
 
 
 def certify(
@@ -106,7 +102,8 @@ def certify(
         answers: the answers of each model, as for :func:`poqi.agree`.
         truth: the true label of each sample, the name of their column, or the path of their file.
             By default they are looked for beside the answers.
-        faults: f, the number of models that lie.  Every choice of f models is tried.
+        faults: f, the number of models that lie, and that the vote tolerates.  The result covers
+            every choice of f models.
         profile: the protocol, ``hardened`` or ``paper``.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
         classes: the names of the classes; empty if the answers contain them.
@@ -122,13 +119,15 @@ def certify(
         >>> certified.certified
         array([ True, False, False])
     """
-    outputs, labels, vote = _outputs_of(answers, truth, kind, classes, schema)
-    if not 0 <= faults < outputs.nodes:
+    reading = _reading_of(answers, truth, kind, classes, schema)
+    outputs, labels = reading.labelled_outputs()
+    if faults not in range(outputs.nodes):
         raise ValueError(f"faults must be from 0 to {outputs.nodes - 1}, not {faults}")
-    placements = every_placement(outputs.nodes, faults)
-    request = CertificationRequest(outputs, labels, faults, placements, cores())
-    harm = certify_protocol(request, profile_named(profile))
-    return Certification(*harm.with_any_placement(), faults, outputs.nodes, profile, vote)
+    faults = int(faults)
+    request = CertificationRequest(outputs, labels, faults, faults, cores())
+    harm = certify_protocol(request, profile_named(profile), request.placements)(faults)
+    vote = honest_vote(reading, _previews_of(answers), faults)
+    return Certification(harm.certified, harm.breakable, faults, outputs.nodes, profile, vote)
 
 
 def robustness(
@@ -154,22 +153,28 @@ def robustness(
     Raises:
         ValueError: the answers or labels are invalid, or there are fewer than three models.
     """
-    outputs, labels, vote = _outputs_of(answers, truth, kind, classes, schema)
+    reading = _reading_of(answers, truth, kind, classes, schema)
+    outputs, labels = reading.labelled_outputs()
     if outputs.nodes < 3:
         raise ValueError(
             f"robustness needs at least three models, but there are only {outputs.nodes}"
         )
-    return replace(robustness_of(outputs, labels), vote=vote)
+    result = robustness_of(outputs, labels)
+    return replace(result, vote=honest_vote(reading, _previews_of(answers), result.faults))
 
 
-def _outputs_of(
+def _previews_of(answers: Networks) -> Mapping[str, str | bytes] | None:
+    return answers.inputs if isinstance(answers, AskedModels) else None
+
+
+def _reading_of(
     answers: Networks,
     truth: Truth,
     kind: str | None,
     classes: GivenClasses,
     schema: GivenSchema | None,
-) -> tuple[Outputs, TrueLabels, VoteFindings]:
-    """Read the answers and the true labels as the input of a simulation, and let the models vote.
+) -> LoadedAnswers:
+    """Read the answers to the samples that have a true label.
 
     Raises:
         ValueError: the answers are invalid, or the true labels do not fit them.
@@ -188,5 +193,4 @@ def _outputs_of(
     reading = read(answers, request).labelled()
     for warning in reading.answers.warnings:
         warn(warning, stacklevel=3)
-    previews = answers.inputs if isinstance(answers, AskedModels) else None
-    return *reading.labelled_outputs(), honest_vote(reading, previews)
+    return reading

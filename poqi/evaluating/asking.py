@@ -70,7 +70,7 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
             raise CommandError(
                 f"--samples must be from 1 to {len(inputs)}, not {arguments.samples}"
             )
-        inputs = inputs.first(arguments.samples or arguments.default_samples)
+        inputs = inputs.first(arguments.samples)
         if arguments.labels is not None and not arguments.labels.exists():
             raise CommandError(f"there is no file {arguments.labels}")
         _say(f"{len(inputs):,} inputs: {inputs.meaning}")

@@ -1,14 +1,25 @@
 """Certification: find samples where liars can force a wrong label or block a decision."""
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import combinations
+from math import comb
+from typing import TypeAlias
 
 import numpy as np
-from numpy.typing import NDArray
 
-from poqi_checker.instance import Pattern
+from poqi.evaluating.harm import (
+    Flags,
+    Harm,
+    Liars,
+    Margins,
+    Placement,
+    harm_of_average,
+    least_favourable_labels,
+    number_of,
+)
+from poqi_checker.instance import Pattern, QuestionError
 from poqi_checker.poqi_protocol.worst_case import (
     PublishedProtocol,
     RepairedProtocol,
@@ -17,27 +28,29 @@ from poqi_checker.poqi_protocol.worst_case import (
 )
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress, TaskProgress
-from poqi_core.messages.prediction import Label
+from poqi_core import Config
 from poqi_core.readings import Readings
 from poqi_runner.loading.outputs import Outputs
 from poqi_runner.loading.truth import TrueLabels
 from poqi_runner.report.markup import percent
 from poqi_runner.report.page import ShortAnswer
-from poqi_runner.simulation.aggregation import (
-    argmax_labels,
-    labels_or_abstentions,
-    possible_average_winners,
-    possible_majority_winners,
-)
+from poqi_runner.voting.tally import Integers
 
 PROFILES_TO_CERTIFY = ("paper", "hardened")
 """Profiles that ``poqi certify`` supports."""
 
-_PIECE = 1 << 20
-"""Number of scores per model that are processed in one chunk, to limit memory use."""
+MOST_PLACEMENTS = 1000
+"""Maximum number of choices of liars that are listed one by one."""
 
-Placement = tuple[int, ...]
-"""Numbers of the models that lie, in ascending order."""
+MOST_SEARCHED_NODES, MOST_PATTERNS = 16, 10_000
+"""Maximum number of nodes, and of patterns of their answers, for rules that need a search."""
+
+Method: TypeAlias = Callable[[Liars], Harm]
+"""A way to agree, as a function from the liars to the worst that they can do."""
+
+
+class TooLargeError(QuestionError):
+    """Error for rules that need a search, if that search would take too long."""
 
 
 @dataclass(frozen=True)
@@ -47,197 +60,164 @@ class CertificationRequest:
     Attributes:
         labels: the true labels of the samples.
         faults: f, the number of lying models that the protocol tolerates.
-        placements: the sets of lying models to try.
+        liars: the lying models, or their number.
     """
 
     outputs: Outputs
     labels: TrueLabels
     faults: int
-    placements: Sequence[Placement]
+    liars: Liars
     workers: int
 
     @cached_property
-    def answers(self) -> NDArray[np.int64]:
+    def placements(self) -> Sequence[Placement]:
+        """Each choice of the lying models; none if there are too many to list."""
+        if not isinstance(self.liars, int):
+            return [self.liars]
+        if comb(self.outputs.nodes, self.liars) > MOST_PLACEMENTS:
+            return []
+        return [*combinations(range(self.outputs.nodes), self.liars)]
+
+    @cached_property
+    def answers(self) -> Integers:
         """The class that each model answers, -1 if it has no answer; shape (models, samples)."""
-        return labels_or_abstentions(self.outputs.vectors)
+        return least_favourable_labels(self.outputs.vectors, self.labels.values, may_abstain=True)
 
-
-@dataclass(frozen=True, eq=False)
-class PossibleHarm:
-    """Worst-case harm by liars, as boolean arrays of shape (placements, samples).
-
-    The baselines, in which one machine aggregates all answers, run no protocol.  For them,
-    ``blocked`` and ``conflict`` are None.
-
-    Attributes:
-        certified: the sample can only get its true label.
-        breakable: the sample can get a wrong label.
-        differ: honest nodes can decide different labels.
-        blocked: an honest node can be prevented from ever deciding.
-        conflict: every primary can be rejected, so that rewards determine the label.
-    """
-
-    certified: NDArray[np.bool_]
-    breakable: NDArray[np.bool_]
-    differ: NDArray[np.bool_]
-    blocked: NDArray[np.bool_] | None = None
-    conflict: NDArray[np.bool_] | None = None
-
-    def with_any_placement(self) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
-        """Return the samples that are certified whoever lies, and those that some liars break."""
-        return np.logical_and.reduce(self.certified), np.logical_or.reduce(self.breakable)
+    @cached_property
+    def margins(self) -> Margins:
+        """The counted answers."""
+        return Margins(self.answers, self.labels.values, number_of(self.liars))
 
 
 def certified_answer(
-    liars: int, who: str, profile: str, certified: NDArray[np.bool_], breakable: NDArray[np.bool_]
+    liars: int, who: str, profile: str, certified: Flags, breakable: Flags
 ) -> ShortAnswer:
-    """Say for a report what a number of ``liars`` can do, such as "any 2 of 7 models"."""
-    share = percent(float(certified.mean()))
+    """Say what a number of ``liars`` can do, such as "any 2 of 7 models"."""
+    # Under the published protocol, a silent liar can keep any sample from getting a label.
+    promise = "get the right label all the same"
+    if profile != "hardened":
+        promise = f"can get no label but the right one (profile {profile})"
+    share = f"{percent(float(certified.mean()))}"
     return ShortAnswer(
         f"{share} %",
-        f"If {who} {'lies' if liars == 1 else 'lie'}, {certified.sum():,} of {len(certified):,} "
-        f"samples can get no label but the true one, and {breakable.sum():,} can get a wrong one "
-        f"(profile {profile}).",
+        f"If {who} {'lies' if liars == 1 else 'lie'}, {share}% of {len(certified):,} samples "
+        f"{promise}, and {percent(float(breakable.mean()))}% can get a wrong one.",
         question="" if liars == 1 else f"What if {liars} lie?",
     )
 
 
-def certify_protocol(request: CertificationRequest, readings: Readings) -> PossibleHarm:
-    """Compute the worst-case harm to each sample under the protocol that ``readings`` selects.
+def certify_protocol(
+    request: CertificationRequest, readings: Readings, placements: Sequence[Placement]
+) -> Method:
+    """Prepare the worst cases of the protocol that ``readings`` selects.
+
+    The result takes each of ``placements``, or a number of liars to stand for all of them.
 
     Raises:
-        QuestionError: the checker cannot compute the result for these rules.
+        QuestionError: the checker cannot compute the result for these rules, or so many models.
     """
-    repaired = readings.agree_on == "evidence"
-    kind = RepairedProtocol if repaired else PublishedProtocol
-    protocol = kind(request.outputs.nodes, request.faults, readings)
+    nodes, faults = request.outputs.nodes, request.faults
+    if readings.agree_on != "evidence":
+        _check_size(nodes, placements)
+        # The published protocol has no abstentions.
+        answers = least_favourable_labels(
+            request.outputs.vectors, request.labels.values, may_abstain=False
+        )
+        return _searched(request, PublishedProtocol(nodes, faults, readings), answers, placements)
+    protocol, config = RepairedProtocol(nodes, faults, readings), Config(nodes, faults, readings)
+    if not protocol.takes_most_votes:
+        _check_size(nodes, placements)
+        return _searched(request, protocol, request.answers, placements)
+    if (faulty := max(map(len, placements), default=0)) > faults:
+        raise QuestionError(f"{faulty} nodes are faulty, more than f = {faults}")
+    late = nodes - config.evidence_size
+    return partial(request.margins.harm_between_nodes, support=config.support(nodes), late=late)
+
+
+def _check_size(nodes: int, placements: Sequence[Placement]) -> None:
+    """Refuse a search with too many nodes, or with too many choices of liars to list.
+
+    Raises:
+        TooLargeError: there are too many.
+    """
+    if nodes > MOST_SEARCHED_NODES or not placements:
+        raise TooLargeError(
+            f"these rules need a search, which takes at most {MOST_SEARCHED_NODES} models and "
+            f"{MOST_PLACEMENTS:,} choices of liars; the profile hardened takes any number"
+        )
+
+
+def _searched(
+    request: CertificationRequest,
+    protocol: PublishedProtocol | RepairedProtocol,
+    answers: Integers,
+    placements: Sequence[Placement],
+) -> Method:
+    """Let the checker find the worst case of each pattern of answers, such as ``?AAB``.
+
+    Raises:
+        TooLargeError: there are too many patterns.
+    """
+    # The true label comes last, so that samples with the same pattern share a row.
+    named = [
+        by_frequency((*row,)) for row in np.vstack([answers, request.labels.values]).T.tolist()
+    ]
+    rows, row_of_sample = np.unique([row for row, _ in named], axis=0, return_inverse=True)
+    alike: dict[Pattern, tuple[Pattern, tuple[int, ...]]] = {}
+    asked: set[Pattern] = set()
+    patterns: dict[Placement, list[Pattern]] = {}
     with TaskProgress("comparing the answers of the networks"):
-        # The published protocol has no abstentions, so uniform scores count for the first class.
-        answers = request.answers if repaired else argmax_labels(request.outputs.vectors)
-        distinct, inverse = np.unique(answers.T, axis=0, return_inverse=True)
-        where = inverse.reshape(-1)
-        patterns = [
-            [
-                by_frequency(
-                    tuple(None if node in faulty else label for node, label in enumerate(labels))
-                )
-                for labels in distinct.tolist()
+        for faulty in placements:
+            patterns[faulty] = [
+                tuple(None if node in faulty else label for node, label in enumerate(labels))
+                for labels in rows[:, :-1].tolist()
             ]
-            for faulty in request.placements
-        ]
-    worst = _worst_cases(
-        protocol, {pattern for row in patterns for pattern, _ in row}, request.workers
-    )
+            for pattern in {*patterns[faulty]} - alike.keys():
+                alike[pattern] = protocol.canonical(pattern)
+                asked.add(alike[pattern][0])
+            if len(asked) > MOST_PATTERNS:
+                raise TooLargeError(
+                    f"these rules need a search, which takes at most {MOST_PATTERNS:,} patterns "
+                    "of answers; take fewer samples or models"
+                )
+    known = _worst_cases(protocol, asked, request.workers)
+    worst = {pattern: known[plain].renamed(names) for pattern, (plain, names) in alike.items()}
+    harms = {
+        faulty: np.array([*map(_harm_of, map(worst.__getitem__, own), rows[:, -1].tolist())]).T
+        for faulty, own in patterns.items()
+    }
 
-    def decidable(
-        patterns_and_classes: Sequence[tuple[Pattern, tuple[Label, ...]]],
-    ) -> NDArray[np.bool_]:
-        """Find the classes that honest nodes can decide for each pattern of answers.
+    def harm(liars: Liars) -> Harm:
+        each = np.array([*harms.values()] if isinstance(liars, int) else [harms[liars]])
+        columns = each[:, 0].all(axis=0), *each[:, 1:].any(axis=0)
+        return Harm(*(column[row_of_sample.ravel()] for column in columns))
 
-        Args:
-            patterns_and_classes: pairs of a pattern, such as ``?AAB``, and the classes that its
-                letters stand for.
+    return harm
 
-        Returns:
-            True for each class that nodes can decide; shape (patterns, classes).
-        """
-        classes = np.zeros((len(patterns_and_classes), request.outputs.classes), dtype=bool)
-        for number, (pattern, names) in enumerate(patterns_and_classes):
-            classes[number, [names[label] for label in worst[pattern].labels]] = True
-            classes[number] |= worst[pattern].every_label
-        return classes
 
-    with TaskProgress("looking up each sample"):
-        certified, breakable, _ = _compared_with_truth(
-            (decidable(row)[where] for row in patterns), request.labels.values
-        )
-        found = [[worst[pattern] for pattern, _ in row] for row in patterns]
-        differ, blocked, conflict = (
-            np.array([[getattr(one, what) for one in row] for row in found])[:, where]
-            for what in ("differ", "blocked", "conflict")
-        )
-    return PossibleHarm(certified, breakable, differ, blocked, conflict)
+def _harm_of(worst: WorstCase, truth: int) -> tuple[bool, ...]:
+    """Return the fields of :class:`Harm` for one sample."""
+    is_breakable = worst.every_label or bool(worst.labels - {truth})
+    is_certified = truth in worst.labels and not (is_breakable or worst.conflict)
+    return is_certified, is_breakable, worst.differ, worst.blocked, worst.conflict
 
 
 def _worst_cases(
     protocol: PublishedProtocol | RepairedProtocol, patterns: Collection[Pattern], workers: int
 ) -> dict[Pattern, WorstCase]:
-    """Compute what liars can achieve for each pattern of answers.
-
-    Patterns that are equal up to a permutation of the classes, such as ``?AAB`` and ``?BBA``, are
-    computed once.
-    """
     known = {}
     with StepProgress(None, "patterns") as progress:
-        alike = {pattern: protocol.canonical(pattern) for pattern in patterns}
-        asked = {plain for plain, _ in alike.values()}
-        for plain, worst in in_processes(protocol.worst_case, asked, workers):
-            known[plain] = worst
-            progress.of(len(known), len(asked))
-    return {pattern: known[plain].renamed(names) for pattern, (plain, names) in alike.items()}
+        for pattern, worst in in_processes(protocol.worst_case, patterns, workers):
+            known[pattern] = worst
+            progress.of(len(known), len(patterns))
+    return known
 
 
-def certify_aggregations(request: CertificationRequest) -> Iterator[tuple[str, PossibleHarm]]:
-    """Compute the worst-case harm for the baselines in which one machine aggregates all answers.
-
-    Yields:
-        ``(rule name, harm)`` for majority voting and for the weighted average.
-    """
-    weights = (request.answers == request.labels.values).sum(axis=1).astype(np.float64)
-    for name, attained in (
-        ("majority voting", possible_majority_winners),
-        (
-            "weighted average",
-            lambda vectors, faulty: possible_average_winners(vectors, weights, faulty),
-        ),
-    ):
-        yield name, _certified_in_pieces(request, name, attained)
-
-
-def _certified_in_pieces(
-    request: CertificationRequest,
-    name: str,
-    attained: Callable[[NDArray[np.float64], Placement], NDArray[np.bool_]],
-) -> PossibleHarm:
-    """Compute the worst-case harm for one aggregation rule, in chunks of samples to save memory.
-
-    ``name`` is the rule's name, such as "majority voting".  ``attained(scores, liars)`` returns
-    which classes can win under the rule.
-    """
-    vectors, truth = request.outputs.vectors, request.labels.values
-    samples = request.outputs.samples
-    step = max(1, _PIECE // request.outputs.classes)
-    harm = []
-    with StepProgress(samples, f"samples, {name}") as progress:
-        for start in range(0, samples, step):
-            here = slice(start, start + step)
-            found = (attained(vectors[:, here], faulty) for faulty in request.placements)
-            harm.append(_compared_with_truth(found, truth[here]))
-            progress(min(start + step, samples))
-    return PossibleHarm(*np.concatenate(harm, axis=2))
-
-
-def _compared_with_truth(
-    decidable: Iterable[NDArray[np.bool_]], truth: NDArray[np.int64]
-) -> NDArray[np.bool_]:
-    """Compare the labels that each sample can get with its true label.
-
-    Args:
-        decidable: one boolean array (samples, classes) per placement, marking the possible labels.
-        truth: the true labels.
-
-    Returns:
-        The arrays ``certified``, ``breakable`` and ``differ`` of :class:`PossibleHarm`, stacked;
-        shape (3, placements, samples).
-    """
-    harm = []
-    for classes in decidable:
-        right = classes[np.arange(len(truth)), truth]
-        count = classes.sum(axis=1)
-        harm.append([right & (count == 1), count > right, count > 1])
-    return np.array(harm).swapaxes(0, 1)
-
-
-def every_placement(nodes: int, faulty: int) -> Sequence[Placement]:
-    """List all ways to choose ``faulty`` liars among ``nodes`` models."""
-    return list(combinations(range(nodes), faulty))
+def certify_aggregations(request: CertificationRequest) -> dict[str, Method]:
+    """Return the baselines, in which each node aggregates what it has received, by their names."""
+    truth = request.labels.values
+    weights = (request.answers == truth).sum(axis=1).astype(np.float64)
+    return {
+        "majority voting": request.margins.harm_of_majority,
+        "weighted average": partial(harm_of_average, request.outputs.vectors, weights, truth),
+    }

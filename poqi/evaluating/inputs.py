@@ -31,11 +31,8 @@ ONLY_FOR_EVALUATE = (*MASKS_AND_NUMBERS, "boxes", *FORMS)
 """Values of ``--kind`` that only the command ``poqi evaluate`` accepts."""
 
 
-def add_outputs_options(parser: argparse.ArgumentParser, *, samples: int | None = None) -> None:
-    """Declare the options that select the models' outputs and the true labels.
-
-    ``samples`` is the default number of samples; None for all.
-    """
+def add_outputs_options(parser: argparse.ArgumentParser) -> None:
+    """Declare the options that select the models' outputs and the true labels."""
     parser.add_argument(
         "--outputs",
         metavar="PATH",
@@ -49,11 +46,7 @@ def add_outputs_options(parser: argparse.ArgumentParser, *, samples: int | None 
         type=Path,
         help="file with the true labels (found beside the outputs)",
     )
-    parser.set_defaults(default_samples=samples)
-    default = "all" if samples is None else f"{samples:,}, or all if there are fewer"
-    parser.add_argument(
-        "--samples", metavar="K", type=int, help=f"only the first K samples ({default})"
-    )
+    parser.add_argument("--samples", metavar="K", type=int, help="only the first K samples (all)")
     data = parser.add_argument_group("data")
     data.add_argument(
         "--data-set",
@@ -162,7 +155,6 @@ def request_of(arguments: argparse.Namespace) -> ReadRequest:
         finds_classes=True,
         samples=arguments.sample_names or (),
         first=arguments.samples,
-        at_most=arguments.default_samples,
         truth=arguments.labels,
         text_type=arguments.text_type,
     )

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from poqi_common.errors import CommandError
 from poqi_common.progress import TaskProgress
+from poqi_core.protocols.thresholds import most_faults
 from poqi_runner.loading.bundled import CLASS_NAMES, SHIPPED
 from poqi_runner.loading.outputs import LoadedAnswers
 from poqi_runner.report.page import Report
@@ -55,9 +56,12 @@ def with_truth(
     return replace(agreement, truth=truth, previews=previews)
 
 
-def honest_vote(reading: LoadedAnswers, previews: Mapping[str, str | bytes] | None) -> Agreement:
-    """Return the vote in which nobody lies, for the report of an analysis of lies."""
-    return with_truth(vote(reading.answers, Rules()), reading, previews)
+def honest_vote(
+    reading: LoadedAnswers, previews: Mapping[str, str | bytes] | None, faults: int
+) -> Agreement:
+    """Return the vote in which nobody lies, for the report of an analysis with this f."""
+    rules = Rules(faults=min(faults, most_faults(len(reading.sources))))
+    return with_truth(vote(reading.answers, rules), reading, previews)
 
 
 def with_class_names(agreement: Agreement, arguments: argparse.Namespace) -> Agreement:

@@ -1,22 +1,21 @@
 """Compute accuracy with one or two lying models, for ``poqi robustness``."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
+from itertools import combinations
 from pathlib import Path
 from typing import NamedTuple
 
-from poqi.evaluating.certification import (
-    CertificationRequest,
-    Placement,
-    certify_aggregations,
-    certify_protocol,
-    every_placement,
-)
+import numpy as np
+
+from poqi.evaluating.certification import CertificationRequest, certify_protocol
+from poqi.evaluating.harm import Placement
+from poqi_checker.poqi_protocol.worst_case import RepairedProtocol
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
 from poqi_common.terminal import fitted, table
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core import Config
 from poqi_core.readings import HARDENED, Readings
 from poqi_runner.loading.outputs import Outputs
 from poqi_runner.loading.truth import TrueLabels
@@ -24,12 +23,12 @@ from poqi_runner.report.charts import figure_table
 from poqi_runner.report.markup import percent
 from poqi_runner.report.page import Report, ShortAnswer, section
 from poqi_runner.report.vote import vote_report
+from poqi_runner.simulation.aggregation import labels_or_abstentions
 from poqi_runner.simulation.evaluation import Settings, changes_of, simulation_of
+from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.export import Results, save
 from poqi_runner.voting.findings import VoteFindings
-
-SAMPLES = 1000
-"""Default number of samples.  With seven models they take about 4 seconds."""
+from poqi_runner.voting.vote import Rules
 
 MOST_LIARS = 2
 """Maximum number of simultaneous liars that is evaluated."""
@@ -45,7 +44,7 @@ class RobustnessRow(NamedTuple):
         random_lies: the accuracy if the liars answer at random.
         guaranteed: the worst-case accuracy over all lies and message orders.  None if there are
             more liars than the protocol tolerates.
-        majority_vote: the worst-case accuracy of a majority vote on a trusted machine.
+        majority_vote: the worst-case accuracy of :func:`poqi.agree`, on a trusted machine.
     """
 
     liars: Placement
@@ -87,13 +86,13 @@ class Robustness:
         if not one:
             return f"{begin}no sample is guaranteed to get the right label."
         return (
-            f"{begin}the agreed label is still right for at least {_percent(one)} % of the "
+            f"{begin}the agreed label is still right for at least {percent(one)} % of the "
             "samples, whatever the liar does; if two lie, "
             + (
-                f"for {_percent(pair.guaranteed)} %."
+                f"for {percent(pair.guaranteed)} %."
                 if pair.guaranteed
                 else "nothing is guaranteed, but a majority vote on one machine that you trust is "
-                f"right for {_percent(pair.majority_vote)} %."
+                f"right for {percent(pair.majority_vote)} %."
             )
         )
 
@@ -114,8 +113,8 @@ class Robustness:
         if self.vote is None:
             raise ValueError("this result has no votes for a report; call poqi.robustness again")
         one = self._with_one_liar
-        headline = f"{_percent(one)} %" if one else "No guarantee"
-        figures = figure_table(_HEADER, _titled_rows(self), _percent)
+        headline = f"{percent(one)} %" if one else "No guarantee"
+        figures = figure_table(_HEADER, _titled_rows(self), percent)
         return vote_report(self.vote).with_analysis(
             ShortAnswer(headline, self.sentence, is_alarming=not one),
             section("If one or two lie", self.scope, figures),
@@ -130,16 +129,12 @@ class Robustness:
         harm = "a majority vote" if self.rows[-1].guaranteed is None else "the guarantee"
         changed = ", ".join(changes_of(self.readings, HARDENED))
         return (
-            f"Scope: the first {self.samples:,} samples, profile hardened with f = "
+            f"Scope: {self.samples:,} samples, profile hardened with f = "
             f"{self.faults}{changed and f' and {changed}'}; random lies: one run each; "
             "guaranteed: against every lie and every order of messages; one machine: guaranteed "
-            f"by a majority vote on one trusted machine; pair: the one that harms {harm} most."
+            f"by a majority vote on one trusted machine; ties and undecided samples count as "
+            f"wrong; pair: the one that harms {harm} most."
         )
-
-
-def _percent(share: float) -> str:
-    """Format a share as a percentage, rounded down so that a guarantee is never overstated."""
-    return percent(share)
 
 
 def robustness(outputs: Outputs, labels: TrueLabels, readings: Readings = HARDENED) -> Robustness:
@@ -152,38 +147,48 @@ def robustness(outputs: Outputs, labels: TrueLabels, readings: Readings = HARDEN
         QuestionError: the checker cannot compute the result for these rules.
         SettingsError: the rules need another kind of network.
     """
-    nodes, samples, workers = outputs.nodes, outputs.samples, cores()
-    faults = min(MOST_LIARS, most_faults(nodes))
-    single, pairs = every_placement(nodes, 1), every_placement(nodes, MOST_LIARS)
+    nodes, truth = outputs.nodes, labels.values
+    faults = Rules().tolerated_faults(nodes)
+    support = Config(nodes, faults, readings).support(nodes)
+    single, pairs = [(node,) for node in range(nodes)], [*combinations(range(nodes), MOST_LIARS)]
+    placements = [(), *single, *pairs]
+    tolerable = [liars for liars in placements if len(liars) <= faults]
 
-    request = CertificationRequest(outputs, labels, faults, [(), *single, *pairs], workers)
-    _, voting = next(certify_aggregations(request))
-    voted = dict(zip(request.placements, voting.certified.mean(axis=1).tolist(), strict=True))
-
-    tolerable = [liars for liars in request.placements if len(liars) <= faults]
-    harm = certify_protocol(replace(request, placements=tolerable), readings)
-    assert harm.conflict is not None
-    # Exclude possible conflict samples, which can end without any label.
-    right = harm.certified & ~harm.conflict
-    guaranteed = dict(zip(tolerable, right.mean(axis=1).tolist(), strict=True))
-
-    def right_with_random_lies(liars: Placement) -> float:
-        """Return the accuracy if ``liars`` answer at random."""
-        settings = Settings(liars, faults, readings, "hardened")
-        held = simulation_of(outputs.vectors, settings).run().labels
-        return float((held == labels.values).all(axis=0).mean())
+    request = CertificationRequest(outputs, labels, faults, MOST_LIARS, cores())
+    harm = certify_protocol(request, readings, tolerable)
+    guaranteed, voted = {}, {}
+    with StepProgress(len(placements), "choices of liars") as progress:
+        for liars in placements:
+            voted[liars] = float(request.margins.holds(liars, support).mean())
+            if len(liars) <= faults:
+                guaranteed[liars] = float(harm(liars).certified.mean())
+            progress(len(voted))
 
     # Among equally harmful pairs take the one that harms a majority vote most.
     worst = min(pairs, key=lambda pair: (guaranteed.get(pair, 0), voted[pair]))
-    chosen = [(), *single, worst]
-    measured = {}
+    if not guaranteed.get(worst):  # The sentence then promises this figure for any two liars.
+        voted[worst] = min(voted[pair] for pair in pairs)
+    is_counted = RepairedProtocol(nodes, faults, readings).takes_most_votes
+    answers = labels_or_abstentions(outputs.vectors)
+
+    def right_with_random_lies(liars: Placement) -> float:
+        """Return the accuracy if ``liars`` answer at random."""
+        if is_counted:
+            votes, random = answers.copy(), np.random.default_rng(0)
+            votes[[*liars]] = random.integers(outputs.classes, size=(len(liars), len(truth)))
+            return float((decide(votes, Gate(0, support)).labels == truth).mean())
+        run = simulation_of(outputs.vectors, Settings(liars, faults, readings, "hardened")).run()
+        return float((run.labels == truth).all(axis=0).mean())
+
+    chosen, measured = [(), *single, worst], {}
     with StepProgress(len(chosen), "runs") as progress:
-        # Runs with more liars take longer, so start them first.
+        # Simulations with more liars take longer, so start them first.
+        workers = 1 if is_counted else request.workers
         for liars, share in in_processes(right_with_random_lies, chosen[::-1], workers):
             measured[liars] = share
             progress(len(measured))
-    rows = (RobustnessRow(one, measured[one], guaranteed.get(one), voted[one]) for one in chosen)
-    return Robustness(outputs.names, samples, faults, readings, tuple(rows))
+    rows = (RobustnessRow(who, measured[who], guaranteed.get(who), voted[who]) for who in chosen)
+    return Robustness(outputs.names, outputs.samples, faults, readings, tuple(rows))
 
 
 def _titled_rows(answer: Robustness) -> Iterator[tuple[str, tuple[float | None, ...]]]:
@@ -198,6 +203,6 @@ def as_text(answer: Robustness) -> str:
     """Format the result as a summary sentence, a table, and the scope of the figures."""
     rows = [[*_HEADER]]
     for who, figures in _titled_rows(answer):
-        shares = ("-" if share is None else _percent(share) for share in figures)
+        shares = ("-" if share is None else percent(share) for share in figures)
         rows.append([who, *map(str.rjust, shares, map(len, _HEADER[1:]))])
     return "\n".join([fitted(answer.sentence), "", table(rows), "", fitted(answer.scope)])

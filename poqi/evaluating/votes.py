@@ -53,6 +53,19 @@ def all_warnings(reading: LoadedAnswers) -> tuple[str, ...]:
     )
 
 
+def warnings_about_first(first: int | None, reading: LoadedAnswers) -> Iterator[str]:
+    """Yield a warning if the user has asked for the ``first`` samples, and they lack classes."""
+    if first is None or reading.truth is None:
+        return
+    present = len(np.unique(reading.truth.values))
+    if present < max(reading.classes, 2):
+        of_all = f" of the {reading.classes:,} classes" if present < reading.classes else " class"
+        yield (
+            f"the true labels of the first {first:,} samples have only {present:,}{of_all}, and "
+            "the figures say nothing about others; for all samples, leave out --samples"
+        )
+
+
 def with_all_classes(evaluation: Evaluation, outputs: Outputs) -> Evaluation:
     """Restore the data set's original class numbers in an evaluation.
 

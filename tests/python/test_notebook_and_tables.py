@@ -49,8 +49,8 @@ TRUTH = ["cat", "dog", "fox", "owl"]
 
 def test_a_program_asks_what_liars_can_do() -> None:
     certified = poqi.certify(VOTES, TRUTH)
-    assert certified.certified.tolist() == [True, False, True, False]
-    assert repr(certified).startswith("If any 1 of 4 models lies, 50.0% of 4 samples get")
+    assert certified.certified.tolist() == [True, False, False, False]
+    assert repr(certified).startswith("If any 1 of 4 models lies, 25.0% of 4 samples get")
     robust = poqi.robustness(VOTES, TRUTH)
     assert robust.sentence in repr(robust).replace("\n", " ")
     with pytest.raises(ValueError, match="there are 4 samples, but 3 labels"):
@@ -65,7 +65,8 @@ def test_a_missing_answer_supports_no_class() -> None:
     scores = {name: np.eye(3)[[0, 1, 2, row]] for row, name in enumerate(("ann", "joe", "eve"))}
     scores["bob"] = np.array([[1, 0, 0], [0, 1, 0], [np.nan] * 3, [1, 0, 0]])
     certified = poqi.certify(scores, TRUTH, classes=classes)
-    assert certified.certified.tolist() == [True, True, True, False]
+    assert certified.certified.tolist() == [True, True, False, False]
+    assert certified.breakable.tolist() == [False, False, False, True]
 
 
 def test_the_answers_can_be_saved_with_how_sure_they_are(tmp_path: Path) -> None:

@@ -17,8 +17,10 @@ for every possible set of evidence.
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
+from fractions import Fraction
 from functools import lru_cache, partial
-from itertools import product
+from itertools import combinations, product, repeat
+from random import Random
 
 from poqi_checker.instance import Instance, Pattern, QuestionError
 from poqi_checker.poqi_protocol.assumptions.conformance import keeps_to_proof
@@ -29,8 +31,14 @@ from poqi_checker.poqi_protocol.compositional.view import ExploredViews
 from poqi_checker.poqi_protocol.outcomes import possible_outcomes
 from poqi_checker.question import Question
 from poqi_core.config import Config
+from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS, Label
+from poqi_core.node.step_outputs import Conflicted, Decided
+from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_core.readings import HARDENED, PAPER, Readings
+
+_TRIALS = 300
+"""Number of random votes in which the core must decide by plurality."""
 
 
 @dataclass(frozen=True)
@@ -234,6 +242,30 @@ class RepairedProtocol:
             )
         self._outcomes = lru_cache(maxsize=None)(partial(possible_outcomes, self._config))
 
+    @property
+    def takes_most_votes(self) -> bool:
+        """True if the core decides by plurality, so that counting gives the worst case.
+
+        The core may have been edited, so it is tried on random evidence and rewards.
+        """
+        config, random = self._config, Random(0)
+        for _ in range(_TRIALS if config.counts_votes else 0):
+            size, labels = random.randint(config.evidence_size, config.nodes), random.randint(1, 4)
+            odds = [random.random() ** 2 for _ in range(labels + 1)]
+            said = random.choices(range(ABSTAINS, labels), odds, k=size)
+            nodes = sorted(random.sample(range(config.nodes), size))
+            evidence = tuple(map(SignedPrediction, nodes, repeat(0), said))
+            rewards = tuple(Fraction(random.randint(1, 9)) for _ in range(config.nodes))
+            facts = compute_outcome(config, nodes[0], rewards, 0, evidence).facts
+            needed = max(config.support(config.nodes), *map(said.count, range(labels)))
+            leaders = {label for label in range(labels) if said.count(label) >= needed}
+            decided = {fact.label for fact in facts if isinstance(fact, Decided)}
+            in_conflict = any(isinstance(fact, Conflicted) for fact in facts)
+            is_leader = decided <= leaders and bool(decided) == bool(leaders)
+            if not is_leader or in_conflict == (len(leaders) == 1):
+                return False
+        return config.counts_votes
+
     def canonical(self, pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
         """Convert ``pattern`` to a canonical form, so that equivalent patterns can share a result.
 
@@ -272,7 +304,11 @@ class RepairedProtocol:
         """Yield all possible evidence as patterns of signed labels; None marks an absent node."""
         predicted = _predicted(pattern)
         # One label that no honest node predicts stands for all such labels.
-        anything = None, ABSTAINS, *predicted, 1 + max(predicted)
-        choices = [anything if label is None else (None, label) for label in pattern]
-        most = len(pattern) - self._config.evidence_size
-        return (said for said in product(*choices) if said.count(None) <= most)
+        anything = ABSTAINS, *predicted, 1 + max(predicted)
+        for number in range(len(pattern) - self._config.evidence_size + 1):
+            for absent in combinations(range(len(pattern)), number):
+                choices = (
+                    (None,) if node in absent else anything if label is None else (label,)
+                    for node, label in enumerate(pattern)
+                )
+                yield from product(*choices)

@@ -1,13 +1,10 @@
-"""Baseline aggregation rules, and which labels liars can force on a vote or an average.
+"""Baseline aggregation rules: averages, medians and the majority vote.
 
 The paper compares its protocol with a weighted average and a majority vote.  The coordinate-wise
 median, the geometric median and the trimmed mean limit what a few lying nodes can do.  All rules
 work on the outputs that one node has received, an array of shape (nodes, samples, classes).
 
 A lying node can send different outputs to each receiver, so honest nodes can get different labels.
-:func:`possible_majority_winners` and :func:`possible_average_winners` find all labels that liars
-can force on an honest node.  Both test each class in its best case, in which all liars fully
-support it.
 """
 
 from collections.abc import Sequence
@@ -279,54 +276,3 @@ def aggregated(
             _labels_of_geometric_medians(vectors, middle),
         ]
     )
-
-
-def possible_majority_winners(
-    vectors: NDArray[np.float64], faulty: Sequence[int]
-) -> NDArray[np.bool_]:
-    """Find the classes that can win a majority vote if the faulty nodes choose their votes.
-
-    On a tie, the lowest class wins.  ``vectors`` contains the nodes' outputs, shape
-    (nodes, samples, classes).
-
-    Returns:
-        True for each class that can win; shape (samples, classes).
-    """
-    _, samples, classes = vectors.shape
-    votes = np.zeros((samples, classes), dtype=np.int64)
-    for node, labels in enumerate(labels_or_abstentions(vectors)):
-        if node not in faulty:
-            answered = np.flatnonzero(labels != ABSTAINS)
-            votes[answered, labels[answered]] += 1
-    return _can_win(votes, len(faulty))
-
-
-def possible_average_winners(
-    vectors: NDArray[np.float64], weights: NDArray[np.float64], faulty: Sequence[int]
-) -> NDArray[np.bool_]:
-    """Find the classes that can win a weighted average if the faulty nodes choose their outputs.
-
-    On a tie, the lowest class wins.  Faulty nodes are restricted to probability vectors; otherwise
-    a single one could make any class win.
-
-    ``vectors`` contains the nodes' outputs, shape (nodes, samples, classes).  No weight may be
-    negative.
-
-    Returns:
-        True for each class that can win; shape (samples, classes).
-    """
-    total = np.zeros(vectors.shape[1:])
-    for node, (weight, outputs) in enumerate(zip(weights, vectors, strict=True)):
-        if node not in faulty:
-            total += weight * outputs
-    return _can_win(total, float(weights[list(faulty)].sum()))
-
-
-def _can_win(scores: NDArray[np.int64] | NDArray[np.float64], more: float) -> NDArray[np.bool_]:
-    """Return for each class whether it wins if ``more`` is added to its score, and to no other."""
-    raised = scores + more
-    least = np.maximum(raised, scores.max(axis=1, keepdims=True)) * (1 - ROUNDING)
-    attained = np.asarray(raised >= least)
-    # A class must strictly beat all lower-numbered classes, because these win ties.
-    attained[:, 1:] &= np.maximum.accumulate(scores, axis=1)[:, :-1] < least[:, 1:]
-    return attained

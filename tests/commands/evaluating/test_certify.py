@@ -1,12 +1,15 @@
 """Tests of ``poqi certify``: its table, its JSON, and cases that it cannot certify."""
 
 import json
+from itertools import combinations, product
 from pathlib import Path
 
 import numpy as np
 import pytest
 
+import poqi
 from poqi.main import main
+from poqi_checker.poqi_protocol.worst_case import RepairedProtocol
 
 SAMPLES = 12
 
@@ -43,8 +46,7 @@ def test_every_method_has_a_row_and_the_last_line_is_the_scope(
     # is needed for a quorum of three, and can help either side.
     assert rows["PoQI, paper"][3] == "100.00", "a silent primary blocks everybody"
     assert rows["PoQI, hardened"][2:4] == ["0.00", "0.00"], "agrees, and ends"
-    # The lowest label wins a tie of two against two, and is the true label in three of four ties.
-    assert rows["majority voting"][0] == f"{100 * (4 + 3) / 12:.2f}"
+    assert rows["majority voting"][0] == "33.33", "a tie of two against two counts as lost"
     assert shown.out.splitlines()[-1] == (
         "Scope: 12 samples of 4 nodes with quorums for f=1; any 1 of them faulty (4 choices); "
         "every view to begin with; messages in any order, also in lock-step rounds."
@@ -68,7 +70,7 @@ def test_the_figures_of_one_choice_of_faulty_nodes_as_json(
     # On the first eight samples the three honest nodes are right; on the last four one is not.
     assert placement["certified"] == pytest.approx(8 / 12)
     assert placement["breakable"] == pytest.approx(4 / 12)
-    assert majority["placements"][0]["breakable"] == pytest.approx(2 / 12), "two ties are won"
+    assert majority["placements"][0]["breakable"] == pytest.approx(4 / 12), "ties are lost"
     assert placement["blocked"] == 1
     assert majority["placements"][0]["blocked"] is None
 
@@ -89,3 +91,73 @@ def test_what_cannot_be_certified_is_undetermined(
     out = capsys.readouterr().out
     assert "PoQI, hardened           undetermined: " in out
     assert "majority voting" in out
+
+
+def certified_as_json(folder: Path, scores, truth, capsys, *options: str) -> dict[str, dict]:
+    """Return the figures of each method by its name."""
+    (folder / "outputs").mkdir()
+    for node, own in enumerate(scores):
+        np.save(folder / "outputs" / f"net{node}.npy", own)
+    np.save(folder / "labels.npy", truth)
+    assert main(command(folder, "--json", *options)) == 0
+    return {entry["method"]: entry for entry in json.loads(capsys.readouterr().out)["methods"]}
+
+
+@pytest.mark.parametrize(("nodes", "faults"), [(3, 0), (4, 1), (6, 1), (7, 2)])
+def test_counting_gives_what_the_core_does_with_all_evidence(
+    nodes: int, faults: int, tmp_path: Path, capsys, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    random = np.random.default_rng(nodes)
+    truth = random.integers(3, size=25)
+    votes = np.where(random.random((nodes, 25)) < 0.6, truth, random.integers(4, size=(nodes, 25)))
+    scores = np.vstack([np.eye(3), np.full(3, 1 / 3)])[votes]
+    options = "-f", str(faults), "--profile", "hardened", "--workers", "1"
+    counted = certified_as_json(tmp_path, scores, truth, capsys, *options)
+    monkeypatch.setattr(RepairedProtocol, "takes_most_votes", False)
+    (tmp_path / "again").mkdir()
+    assert certified_as_json(tmp_path / "again", scores, truth, capsys, *options) == counted
+
+
+@pytest.mark.parametrize("faults", [0, 1, 2])
+def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
+    faults: int, tmp_path: Path, capsys
+) -> None:
+    random = np.random.default_rng(faults)
+    truth = random.integers(3, size=40)
+    scores = np.array([random.dirichlet(own, 7) for own in 0.5 + np.eye(3)[truth]]).swapaxes(0, 1)
+    found = certified_as_json(tmp_path, scores, truth, capsys, f"-f{faults}", "--profile=hardened")
+    votes = scores.argmax(axis=2)
+    for name, given, weights in (
+        ("majority voting", np.eye(3)[votes], np.ones(7)),
+        ("weighted average", scores, (votes == truth).sum(axis=1)),
+    ):
+        winners = []
+        for liars, label in product(combinations(range(7), faults), range(3)):
+            seen = given.copy()
+            seen[[*liars]] = np.eye(3)[label]
+            totals = np.tensordot(weights, seen, 1)
+            winners.append(totals == totals.max(axis=1, keepdims=True))
+        possible = np.reshape(winners, (-1, 3, 40, 3)).any(axis=1)
+        certified = (possible == np.eye(3)[truth]).all(axis=2)
+        each = [placement["certified"] for placement in found[name]["placements"]]
+        assert each == certified.mean(axis=1).tolist()
+        assert found[name]["every_placement"]["certified"] == certified.all(axis=0).mean()
+        differ = (possible.sum(axis=2) > 1).any(axis=0).mean() if faults else 0
+        assert found[name]["every_placement"]["differ"] == differ
+
+
+def test_a_hundred_models_are_certified_against_any_third_of_them(tmp_path: Path, capsys) -> None:
+    scores = np.eye(2)[[[0, 1]] * 99 + [[0, 0]]]
+    methods = certified_as_json(tmp_path, scores, [0, 1], capsys, "-f", "33")
+    assert [*methods] == ["PoQI, hardened", "majority voting", "weighted average"]
+    assert methods["PoQI, hardened"]["every_placement"]["certified"] == 0.5
+    assert methods["PoQI, hardened"]["placements"] == []
+    assert main(command(tmp_path, "-f", "1", "--profile", "paper")) == 3
+    assert "at most 16 models" in capsys.readouterr().out
+
+
+def test_a_sample_that_a_lie_leaves_undecided_is_not_certified() -> None:
+    votes = {"ann": ["dog", "cat"], "bob": ["dog", "cat"], "joe": ["dog", None]}
+    result = poqi.certify(votes | {"eve": ["dog", None]}, ["dog", "cat"])
+    assert (result.certified.tolist(), result.breakable.tolist()) == ([True, False], [False] * 2)
+    assert "50.0% of 2 samples get the right label" in repr(result)

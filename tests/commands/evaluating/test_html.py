@@ -51,16 +51,16 @@ def test_certify_adds_its_table_and_names_the_liars(capsys: Captured) -> None:
     liars = ["-f", "2", "--faulty-nodes", "2,3", "--profile", "hardened"]
     assert main(["certify", *liars, "--samples", "50", *PAGE]) == 0
     (row,) = re.findall("^PoQI, hardened.*", capsys.readouterr().out, re.M)
-    assert " ".join(row.split()) in words()
-    certified = round(float(row.split()[2]) / 2)
-    assert f"If vgg11 and vgg16 lie, {certified} of 50 samples can get no label but" in words()
+    shares = [share[:-1] for share in row.split()[2:]]
+    assert f"PoQI, hardened {' '.join(shares)}" in words()
+    assert f"If vgg11 and vgg16 lie, {shares[0]}% of 50 samples get the right label" in words()
     assert "What if 2 lie?" in words()
 
 
 def test_the_results_of_the_functions_have_pages_too() -> None:
     votes = {"ann": [*"aab"], "bob": [*"aab"], "eve": [*"aac"], "joe": [*"abd"]}
     pickle.loads(pickle.dumps(poqi.certify(votes, [*"aab"]))).save("report.html")
-    assert "33.3 % If any 1 of 4 models lies, 1 of 3 samples" in words()
+    assert "33.3 % If any 1 of 4 models lies, 33.3% of 3 samples" in words()
     assert "joe 33.3 %" in words()
     robustness = poqi.robustness(votes, [*"aab"])
     robustness.save("report.html")

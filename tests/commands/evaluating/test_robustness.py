@@ -6,6 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+import poqi
 from poqi.main import main
 from poqi_runner.simulation.attacks import ATTACKS
 
@@ -21,7 +22,6 @@ def unanimous(tmp_path: Path) -> list[str]:
     return ["--outputs", str(tmp_path / "outputs"), "--labels", str(tmp_path / "labels.npy")]
 
 
-@pytest.mark.long
 def test_a_sentence_a_table_and_the_scope(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["robustness", "--samples", "40"]) == 0
     shown = capsys.readouterr()
@@ -38,7 +38,7 @@ def test_a_sentence_a_table_and_the_scope(capsys: pytest.CaptureFixture[str]) ->
         f"{worst:.1f} % of the samples, whatever the liar does; if two lie, for "
         f"{pair.split()[-2]} %."
     )
-    assert scope.startswith("Scope: the first 40 samples, profile hardened with f = 2;")
+    assert scope.startswith("Scope: 40 samples, profile hardened with f = 2;")
 
 
 @pytest.mark.long
@@ -72,7 +72,7 @@ def test_a_warning_where_more_lie_than_the_quorum_assumes(
     assert "at least 100.0 % of the samples" in shown.out
     assert "if two lie, nothing is guaranteed, but a majority vote on one machine" in shown.out
     (pair,) = [line for line in shown.out.splitlines() if line.startswith("pair: a and b")]
-    assert pair.split()[-2:] == ["-", "33.3"], "the lowest of three labels wins a tie"
+    assert pair.split()[-2:] == ["-", "0.0"], "a tie counts as lost"
     assert "pair: the one that harms a majority vote most." in shown.out
 
 
@@ -85,3 +85,18 @@ def test_a_reading_changes_what_the_nodes_follow(
     )
     assert main(["robustness", *unanimous, "--reading", "lock=none"]) == 2
     assert "samples cannot be certified" in capsys.readouterr().err
+
+
+def test_all_samples_count_and_the_first_few_get_a_warning(tmp_path: Path, capsys) -> None:
+    rows = ["neg,neg,neg,neg,neg"] * 1000 + ["pos,pos,neg,neg,pos"] * 1000
+    (tmp_path / "votes.csv").write_text("\n".join(["a,b,c,d,truth", *rows]), encoding="utf-8")
+    command = ["robustness", "--outputs", str(tmp_path / "votes.csv")]
+    assert main(command) == 0
+    assert "at least 50.0 %" in capsys.readouterr().out
+    assert main([*command, "--samples", "10"]) == 0
+    assert "the first 10 samples have only 1 of the 2 classes" in capsys.readouterr().err
+
+
+def test_f_is_that_of_the_vote() -> None:
+    votes = [["cat", "dog"]] * 10
+    assert poqi.robustness(votes, ["cat", "dog"]).faults == poqi.agree(votes).faults == 3

@@ -100,7 +100,7 @@ def test_a_broken_picture_and_a_broken_model_are_counted(capsys: Capture) -> Non
     printed = capsys.readouterr()
     assert "names has no answer for 1 of 30 inputs, such as red/3.png: cannot read" in printed.err
     assert "30 of 30 inputs, such as blue/0.png: RuntimeError: no weights" in printed.err
-    assert re.search(r"^PoQI +96.67$", printed.out, re.M)
+    assert re.search(r"^PoQI +96.66$", printed.out, re.M)
 
 
 def test_classes_that_do_not_meet_are_both_listed(capsys: Capture) -> None:

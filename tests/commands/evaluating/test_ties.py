@@ -1,4 +1,4 @@
-"""If classes tie exactly, ``poqi evaluate`` and ``poqi certify`` both choose the lowest."""
+"""If classes tie exactly, ``poqi evaluate`` chooses the lowest, and ``poqi certify`` none."""
 
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of aggregation without a protocol, such as averaging, and of what liars can do to it."""
 
-from itertools import product
-
 import numpy as np
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
@@ -13,8 +11,6 @@ from poqi_runner.simulation.aggregation import (
     argmax_labels,
     geometric_medians,
     majority_vote,
-    possible_average_winners,
-    possible_majority_winners,
     received,
     weighted_average,
 )
@@ -85,65 +81,3 @@ def test_no_other_point_is_nearer_to_all_outputs(seed: int, nodes: int, scale: f
         direction = generator.standard_normal(4)
         for length in (1e-3, 1e-2, 0.1):
             assert distance(median + length * direction) >= least - 1e-6 * scale
-
-
-CLASSES = 4
-SEEDS = st.integers(0, 10_000)
-PLACEMENTS = st.sets(st.integers(0, 4), max_size=3).map(sorted)
-
-
-def drawn(seed: int, samples: int = 6) -> NDArray[np.float64]:
-    """Return random softmax outputs of five nodes.
-
-    All numbers are tenths, so ties are common and sums have rounding errors.
-    """
-    draw = np.random.default_rng(seed)
-    return draw.multinomial(10, np.full(CLASSES, 1 / CLASSES), (5, samples)) / 10
-
-
-def shown(
-    vectors: NDArray[np.float64], faulty: list[int], labels: tuple[int, ...]
-) -> NDArray[np.float64]:
-    """Return ``vectors`` as if each faulty node were certain of its label in ``labels``."""
-    seen = vectors.copy()
-    for node, label in zip(faulty, labels, strict=True):
-        seen[node] = np.eye(CLASSES)[label]
-    return seen
-
-
-@settings(max_examples=60)
-@given(seed=SEEDS, faulty=PLACEMENTS)
-def test_majority_gives_what_some_votes_of_the_faulty_nodes_give(
-    seed: int, faulty: list[int]
-) -> None:
-    vectors = drawn(seed)
-    attained = np.zeros((vectors.shape[1], CLASSES), dtype=bool)
-    for votes in product(range(CLASSES), repeat=len(faulty)):
-        given_labels = majority_vote(shown(vectors, faulty, votes))
-        attained[np.arange(len(given_labels)), given_labels] = True
-    assert np.array_equal(possible_majority_winners(vectors, faulty), attained)
-
-
-@settings(max_examples=60)
-@given(seed=SEEDS, faulty=PLACEMENTS)
-def test_an_average_gives_what_some_certain_outputs_give_and_nothing_else(
-    seed: int, faulty: list[int]
-) -> None:
-    """If liars can make a label win the average, they can do so with one-hot outputs.
-
-    The test collects the winning labels for all one-hot outputs of the liars.  Then it checks that
-    300 random outputs of the liars make no further label win.
-    """
-    draw = np.random.default_rng(seed)
-    vectors, weights = drawn(seed), draw.integers(1, 4, 5) / 10
-    attained = np.zeros((vectors.shape[1], CLASSES), dtype=bool)
-    for labels in product(range(CLASSES), repeat=len(faulty)):
-        given_labels = weighted_average(shown(vectors, faulty, labels), weights)
-        attained[np.arange(len(given_labels)), given_labels] = True
-    found = possible_average_winners(vectors, weights, faulty)
-    assert np.array_equal(found, attained)
-    for _ in range(300 if faulty else 1):
-        seen = vectors.copy()
-        seen[faulty] = draw.dirichlet(np.full(CLASSES, 0.5), (len(faulty), vectors.shape[1]))
-        given_labels = weighted_average(seen, weights)
-        assert found[np.arange(len(given_labels)), given_labels].all()
