@@ -27,6 +27,7 @@ ATTACKS = {
     "two gangs": "each gang lies on its own two thirds of the tasks, with its own label",
     "blind": "without the truth: one random label for each task",
     "contrary": "without the truth: the honest workers' second choice, on half of the tasks",
+    "loose": "each liar colludes on its own seven tenths of the tasks",
     "guess half": "colluding, but not on half of the known tasks and a tenth of the others",
     "guess all": "colluding, but not on the known tasks",
 }
@@ -134,5 +135,6 @@ def attacked(
         "contrary": np.where(some(0.5), best_but(leader), leader)[task],
         "guess half": np.where(np.where(is_known, some(0.5), some(0.1)), right, wrong)[task],
         "guess all": np.where(is_known, right, wrong)[task],
+        "loose": np.where(random.random(len(votes)) < 0.7, wrong[task], own),
     }
     return {name: votes.assign(label=np.where(is_lie, lies[name], own)) for name in ATTACKS}

@@ -132,6 +132,8 @@ def _lies(findings: VoteFindings, place: str) -> ShortAnswer:
             "One liar can break the published protocol; the profile hardened withstands it.",
             is_alarming=True,
         )
+    if findings.known is not None:
+        return ShortAnswer("No guarantee", " ".join(findings.known.sentences()))
     holds = findings.holds_if_one_lies
     total, holding = holds.size, int(holds.sum())
     return ShortAnswer(

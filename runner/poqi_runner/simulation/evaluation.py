@@ -34,7 +34,7 @@ from poqi_runner.simulation.aggregation import (
 from poqi_runner.simulation.attacks import ATTACKS, Attack
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import AgreedLabels, Simulation
-from poqi_runner.voting.decisions import BY_WEIGHTS
+from poqi_runner.voting.decisions import BY_KNOWN, BY_WEIGHTS
 
 
 class SettingsError(ValueError):
@@ -123,6 +123,7 @@ class DecidedBy:
         undecided: samples for which the nodes have no common label.
         tie_break: samples in which several labels had most votes, under the plurality rule.
         weights: samples in which weights overruled the majority.
+        known: samples whose answer the user gave.
     """
 
     consensus: int
@@ -131,6 +132,7 @@ class DecidedBy:
     undecided: int
     tie_break: int = 0
     weights: int = 0
+    known: int = 0
 
 
 @dataclass(frozen=True)
@@ -375,9 +377,10 @@ def count_decisions(rules: Sequence[str | None]) -> DecidedBy:
     count = Counter(rules)
     named = DecisionRule.CONSENSUS, DecisionRule.EXPERTS, DecisionRule.MOST_HONEST
     by_votes, tie_break = [count[rule.value] for rule in named], count[DecisionRule.TIE_BREAK.value]
-    undecided = len(rules) - sum(by_votes) - tie_break - count[BY_WEIGHTS]
+    otherwise = tie_break, count[BY_WEIGHTS], count[BY_KNOWN]
+    undecided = len(rules) - sum(by_votes) - sum(otherwise)
     consensus, experts, most_honest = by_votes
-    return DecidedBy(consensus, experts, most_honest, undecided, tie_break, count[BY_WEIGHTS])
+    return DecidedBy(consensus, experts, most_honest, undecided, *otherwise)
 
 
 def as_json(evaluation: Evaluation) -> dict[str, Json]:

@@ -25,6 +25,7 @@ from poqi_runner.loading.reading import paths_in, read
 from poqi_runner.loading.request import ReadRequest, python_request, unwatched
 from poqi_runner.models.result import AskedModels
 from poqi_runner.voting.boxes import AgreedBoxes, agree_on_boxes
+from poqi_runner.voting.known import KnownAnswers
 from poqi_runner.voting.masks import AgreedMasks, agree_on_masks
 from poqi_runner.voting.numbers import AgreedNumbers, agree_on_numbers
 from poqi_runner.voting.result import Agreement
@@ -80,6 +81,7 @@ def agree(
     min_support: int = 1,
     independent: bool | None = None,
     weights: GivenWeights | None = None,
+    known: KnownAnswers | None = None,
     options: Options = (),
     match: Match = match_option,
     text_type: TextType | None = None,
@@ -103,6 +105,7 @@ def agree(
     min_support: int = 1,
     independent: bool | None = None,
     weights: GivenWeights | None = None,
+    known: KnownAnswers | None = None,
     options: Options = (),
     match: Match = match_option,
     text_type: TextType | None = None,
@@ -147,6 +150,9 @@ def agree(
         weights: a number for each model, in a list or in a dict by name; or ``"learned"``, to learn
             from the answers themselves how each model tends to err.  Weights choose only among the
             answers that more than f models gave, with the probabilities if there are any.
+        known: the true answers of some samples, as a dict from a sample's name or position to its
+            answer.  These choose the weights, and which models are left out.  Twenty can expose a
+            gang of liars, if they are kept secret.  Accuracy is counted without them.
         options: the possible answers to look for in free text: one list for all samples, or one
             list per sample.
         match: a function ``(text, options)`` that returns the option named in the text, or None if
@@ -203,7 +209,10 @@ def agree(
         min_support=min_support,
         independent=independent,
         weights=weights,
+        known=known,
     )
+    if known is not None and request.kind in ("boxes", "masks", "numbers"):
+        raise ValueError(f"known= needs one class for each sample, not {request.kind}")
     if (
         request.kind in ("boxes", "masks")
         and (result := _on_pictures(answers, request, faulty, rules)) is not None
@@ -218,7 +227,8 @@ def agree(
         return agree_on_numbers(reading.numbers, rules, are_named=bool(votes.nodes))
     result = vote(votes, rules)
     if reading.truth is not None and request.kind != "masks":
-        result = replace(result, truth=reading.truth.values)
+        truth = reading.truth.values
+        result = replace(result, truth=result.known.hidden_in(truth) if result.known else truth)
     return replace(result, previews=answers.inputs) if isinstance(answers, AskedModels) else result
 
 

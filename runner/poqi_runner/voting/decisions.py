@@ -21,6 +21,9 @@ UNDECIDED = -1
 BY_WEIGHTS = "weights"
 """Name of the rule by which weights chose a label although another has more votes."""
 
+BY_KNOWN = "known"
+"""Name of the rule by which a sample got the answer that the user gave."""
+
 _RULES = ("undecided", DecisionRule.CONSENSUS.value, DecisionRule.TIE_BREAK.value, BY_WEIGHTS)
 _CLEAR, _TIED, _OVERRULED = range(1, len(_RULES))
 

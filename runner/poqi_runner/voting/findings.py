@@ -12,6 +12,7 @@ from poqi_core.node.step_outputs import DecisionRule
 from poqi_runner.answers.votes import NodeAnswers
 from poqi_runner.voting.certainty import Certainty, Evidence, certainty_of
 from poqi_runner.voting.decisions import UNDECIDED, Gate
+from poqi_runner.voting.known import KnownSamples
 from poqi_runner.voting.suspects import Suspect, suspicious_nodes
 from poqi_runner.voting.tally import VoteTable, matches_of
 from poqi_runner.voting.weights import reliability_of
@@ -35,9 +36,9 @@ class VoteFindings:
         disagreements: the samples for which honest models decided different classes.  This happens
             only with the published protocol, or if more models lie than the protocol tolerates.
         faulty: the numbers of the lying models, in ascending order.
-        decided_by: the rule that decided each sample: ``consensus``, ``tie-break`` or ``weights``,
-            and in the published protocol ``experts`` or ``most honest``; or else ``undecided`` or
-            ``disagreement``.
+        decided_by: the rule that decided each sample: ``consensus``, ``tie-break``, ``weights`` or
+            ``known``, and in the published protocol ``experts`` or ``most honest``; or else
+            ``undecided`` or ``disagreement``.
         nodes: the names of the models; empty if they have none.
         classes: the names of the classes; empty if they are numbers.
         samples: the names of the samples; empty if they have none.
@@ -50,6 +51,7 @@ class VoteFindings:
         truth: the true classes for the report, like ``labels``, with -1 where unknown; or None.
         previews: the inputs for the report: name of a sample, or its number as text -> a text, or
             a small picture as PNG, JPEG or WebP.  Only the samples that are shown are looked up.
+        known: the samples whose answer the vote was given, and whom it left out; or None.
     """
 
     labels: NDArray[np.int64]
@@ -67,6 +69,7 @@ class VoteFindings:
     unreadable: int = 0
     truth: NDArray[np.int64] | None = None
     previews: Mapping[str, str | bytes] | None = None
+    known: KnownSamples | None = None
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.
@@ -113,6 +116,12 @@ class VoteFindings:
         return np.flatnonzero(self.labels == UNDECIDED)
 
     @property
+    def voted(self) -> NDArray[np.bool_]:
+        """True for samples that have an agreed answer, unless it was known before."""
+        labels = self.labels if self.known is None else self.known.hidden_in(self.labels)
+        return np.asarray(labels != UNDECIDED)
+
+    @property
     def faults(self) -> int | None:
         """The f of the vote, so that an answer needs f+1 votes; None in a crowd.
 
@@ -144,7 +153,7 @@ class VoteFindings:
             rules = self.decided_by or [""] * self.labels.size  # The first release stored none.
             by_rewards = [rule in _BY_REWARDS for rule in rules]
             return np.array(by_rewards, dtype=np.bool_).reshape(self.labels.shape)
-        return self._certainty.is_tie.reshape(self.labels.shape)
+        return self._certainty.is_tie.reshape(self.labels.shape) & self.voted
 
     @property
     def overruled(self) -> NDArray[np.bool_]:
@@ -152,17 +161,17 @@ class VoteFindings:
         if self.evidence is None or not self.evidence.is_weighted:
             return np.zeros(self.labels.shape, dtype=np.bool_)
         rival_votes = self._certainty.rival_votes.reshape(self.labels.shape)
-        return np.asarray((self.support > 0) & (self.support < rival_votes))
+        return np.asarray(self.voted & (self.support < rival_votes))
 
     @property
     def liars_withstood(self) -> NDArray[np.int64]:
         """For each sample, how many models could have answered otherwise without changing it.
 
         The number holds whatever these models answer, in this sample and in all others, and
-        whatever the weights are.  It is 0 for ties and undecided samples, and in the published
-        protocol.
+        whatever the weights are.  It is 0 for ties and undecided samples, in the published
+        protocol, and with known samples, by which liars can influence who is left out.
         """
-        if self.evidence is None:
+        if self.evidence is None or self.known is not None:
             return np.zeros_like(self.labels)
         return self._certainty.liars_withstood.reshape(self.labels.shape)
 
@@ -177,9 +186,13 @@ class VoteFindings:
 
         It is the share of the model's answers that are the most probable ones, given how all models
         tend to err.  It is NaN for a model that shares no sample with another.  Mistakes that most
-        models share go unnoticed, so the estimate tends to be too high.
+        models share go unnoticed, so the estimate tends to be too high.  With known samples, it is
+        the share of the model's answers that are the agreed ones.
         """
-        return reliability_of(self.votes)
+        if self.known is None:
+            return reliability_of(self.votes)
+        right, answered = matches_of(self.votes, self.labels)
+        return right / np.where(answered > 0, answered, np.nan)
 
     @cached_property
     def suspects(self) -> tuple[Suspect, ...]:
@@ -187,7 +200,8 @@ class VoteFindings:
 
         Honest models that are only weak are not listed, and neither are models that lie rarely.
         """
-        return suspicious_nodes(self.votes, self.node_names, self.classes, better_than_vote(self))
+        votes = self.evidence.votes if self.evidence and self.known else self.votes
+        return suspicious_nodes(votes, self.node_names, self.classes, better_than_vote(self))
 
     @cached_property
     def _certainty(self) -> Certainty:

@@ -202,8 +202,9 @@ def agree_on_numbers(
             f"{setting('kind', 'numbers')} cannot be combined with {setting('attack')}, or with "
             f"{setting('profile', 'paper')} or {setting('profile', 'literal')}"
         )
-    if rules.weights is not None:
-        raise ValueError(f"the median of numbers has no weights; leave out {setting('weights')}")
+    if rules.weights is not None or rules.known is not None:
+        option = setting("weights" if rules.known is None else "known")
+        raise ValueError(f"the median of numbers has no weights; leave out {option}")
     numbers = np.stack([*matched.nodes.values()])
     gate = rules.gate(np.where(np.isnan(numbers), -1, 0), may_be_crowd=matched.may_be_crowd)
     return AgreedNumbers(

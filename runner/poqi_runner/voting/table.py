@@ -93,14 +93,19 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
     """Yield sentences that count the agreed, tied and undecided samples."""
     nodes, total = len(agreement.node_names), agreement.labels.size
     decided = agreement.labels != UNDECIDED
-    alone = decided & (agreement.support < min(nodes, 2))
+    alone = agreement.voted & (agreement.support < min(nodes, 2))
     holding = agreement.holds_if_one_lies.sum()
+    holds = (
+        f"; {holding:,} {'answer holds' if holding == 1 else 'answers hold'} if any one node lies"
+    )
     yield (
         f"{nodes} {'node agrees' if nodes == 1 else 'nodes agree'} on "
         f"{decided.sum() - alone.sum():,} of {total:,} "
-        f"{'samples' if agreement.labels.ndim == 1 else 'places'}; "
-        f"{holding:,} {'answer holds' if holding == 1 else 'answers hold'} if any one node lies."
+        f"{'samples' if agreement.labels.ndim == 1 else 'places'}"
+        f"{holds if agreement.known is None else ''}."
     )
+    if agreement.known is not None:
+        yield from agreement.known.sentences()
     if agreement.evidence is not None:
         rule = rule_of(agreement.evidence)
         yield f"{rule[0].upper()}{rule[1:]}."
@@ -125,7 +130,7 @@ def rule_of(evidence: Evidence) -> str:
 def doubts_of(agreement: VoteFindings) -> Iterator[str]:
     """Yield sentences that count the answers without a clear majority, and say why."""
     decided, is_empty = agreement.labels != UNDECIDED, agreement.cast == 0
-    alone = decided & (agreement.support < min(len(agreement.node_names), 2))
+    alone = agreement.voted & (agreement.support < min(len(agreement.node_names), 2))
     evidence, without_f = agreement.evidence, setting("faults", 0)
     why = "" if evidence is None else ", as no answer has enough votes"
     if evidence is not None and evidence.gate.min_support <= (agreement.faults or 1):
@@ -163,7 +168,7 @@ def rows_of(agreement: VoteFindings) -> Iterator[list[str]]:
     first = [*islice(np.ndindex(agreement.labels.shape), _SHOWN)]
     given = part_of(agreement.votes, np.arange(len(first)))
     shown = np.sort(np.argsort(-votes_of_models(given), kind="stable")[:_SHOWN])
-    names, tied = agreement.node_names, agreement.tied
+    names, tied, voted = agreement.node_names, agreement.tied, agreement.voted
     nodes = [f"{names[node]}{' (faulty)' * (node in agreement.faulty)}" for node in shown.tolist()]
     yield ["sample", "agreed", "votes", *nodes]
     for index, labels in zip(first, labels_of(given, shown).T, strict=True):
@@ -174,7 +179,13 @@ def rows_of(agreement: VoteFindings) -> Iterator[list[str]]:
         yield [
             ", ".join(map(str, (sample, *inside))),
             "undecided" if agreed is None else str(agreed),
-            "" if agreed is None else f"{votes}, tie" if tied[index] else votes,
+            ""
+            if agreed is None
+            else "known"
+            if not voted[index]
+            else f"{votes}, tie"
+            if tied[index]
+            else votes,
             *("" if answer is None else str(answer) for answer in predictions),
         ]
 

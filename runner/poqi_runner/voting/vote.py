@@ -16,9 +16,11 @@ from poqi_runner.answers.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.errors import setting
 from poqi_runner.simulation.evaluation import Settings, check_settings, simulation_of
 from poqi_runner.simulation.run import NodeRun
+from poqi_runner.voting.blocs import choose_bloc, without_models
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
 from poqi_runner.voting.crowd import is_crowd
-from poqi_runner.voting.decisions import UNDECIDED, Gate, decide
+from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, Gate, decide
+from poqi_runner.voting.known import KnownAnswers, KnownSamples, known_labels
 from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.tally import Integers, VoteTable
 from poqi_runner.voting.weights import GivenWeights, weights_of
@@ -41,6 +43,7 @@ class Rules(NamedTuple):
         independent: True to start each sample with the initial rewards; False to carry rewards over
             from sample to sample.  None means True for masks, and False for other answers.
         weights: ``learned``, or a number for each model; None to count each vote as one.
+        known: the true answers of some samples, which choose the weights and whom to leave out.
     """
 
     faulty: tuple[int, ...] = ()
@@ -51,6 +54,7 @@ class Rules(NamedTuple):
     min_support: int = 1
     independent: bool | None = None
     weights: GivenWeights | None = None
+    known: KnownAnswers | None = None
 
     @property
     def exchanges_messages(self) -> bool:
@@ -136,6 +140,8 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
     )
     check_settings(settings, nodes)
     _warn_about_faults(len(rules.faulty), faults, nodes)
+    if rules.known is not None:
+        return _with_known(answers, rules, rules.known)
     if rules.exchanges_messages:
         if rules.independent or rules.weights is not None:
             asked = "independent=True needs" if rules.independent else "weights need"
@@ -161,7 +167,42 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
     if gate.faults != 0 and rules.weights is not None and not isinstance(rules.weights, str):
         preferred = decided(gate._replace(faults=0)).labels
         gated = int(((decisions.labels != UNDECIDED) & (decisions.labels != preferred)).sum())
-    history = partial(_history_of_labels, decisions.labels)
+    evidence = Evidence(answers.votes, gate, weights is not None, gated)
+    return _agreement(answers, rules, decisions, evidence)
+
+
+def _with_known(answers: NodeAnswers, rules: Rules, known: KnownAnswers) -> Agreement:
+    """Let the models vote that remain once the ``known`` answers have chosen whom to leave out.
+
+    Raises:
+        ValueError: the known answers do not fit the vote, or its rules.
+    """
+    option = setting("known")
+    if rules.exchanges_messages:
+        raise ValueError(f"{option} needs the profile hardened or synchronous, and no attack")
+    if rules.weights is not None and str(rules.weights) != "learned":
+        raise ValueError(f"{option} chooses the weights itself; leave out {setting('weights')}")
+    samples, truth, classes = known_labels(known, answers)
+    weights, left_out, reason = choose_bloc(answers.votes, samples, truth)
+    gate = rules.gate(answers.votes, may_be_crowd=answers.may_be_crowd)
+    if rules.faults is None and gate.faults is not None:
+        gate = gate._replace(faults=most_faults(int((~left_out).sum())))
+    votes, independent = without_models(answers.votes, left_out), bool(rules.independent)
+    labels, decided_by = decide(
+        votes, gate, scores=answers.scores, weights=weights, independent=independent
+    )
+    rule = np.array(decided_by, dtype=np.object_)
+    labels[samples], rule[samples] = truth, BY_KNOWN
+    evidence = Evidence(votes, gate, weights is not None)
+    result = _agreement(answers, rules, Decisions(labels, (*rule,)), evidence)
+    names = np.array(result.node_names, dtype=np.object_)[left_out]
+    return replace(result, classes=classes, known=KnownSamples(samples, (*names,), reason))
+
+
+def _agreement(
+    answers: NodeAnswers, rules: Rules, decisions: Decisions, evidence: Evidence
+) -> Agreement:
+    nodes, history = answers.votes.shape[0], partial(_history_of_labels, decisions.labels)
     return Agreement(
         labels=decisions.labels.reshape(answers.votes.shape[1:]),
         votes=answers.votes,
@@ -173,7 +214,7 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
         classes=answers.classes,
         samples=answers.samples,
         labels_of_sets=answers.labels_of_sets,
-        evidence=Evidence(answers.votes, gate, weights is not None, gated),
+        evidence=evidence,
         guess=answers.guess,
         unreadable=answers.unreadable,
     )

@@ -18,6 +18,7 @@ from typing import Literal, NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_runner.answers.votes import SparseVotes
 from poqi_runner.voting.tally import (
     Integers,
     VoteTable,
@@ -83,7 +84,7 @@ class _Confusions(NamedTuple):
     true: Floats
 
     def strengths(self, pairs: _Pairs) -> Floats:
-        evidence = _sums(pairs.candidate, self.given.ravel()[pairs.cell], len(pairs.classes))
+        evidence = sums_by(pairs.candidate, self.given.ravel()[pairs.cell], len(pairs.classes))
         return evidence + self.true[pairs.classes]
 
 
@@ -110,7 +111,7 @@ class Weights(NamedTuple):
         if self.confusions is not None:
             return self.confusions.strengths(_pairs(tally, candidates, self.confusions.labels))
         weights = summable(self.of_models)[tally.votes.model]
-        return _sums(tally.candidate_of_vote, weights, len(tally.count))[candidates]
+        return sums_by(tally.candidate_of_vote, weights, len(tally.count))[candidates]
 
 
 def summable(numbers: Floats) -> Floats:
@@ -146,7 +147,7 @@ def weights_of(given: GivenWeights, table: VoteTable, names: Sequence[str]) -> W
         ValueError: ``given`` is neither ``"learned"`` nor a number from 0 for each model.
     """
     if isinstance(given, str) and given == "learned":
-        return _learn(table)
+        return learned_weights(table)
     if hasattr(given, "keys"):  # Also a series of pandas.
         by_name = {str(name): weight for name, weight in dict(given).items()}
         for name in sorted({*by_name} ^ {*names}, reverse=True):
@@ -174,24 +175,29 @@ def reliability_of(table: VoteTable) -> Floats:
 
     Samples with a single vote are left out, and a model without other samples gets NaN.
     """
-    weights = _learn(table)
+    weights = learned_weights(table)
     right, cast = np.zeros((2, size_of(table)[0]))
     for tally in tallies(table):
         strengths = weights.strengths(tally, np.arange(len(tally.count)))
         strongest = np.full(tally.samples, -np.inf)
         np.maximum.at(strongest, tally.sample, strengths)
         is_best = (strengths == strongest[tally.sample]).astype(np.float64)
-        share = is_best / _sums(tally.sample, is_best, tally.samples)[tally.sample]
+        share = is_best / sums_by(tally.sample, is_best, tally.samples)[tally.sample]
         counted = np.flatnonzero(tally.cast[tally.votes.sample] > 1)
         model = tally.votes.model[counted]
-        right += _sums(model, share[tally.candidate_of_vote[counted]], tally.models)
+        right += sums_by(model, share[tally.candidate_of_vote[counted]], tally.models)
         cast += np.bincount(model, minlength=tally.models)
     return right / np.where(cast > 0, cast, np.nan)
 
 
-def _learn(table: VoteTable) -> Weights:
-    most_votes = max(_VOTES_TO_LEARN, _VOTES_FOR_A_VOTER * size_of(table)[0])
-    tally = VoteTally(excerpt_of(table, most_votes))
+def learning_excerpt(table: VoteTable) -> SparseVotes:
+    """Return enough votes of a table to learn about each model."""
+    return excerpt_of(table, max(_VOTES_TO_LEARN, _VOTES_FOR_A_VOTER * size_of(table)[0]))
+
+
+def learned_weights(table: VoteTable) -> Weights:
+    """Learn from the votes alone how each model tends to err."""
+    tally = VoteTally(learning_excerpt(table))
     # A vote that stands alone says nothing about its voter.
     tally = VoteTally(part_of(tally.votes, np.flatnonzero(tally.cast > 1)))
     if not tally.samples:
@@ -218,7 +224,7 @@ def _common_labels(tally: VoteTally) -> Integers | None:
     """Return the labels whose confusions can be learned; None if the votes are too few."""
     labels, numbers = np.unique(tally.label, return_inverse=True)
     cast = len(tally.votes.label)
-    shares = _sums(numbers, tally.count / cast, len(labels))
+    shares = sums_by(numbers, tally.count / cast, len(labels))
     common = shares >= _RARE
     classes = np.count_nonzero(common)
     is_feasible = (
@@ -248,7 +254,9 @@ def _pairs(tally: VoteTally, candidates: Integers, labels: Integers) -> _Pairs:
 
 def _confusions(models: int, labels: Integers, pairs: _Pairs, belief: Floats) -> _Confusions:
     size = len(labels) + 1
-    seen = _sums(pairs.cell, belief[pairs.candidate], models * size**2).reshape(models, size, size)
+    seen = sums_by(pairs.cell, belief[pairs.candidate], models * size**2).reshape(
+        models, size, size
+    )
     pooled = seen.sum(axis=0) + 0.5
     average = pooled.trace() / pooled.sum()
     accuracy = _pulled(seen.trace(axis1=1, axis2=2), seen.sum(axis=(1, 2)), average)
@@ -257,19 +265,19 @@ def _confusions(models: int, labels: Integers, pairs: _Pairs, belief: Floats) ->
     expected = pooled * np.where(np.eye(size), skill[:, np.newaxis, np.newaxis], 1)
     seen += _IMAGINARY_VOTES / 2 * expected / expected.sum(axis=1, keepdims=True)
     given = seen / seen.sum(axis=1, keepdims=True)
-    true = _sums(pairs.classes, belief, size) + 1
+    true = sums_by(pairs.classes, belief, size) + 1
     return _Confusions(labels, summable(np.log(given)), summable(np.log(true / true.sum())))
 
 
 def _log_odds(tally: VoteTally, belief: Floats) -> Floats:
     """Return the weight of each model, from its accuracy alone."""
-    right = _sums(tally.votes.model, belief[tally.candidate_of_vote], tally.models)
+    right = sums_by(tally.votes.model, belief[tally.candidate_of_vote], tally.models)
     cast = votes_of_models(tally.votes).astype(np.float64)
     accuracy = _pulled(right, cast, (right.sum() + 1) / (cast.sum() + 2))
     # Agreement proves the more, the less often two wrong votes are equal.
     equal = tally.count * (tally.count - 1.0)
     wrong = tally.cast[tally.sample] - tally.count
-    equally_wrong = belief @ (_sums(tally.sample, equal, tally.samples)[tally.sample] - equal)
+    equally_wrong = belief @ (sums_by(tally.sample, equal, tally.samples)[tally.sample] - equal)
     chance = (equally_wrong + 1) / (belief @ (wrong * (wrong - 1.0)) + 2)
     return np.asarray(np.log(accuracy / (1 - accuracy) / chance).clip(0))
 
@@ -279,5 +287,6 @@ def _pulled(right: Floats, cast: Floats, average: float) -> Floats:
     return (right + _IMAGINARY_VOTES * average) / (cast + _IMAGINARY_VOTES)
 
 
-def _sums(groups: Integers, values: Floats, size: int) -> Floats:
+def sums_by(groups: Integers, values: Floats, size: int) -> Floats:
+    """Return the sum of the ``values`` in each of ``size`` groups."""
     return np.bincount(groups, values, size).astype(np.float64, copy=False)

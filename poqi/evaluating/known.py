@@ -1,0 +1,36 @@
+"""Option ``--known`` of ``poqi evaluate``: samples whose true answer the vote is given."""
+
+from dataclasses import replace
+from pathlib import Path
+
+from poqi_runner.errors import DataError
+from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.known import KnownAnswers, known_labels, read_known
+
+
+def known_answers(
+    path: Path | None, reading: LoadedAnswers
+) -> tuple[KnownAnswers | None, LoadedAnswers]:
+    """Read the known answers, and take their samples out of the true labels of ``reading``.
+
+    Raises:
+        DataError: the file does not fit the answers, or was read as those of a model.
+    """
+    if path is None:
+        return None, reading
+    if any(source.path.resolve() == path.resolve() for source in reading.sources):
+        raise DataError(f"--known {path} was also read as a model; move it out of the outputs")
+    known, truth = read_known(path, reading.answers), reading.truth
+    if truth is not None:
+        values = truth.values.copy()
+        values[known_labels(known, reading.answers)[0]] = -1
+        truth = truth._replace(values=values) if values.max() >= 0 else None
+    return known, replace(reading, truth=truth)
+
+
+def known_as_json(vote: VoteFindings) -> dict[str, object]:
+    """Return the field ``known`` of the report, if the vote was given known answers."""
+    if vote.known is None:
+        return {}
+    return {"known": vote.known._asdict() | {"samples": len(vote.known.samples)}}
