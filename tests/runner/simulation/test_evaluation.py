@@ -151,6 +151,7 @@ def test_the_json_object_and_the_page_say_what_repeats_the_run() -> None:
         "undecided",
         "tie_break",
         "weights",
+        "known",
     }
     assert document["seconds"] >= document["protocol_seconds"] > 0
     configuration = document["configuration"]
