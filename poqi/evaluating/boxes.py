@@ -150,8 +150,10 @@ def evaluate_boxes(arguments: argparse.Namespace) -> int:
         with_ids = "id" in words_of(files.columns.label).split()
         truth = None if true is None else TrueBoxes(true, with_ids=with_ids)
         with TaskProgress("matching the boxes"):
-            read = read_boxes(matched_pictures(files.models, first=arguments.samples))
-            result = agree_on_boxes(read, rules_of(arguments, [*read.models]))
+            rules = rules_of(arguments, [*files.models])
+            faults = rules.tolerated_faults(len(files.models))
+            read = read_boxes(matched_pictures(files.models, faults, first=arguments.samples))
+            result = agree_on_boxes(read, rules)
         warnings = [*files.warnings, *read.warnings]
         with TaskProgress("comparing the boxes"):
             rows = [("agreed", result.detected), *read.models.items()]

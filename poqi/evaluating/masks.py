@@ -40,6 +40,7 @@ from poqi_runner.voting.export import (
 from poqi_runner.voting.masks import AgreedMasks, agree_on_masks
 from poqi_runner.voting.numbers import NO_PAGE, AgreedNumbers, agree_on_numbers
 from poqi_runner.voting.result import Agreement
+from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.table import is_mask
 from poqi_runner.voting.vote import Rules, vote
 from poqi_runner.voting.weights import parse_weights
@@ -105,7 +106,8 @@ def _evaluate_pictures(arguments: argparse.Namespace, pictures: dict[str, dict[s
         pictures = {name: own for name, own in pictures.items() if own != true}
     nodes = choose_nodes([*pictures], request.wanted, request.unwanted, paths_of(arguments)[0])
     rules = rules_of(arguments, nodes)
-    matched = matched_pictures({name: pictures[name] for name in nodes}, first=arguments.samples)
+    chosen, faults = {name: pictures[name] for name in nodes}, rules.tolerated_faults(len(nodes))
+    matched = matched_pictures(chosen, faults, first=arguments.samples)
     with TaskProgress("reading the masks"):
         read = read_masks(matched, request.classes)
         truth, warnings = (None, []) if true is None else true_masks(true, read)
@@ -179,6 +181,9 @@ def _comparison_with_truth(
         header, agreed = "right in %", result.labels.astype(np.float64)
     if right.shape != agreed.shape:
         raise ValueError(f"the answers have shape {agreed.shape}, and the true ones {right.shape}")
+    if isinstance(result, Agreement) and result.labels_of_sets:
+        result, _ = without_strays(replace(result, truth=right.astype(np.int64)))
+        right, agreed = np.asarray(result.truth, np.float64), result.labels.astype(np.float64)
     if isinstance(result, Agreement) and is_mask(result):
         right, counted = counted_pixels(right, result.labels)
         if not counted.all():

@@ -1,5 +1,6 @@
 """Read the boxes that detectors return, each model by itself, and set invalid ones aside."""
 
+from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
@@ -8,11 +9,14 @@ from numpy.typing import NDArray
 
 from poqi_runner.answers.containers import as_cells
 from poqi_runner.answers.model import MatchedAnswers, check_names, check_shapes
-from poqi_runner.formats.coded import text_of
+from poqi_runner.formats.coded import occurrences, text_of
 from poqi_runner.layouts.boxes import FORMS, as_corners
 
 MOST_BOXES = 20_000
 """Number of boxes in one picture above which a model's answer for this picture does not count."""
+
+MOST_PILED = 100
+"""Number of a model's boxes of about one size and place that count: those with the best scores."""
 
 _FARTHEST = 1e100
 """Limit on coordinates, below which areas cannot overflow."""
@@ -68,17 +72,22 @@ def read_boxes(matched: MatchedAnswers) -> BoxAnswers:
     check_shapes(matched.nodes)
     models: dict[str, list[Detected]] = {}
     warnings, misread = [], []
-    spellings: dict[str | None, Hashable] = {}
     for name, answers in matched.nodes.items():
         check_names(matched.samples, len(answers))
-        read = [_detected(answer, spellings) for answer in answers.tolist()]
-        models[name] = [found for found, _ in read]
+        read = [*map(_detected, answers.tolist())]
+        models[name] = [_without_piles(found) for found, _ in read]
+        valid = sum(len(found.labels) for found, _ in read)
+        if piled := valid - sum(len(found.labels) for found in models[name]):
+            warnings.append(
+                f"{name} has more than {MOST_PILED} boxes of one size in one place; {piled:,} with "
+                "the lowest scores are left out"
+            )
         faults = [(index, fault) for index, (_, own) in enumerate(read) for fault in own]
         if not faults:
             continue
         index, fault = faults[0]
         problem = f"{name} {fault} (picture {matched.samples[index] if matched.samples else index})"
-        if len(faults) >= sum(len(found.labels) for found in models[name]):
+        if len(faults) >= valid:
             models[name] = [_NO_ANSWER] * len(read)
             misread.append(problem)
             warnings.append(f"{problem}; most of its answers are invalid, so none counts")
@@ -86,14 +95,43 @@ def read_boxes(matched: MatchedAnswers) -> BoxAnswers:
             warnings.append(f"{problem}; it abstains where it is invalid, {len(faults):,} in all")
     if 2 * len(misread) >= len(models):
         raise ValueError(misread[0])
+    models = _spelled_alike(models)
     return BoxAnswers(models, matched.samples, (*warnings, *_warnings_about_names(models)))
 
 
-def _detected(answer: object, spellings: dict[str | None, Hashable]) -> tuple[Detected, list[str]]:
-    """Return the valid boxes of one answer, and what is wrong with each of the others.
+def _spelled_alike(models: Mapping[str, list[Detected]]) -> dict[str, list[Detected]]:
+    """Make 1 and "1" one class, which is spelled as most models spell it."""
+    users = Counter(
+        label for own in models.values() for label in {c for found in own for c in found.labels}
+    )
+    ranked = sorted(users, key=lambda label: (users[label], not isinstance(label, str), str(label)))
+    usual = {text_of(label): label for label in ranked}
+    spelled = {label: usual[text_of(label)] for label in users}
+    return {
+        name: [found._replace(labels=[*map(spelled.__getitem__, found.labels)]) for found in own]
+        for name, own in models.items()
+    }
 
-    ``spellings`` collects the first spelling of each class, so that 1 and "1" are one class.
-    """
+
+def tiles_of(edges: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Return for each box its width and height as powers of two, and its centre in such steps."""
+    sizes = np.floor(np.log2((edges[:, 2:] - edges[:, :2]).clip(1 / _FARTHEST)))
+    return np.hstack([sizes, np.floor((edges[:, 2:] + edges[:, :2]) / 2 / 2**sizes)])
+
+
+def _without_piles(found: Detected) -> Detected:
+    """Keep the best boxes of each tile, as the pairs of two large piles would fill the memory."""
+    if len(found.labels) <= MOST_PILED:
+        return found
+    best_first = np.argsort(-found.scores, kind="stable")
+    _, tiles = np.unique(tiles_of(found.edges[best_first]), axis=0, return_inverse=True)
+    kept = np.sort(best_first[occurrences(tiles.ravel()) < MOST_PILED])
+    labels = [found.labels[box] for box in kept]
+    return found._replace(edges=found.edges[kept], labels=labels, scores=found.scores[kept])
+
+
+def _detected(answer: object) -> tuple[Detected, list[str]]:
+    """Return the valid boxes of one answer, and what is wrong with each of the others."""
     if answer is None:
         return _NO_ANSWER, []
     try:
@@ -113,8 +151,7 @@ def _detected(answer: object, spellings: dict[str | None, Hashable]) -> tuple[De
     reasons, marks = [*wrong], np.array([*wrong.values()])
     is_invalid = marks.any(axis=0)
     kept = np.flatnonzero(~is_invalid)
-    classes = [spellings.setdefault(text_of(labels[box]), labels[box]) for box in kept]
-    found = Detected(edges[kept], classes, scores[kept], not is_invalid.any())
+    found = Detected(edges[kept], [labels[box] for box in kept], scores[kept], not is_invalid.any())
     return found, [reasons[first] for first in marks.argmax(axis=0)[is_invalid]]
 
 
@@ -170,7 +207,8 @@ def _class(label: object) -> Hashable:
         label = label.item()
     if not isinstance(label, str | int | float) or not text_of(label):
         return None
-    return int(label) if isinstance(label, float) and label.is_integer() else label
+    is_whole = isinstance(label, int) or (isinstance(label, float) and label.is_integer())
+    return int(label) if is_whole else label
 
 
 def _warnings_about_names(models: Mapping[str, Sequence[Detected]]) -> Iterator[str]:

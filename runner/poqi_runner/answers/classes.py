@@ -197,7 +197,7 @@ def _in_own_classes(
         for pair in own.items():
             spellings.setdefault(keys[pair[0]], Counter())[pair] += 1
     order = sorted(spellings, key=_numbers_first)
-    names = tuple(spellings[key].most_common(1)[0][0][1] for key in order)
+    names = tuple(_usual_spelling(spellings[key]) for key in order)
     if len(models) > 1 and all(counts.total() == 1 for counts in spellings.values()):
         if len(names) > max(len(models), sum(one.rows for one in models) / 2):
             warnings += (
@@ -208,6 +208,11 @@ def _in_own_classes(
     complaints.warn(*(warnings or _like_free_texts([*map(str, names)])))
     numbers = {key: number for number, key in enumerate(order)}
     return {text: numbers[key] for text, key in keys.items()}, names
+
+
+def _usual_spelling(users: Counter[tuple[str, Hashable]]) -> Hashable:
+    """Return the value of the ``(text, value)`` with most users, in any order of models."""
+    return min(users, key=lambda pair: (-users[pair], pair[0], isinstance(pair[1], str)))[1]
 
 
 def _as_numbers(
@@ -338,29 +343,47 @@ def common_classes(
     """
     width = usual(max(one.array.shape[-1], 2) for one in models)
     unnamed = [one for one in models if len(one.classes) < 2]
+    are_positions = 2 * len(unnamed) > len(models)
     for one in models:
         size = max(one.array.shape[-1], 2)
-        is_positional = one in unnamed or 2 * len(unnamed) > len(models)
+        is_positional = one in unnamed or are_positions
         if size > max(20 * width, 1000) or (
             size != width and is_positional and 2 * len(unnamed) >= len(models)
         ):
             complaints.fault(one, _other_width(size, width))
     named = [one for one in complaints.usable(models) if one not in unnamed]
-    values = {text_of(name): name for one in reversed(named) for name in one.classes}
+    spellings: dict[str, Counter[tuple[str, Hashable]]] = {}
+    for name, users in Counter(chain(*(one.classes for one in named))).items():
+        spellings.setdefault(text_of(name), Counter())[text_of(name), name] += users
     own = _named_columns(named, tuple(map(text_of, given)), complaints)
-    lists = [own[one.name] for one in complaints.usable(named)]
-    longest = max(lists, key=lambda names: (lists.count(names), len(names)), default=())
-    texts = tuple(dict.fromkeys(chain(longest, *lists)))
+    _drop_other_names(complaints.usable(named), own, given, complaints, len(models))
+    named = complaints.usable(named)
+    lists = [own[one.name] for one in named]
+    followers = Counter(lists)
+    longest = min(lists, key=lambda names: (-followers[names], -len(names), names), default=())
+    texts = (*longest, *sorted({*chain(*lists)} - {*longest}, key=_numbers_first))
     ordered = not lists or most(names == longest for names in lists)
-    if not all(one.complete for one in named):
-        texts = (
-            tuple(sorted(texts, key=_numbers_first))
-            if most(not one.complete for one in named)
-            else texts
-        )
+    by_index = {_index_in(text, len(texts)): text for text in texts}
+    are_indices = by_index.keys() == {*range(len(texts))}
+    if are_positions and are_indices:
+        # Most models number their columns from 0, and so a few cannot renumber them.
+        texts, ordered = tuple(by_index[index] for index in range(len(texts))), True
+    elif most(not one.complete for one in named):
+        texts = tuple(sorted(texts, key=_numbers_first))
     if not ordered and are_consecutive_in_any_order(texts):
         texts, ordered = tuple(sorted(texts, key=int)), True
-    names = tuple(values.get(text, text) for text in texts)
+    are_given = {*texts} <= {*map(text_of, given)}
+    if are_positions and not are_given and (len(texts) > width or not ordered):
+        for one in named:
+            complaints.fault(
+                one,
+                "names its classes in an order of its own, but most models do not name them; "
+                f"name them for all models, or with {setting('classes')}",
+            )
+        texts, ordered = (), True
+    elif are_positions and not given and not are_indices:
+        complaints.warn_of_names(named, "classes", texts)
+    names = tuple(_usual_spelling(spellings[text]) if text in spellings else text for text in texts)
     if given and texts and {*map(text_of, given)} >= {*texts}:
         texts, ordered = tuple(map(text_of, given)), True
     elif given and (len(given) != (len(texts) or width) or {*map(text_of, given)} & {*texts}):
@@ -393,6 +416,29 @@ def common_classes(
     return ClassAxis(size, () if is_counted else tuple(given) or names, columns, ordered)
 
 
+def _drop_other_names(
+    named: Sequence[ModelAnswers],
+    own: Mapping[str, tuple[str, ...]],
+    given: Sequence[Hashable],
+    complaints: Complaints,
+    models: int,
+) -> None:
+    """Let the few of all ``models`` whose classes do not fit the user's names have no vote."""
+    known = {*map(text_of, given)}
+    unknown = {one.name: frozenset(own[one.name]) - known for one in named}
+    # The user's names replace those of most models if they have none in common.
+    usual_names = usual([*[frozenset[str]()] * (models - len(named)), *unknown.values()])
+    odd = [one for one in named if unknown[one.name] - usual_names]
+    if len({*unknown.values()}) == 1 and all(known.isdisjoint(own[one.name]) for one in odd):
+        return
+    for one in odd if given and 2 * len(odd) < models else ():
+        complaints.fault(
+            one,
+            f"has the class {min(unknown[one.name] - usual_names)!r}, which is not one of "
+            f"{_some(given)}; use the same names for all models",
+        )
+
+
 def _other_width(own: int, others: int) -> str:
     return (
         f"has scores for {own} classes, and other models for {others}; name the columns, such as "
@@ -416,7 +462,7 @@ def _named_columns(
     sets = Counter(map(frozenset, own.values()))
     if len(sets) < 2:
         return own
-    known = max(own.values(), key=lambda t: (sets[frozenset(t)], len(t), -sum(map(len, t))))
+    known = max(own.values(), key=lambda t: (sets[frozenset(t)], len(t), -sum(map(len, t)), t))
     folded = {name.casefold(): name for name in known}
     for one in models:
         names = own[one.name]

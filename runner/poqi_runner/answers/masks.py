@@ -134,12 +134,19 @@ def read_masks(matched: MatchedAnswers, classes: Sequence[Hashable] = ()) -> Mas
     _check_size(matched)
     faults: dict[str, list[str]] = {name: [] for name in matched.nodes}
     pictures: list[dict[str, NDArray[np.int32]]] = []
+    names = [*matched.samples]
     for index, cells in enumerate(zip(*matched.nodes.values(), strict=True)):
         where = f"picture {matched.samples[index] if matched.samples else index}".strip()
         masks, wrong = _masks_of_picture(dict(zip(faults, cells, strict=True)), classes, where)
+        if not masks:
+            if not wrong or len(names) < 2:
+                raise DataError(next(iter(wrong.values()), f"no model has a mask for {where}"))
+            del names[len(pictures)]  # Only a few models name it, and none has a valid mask.
+            continue
         pictures.append(masks)
         for name in faults.keys() - masks.keys():
             faults[name].append(wrong.get(name, f"there is no mask for {where}"))
+    matched = matched._replace(samples=tuple(names))
     shapes = tuple(next(iter(masks.values())).shape for masks in pictures)
     votes = np.full((len(faults), sum(map(prod, shapes))), ABSTAINS)
     for row, name in zip(votes, faults, strict=True):
@@ -272,7 +279,7 @@ def _masks_of_picture(
     """Return the valid masks of one picture, and what is wrong with the others, both by model.
 
     Raises:
-        DataError: at least half of the masks are invalid.
+        DataError: at least half of the models have an invalid mask.
     """
     masks, wrong = {}, {}
     sizes = {name: _pixels_in(cell) for name, cell in cells.items()}
@@ -289,8 +296,8 @@ def _masks_of_picture(
         for name in [name for name, mask in masks.items() if mask.shape != usual]:
             shape = masks.pop(name).shape
             wrong[name] = f"{where} of {name} has the shape {shape}, and that of others {usual}"
-    if len(wrong) >= len(masks):
-        raise DataError(next(iter(wrong.values()), f"no model has a mask for {where}"))
+    if 2 * len(wrong) >= len(cells):
+        raise DataError(next(iter(wrong.values())))
     return masks, wrong
 
 

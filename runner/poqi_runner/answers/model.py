@@ -13,7 +13,7 @@ from typing import NamedTuple, TypeVar
 import numpy as np
 
 from poqi_runner.arrays import AnyArray
-from poqi_runner.errors import DataError
+from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Coded
 
 _MOST_WARNINGS = 12
@@ -137,6 +137,17 @@ class Complaints:
     def warn(self, *warnings: str) -> None:
         """Note things that may have been misunderstood."""
         self._general += warnings
+
+    def warn_of_names(
+        self, naming: Sequence[ModelAnswers], what: str, names: Sequence[Hashable]
+    ) -> None:
+        """Note that the ``names`` of all classes, tags or samples come from a few of the models."""
+        option = setting("samples" if what == "samples" else "classes")
+        self.warn(
+            f"the names of the {what} ({', '.join(str(name)[:40] for name in names[:3])}"
+            f"{' ...' * (len(names) > 3)}) come only from {', '.join(one.name for one in naming)}, "
+            f"so no guarantee covers them; confirm them with {option}"
+        )
 
     @property
     def warnings(self) -> tuple[str, ...]:

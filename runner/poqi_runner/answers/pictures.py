@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
+from itertools import pairwise
 from typing import cast
 
 from poqi_runner.answers.containers import by_model
@@ -12,15 +13,19 @@ from poqi_runner.layouts.columns import names_samples
 
 
 def matched_pictures(
-    models: Mapping[str, object], samples: Sequence[Hashable] = (), first: int | None = None
+    models: Mapping[str, object],
+    faults: int,
+    samples: Sequence[Hashable] = (),
+    first: int | None = None,
 ) -> MatchedAnswers:
     """Return an array for each model with its answer for each picture, or None if it has none.
 
-    Pictures are those that at least half of the models have.  A model with a list of another length
-    than most has no answers.
+    A picture is left out if only one model has it, or no more than may lie.  A model with a list of
+    another length than most has no answers.
 
     Args:
         models: model name -> a list of answers, or a dict of them by the name of the picture.
+        faults: f, the number of models that may lie.
         samples: the names of the pictures in lists; empty if they have none.
         first: the number of leading pictures to keep; None for all.
 
@@ -32,12 +37,7 @@ def matched_pictures(
     lengths = [len(own) for own in given.values() if isinstance(own, list)]
     columns: dict[str, list[object]]
     if len(named) > len(lengths):
-        keys = [{text_of(picture): picture for picture in own} for own in named]
-        times = Counter(key for own in keys for key in own)
-        common = {key for key, often in times.items() if 2 * often >= len(named)}
-        # The order is that of the first model that has most of the pictures.
-        keys.sort(key=lambda own: -len(common.intersection(own)))
-        kept = {key: picture for own in keys for key, picture in own.items() if key in common}
+        kept = _common_pictures(named, max(faults + 1, 2) if len(named) > 2 else 1)
         samples, count = [*kept.values()], len(kept)
         columns = {
             name: [*map({text_of(one): cell for one, cell in own.items()}.get, kept)]
@@ -59,6 +59,19 @@ def matched_pictures(
         raise DataError(f"--samples must be from 1 to {count}, not {first}")
     nodes = {name: objects_of(columns.get(name, [None] * count)[:first]) for name in given}
     return MatchedAnswers(nodes, tuple(samples[:first]))
+
+
+def _common_pictures(models: Sequence[Iterable[Hashable]], least: int) -> dict[str, Hashable]:
+    """Return the pictures that ``least`` models have, by text, ordered and spelled as most do."""
+    names = [{text_of(picture): picture for picture in own} for own in models]
+    users = Counter(text for own in names for text in own)
+    orders = [tuple(text for text in own if users[text] >= least) for own in names]
+    spellings = Counter(pair for own in names for pair in own.items())
+    spelled = dict(sorted(spellings, key=spellings.__getitem__))
+    # Models can lack different pictures, so they vote on which picture follows which.
+    steps = Counter(step for order in orders for step in pairwise(("", *order)))
+    orders.sort(key=lambda own: sum(len(orders) - 2 * steps[s] for s in pairwise(("", *own))))
+    return {text: spelled[text] for order in orders for text in order}
 
 
 def _by_picture(answers: object) -> dict[Hashable, object] | list[object]:

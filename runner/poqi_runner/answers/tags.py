@@ -70,6 +70,9 @@ def _tag_names(
     if not most(one.classes or isinstance(one.values, Coded) for one in models):
         widths = [one.array.shape[-1] for one in models if not isinstance(one.values, Coded)]
         fitting = [names for names in named.values() if len(names) == usual(widths)]
+        if fitting and not given:
+            naming = [one for one in models if named[one.name] == usual(fitting)]
+            complaints.warn_of_names(naming, "tags", usual(fitting))
         return tuple(given) or (usual(fitting) if fitting else ())
     counts = Counter(text for names in named.values() for text in {*map(text_of, names)})
     found: dict[str, Hashable] = {}

@@ -4,6 +4,7 @@ COCO results have this form, and users of YOLO and torchvision save similar tabl
 """
 
 import re
+from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
@@ -11,6 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.output import AGREEING_MODELS
+from poqi_core.protocols.thresholds import most_faults
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import to_numbers
@@ -205,11 +207,16 @@ def boxes_in_tables(
     warnings = [f"{name} has no answers: {error}" for name, error in failed.items()]
     warnings += [f"{table.path} is read as {usual}, like most files" for table, _ in doubtful]
     found = {name: _by_picture(own, usual) for name, own in parts.items()}
-    pictures = {str(picture): picture for own in found.values() for picture in own}
+    names = Counter(picture for own in found.values() for picture in own)
+    pictures = {str(picture): picture for picture in sorted(names, key=names.__getitem__)}
+    users = Counter(str(picture) for own in found.values() for picture in own)
+    # Pictures that liars may have invented come last, so that they displace no others.
+    faults = most_faults(len(models))
+    order = sorted(pictures, key=lambda text: (users[text] <= faults, len(text), text))
     complete: dict[str, dict[Hashable, object]] = {name: {} for name in models}
     for name, own in found.items():
         by_text = {str(picture): boxes for picture, boxes in own.items()}
-        for text in sorted(pictures, key=lambda text: (len(text), text)):
+        for text in order:
             complete[name][pictures[text]] = by_text.get(text, {"boxes": [], "labels": []})
     first = max((own for _, own in firsts), key=lambda own: own.score is not None)
     return BoxTables(complete, first._replace(form=first.form or usual), (*warnings,))

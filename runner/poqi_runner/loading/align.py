@@ -38,8 +38,12 @@ class SampleAxis(NamedTuple):
     ordered: bool = True
 
 
-def align(models: Sequence[ModelAnswers], complaints: Complaints) -> SampleAxis:
+def align(
+    models: Sequence[ModelAnswers], complaints: Complaints, *, are_named: bool = False
+) -> SampleAxis:
     """Find the position of each model's rows.
+
+    ``are_named`` is True if the user names the samples, which goes before the names of few models.
 
     Raises:
         DataError: too many models have other samples than the rest.
@@ -71,6 +75,11 @@ def align(models: Sequence[ModelAnswers], complaints: Complaints) -> SampleAxis:
                 one, "names its samples in an order of its own, but most models do not name them"
             )
         axis = SampleAxis(usual(one.rows for one in unnamed), (), {})
+    elif len(unnamed) > len(named) and axis.names:
+        if are_named:
+            axis = axis._replace(names=())
+        else:
+            complaints.warn_of_names(complaints.usable(named), "samples", axis.names)
     positions = {**axis.positions}
     for one in complaints.usable(unnamed):
         if one.rows != axis.size:
@@ -105,7 +114,11 @@ def _numbered(models: Sequence[ModelAnswers]) -> tuple[Sequence[Hashable], list[
         return columns[0].values, [one.codes for one in columns]
     texts = {key: [*map(text_of, values)] for key, values in lists.items()}
     sets = {key: frozenset(own) for key, own in texts.items()}
-    known = usual(sets[id(one.values)] for one in columns)
+    followers = Counter(sets[id(one.values)] for one in columns)
+    (known, often), *others = followers.most_common()
+    if others and others[0][1] == often:  # Models lack different samples, and the first may lie.
+        users = Counter(text for own in followers for text in own)
+        known = max(followers, key=lambda own: (followers[own], sum(users[t] - 1 for t in own)))
     numbers: dict[str, int] = {}
     names: list[Hashable] = []
     lookups = {}
@@ -166,9 +179,9 @@ def _by_name(models: Sequence[ModelAnswers], complaints: Complaints) -> SampleAx
                 )
     found = tuple(names if is_in_order else map(names.__getitem__, order.tolist()))
     is_numeric = (
-        text_of(found[0]).isdigit()
+        len(order) == len(numbers[leader])
+        and text_of(found[0]).isdigit()
         and text_of(found[-1]).isdigit()
-        and len(order) == len(numbers[leader])
     )
     texts = [*map(text_of, found)] if is_numeric else []
     is_counted = texts == [*map(str, range(len(texts)))] and bool(texts)
@@ -184,7 +197,7 @@ def _without_strays(
     names: Sequence[Hashable],
     complaints: Complaints,
 ) -> list[Indices]:
-    """Drop the samples of a model that has no other in common, or that only one model adds."""
+    """Drop the samples of a model that has no other in common, or that only liars may add."""
     if len(models) < 2 or all(own is numbers[0] for own in numbers):
         return [*numbers]
     every = (
@@ -195,25 +208,26 @@ def _without_strays(
     counts = np.bincount(every, minlength=len(names))
     # In one long table, two workers need not have a task in common.
     is_one_table = len({id(one.samples and one.samples.values) for one in models}) == 1
-    is_dense = (
-        not ((counts > 1) & (counts < len(models) - 1)).any() and (counts >= len(models) - 1).any()
-    )
+    faults = most_faults(len(models))
+    is_rare, is_usual = counts <= max(faults, 1), counts >= len(models) - max(faults, 1)
+    is_dense = (is_rare | is_usual).all() and is_usual.any()
     if is_one_table and not is_dense:
         return [*numbers]
     kept = []
     for one, own in reversed([*zip(models, numbers, strict=True)]):
-        is_alone = counts[own] == 1
-        if is_alone.all() and not is_one_table:
+        is_alone = is_rare[own]
+        if (counts[own] == 1).all() and not is_one_table:
             other = next(each for each in models if each is not one)
             complaints.fault(
                 one,
                 f"has no sample of {other.title}, but {text_of(names[own[0]])!r}; use the same "
                 "names for all models",
             )
-        elif is_alone.any() and is_dense and most_faults(len(models)):
+        elif is_alone.any() and is_dense and faults:
             complaints.warn(
-                f"only {one.name} has the sample {text_of(names[own[is_alone][0]])!r}, and "
-                f"{is_alone.sum():,} such samples in all; they are left out"
+                f"only {one.name}{' or a few more' * (faults > 1)} has the sample "
+                f"{text_of(names[own[is_alone][0]])!r}, and {is_alone.sum():,} such samples in "
+                "all; they are left out"
             )
         else:
             is_alone[:] = False

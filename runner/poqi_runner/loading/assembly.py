@@ -72,7 +72,10 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
     chosen = _chosen(found, request)
     models = [turned(one, len(classes)) for one in chosen]
     complaints = Complaints(models)
-    axis = _with_names(align(complaints.usable(models), complaints), request, found.unread)
+    axis = align(complaints.usable(models), complaints, are_named=bool(request.samples))
+    axis = _with_names(axis, request, found.unread)
+    if found.is_guess and not axis.names:
+        axis = _with_usual_numbers(axis, models, found.used, complaints)
     if found.unread and (
         any(at is not None for at in axis.positions.values()) or models[0].role != "scores"
     ):
@@ -226,6 +229,38 @@ def _with_names(axis: SampleAxis, request: ReadRequest, unread: int) -> SampleAx
     return axis._replace(names=tuple(names))
 
 
+def _with_usual_numbers(
+    axis: SampleAxis,
+    models: Sequence[ModelAnswers],
+    used: Mapping[str, str],
+    complaints: Complaints,
+) -> SampleAxis:
+    """Number the samples from 1 if most models do, although others have made their numbers useless.
+
+    Tables that count their rows in different ways are matched by position.
+    """
+    usable, first = complaints.usable(models), next(iter(used), None)
+    if first is None or used[first] or any(at is not None for at in axis.positions.values()):
+        return axis
+    columns = (one.field(path_of(first)) for one in usable)
+    if not most(cells and text_of(cells.values[cells.codes[0]]) == "1" for cells in columns):
+        return axis
+    numbers, others = column_beside(usable, axis, path_of(first)) or (None, [])
+    if numbers is None or not (others or len(usable) < len(models)):
+        return axis
+    names = tuple(numbers.decoded().tolist())
+    if names != tuple(map(str, range(1, axis.size + 1))):
+        return axis
+    complaints.warn(
+        *(
+            f"{one.title} numbers its rows in another way than most models; they are matched by "
+            f"position, unless you use {setting('sample', first)}"
+            for one in others
+        )
+    )
+    return axis._replace(names=names)
+
+
 def _names_in_file(path: Path, options: TableOptions, samples: int) -> list[str]:
     """Read the sample names from a file that lists them in the order of the outputs.
 
@@ -267,7 +302,15 @@ def _of_classes(job: Encoding, search: TruthSearch, found: Found) -> LoadedAnswe
     )
     votes = answers.votes
     if len(votes.shape) > 2:
-        return LoadedAnswers(answers, sources, count, _truth_like_a_model(job, search, answers))
+        truth = _truth_like_a_model(job, search, answers)
+        if truth is not None and truth.never_predicted:
+            # A model that answers a sample votes against the true tags that no model gives.
+            against = np.minimum(answers.labels.max(axis=2, keepdims=True), 0)
+            answers = answers._replace(
+                votes=np.dstack([answers.labels, against.repeat(len(truth.never_predicted), 2)]),
+                labels_of_sets=(*answers.labels_of_sets, *truth.never_predicted),
+            )
+        return LoadedAnswers(answers, sources, count, truth)
     if found.schemas and not isinstance(votes, SparseVotes):
         job.complaints.warn(*warnings_about_copies(answers))
         odd = agreeing_by_chance(job.models, votes)
@@ -388,12 +431,15 @@ def _truth_like_a_model(
         return TrueLabels(table.path, cast("Indices", table.columns[-1].cells[: job.axis.size]))
     read = encoded(alone._replace(classes=answers.labels_of_sets)).answers
     columns = {text_of(tag): index for index, tag in enumerate(read.labels_of_sets)}
-    marks = read.labels[0]
-    if answers.labels_of_sets:
-        marks = np.hstack([marks, np.minimum(marks[:, :1], 0)])[
-            :, [columns.get(text_of(tag), -1) for tag in answers.labels_of_sets]
-        ]
-    return TrueLabels(table.path, marks)
+    marks, known = read.labels[0], [*map(text_of, answers.labels_of_sets)]
+    if not known:
+        return TrueLabels(table.path, marks)
+    unknown = columns.keys() - known
+    missed = tuple(tag for tag in columns if tag in unknown and marks[:, columns[tag]].max() > 0)
+    marks = np.hstack([marks, np.minimum(marks[:, :1], 0)])
+    return TrueLabels(
+        table.path, marks[:, [columns.get(tag, -1) for tag in (*known, *missed)]], "", missed
+    )
 
 
 def _number_or_nan(text: Hashable) -> float:

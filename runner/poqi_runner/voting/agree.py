@@ -257,7 +257,8 @@ def _on_pictures(
             models, notes = rows.models, rows.warnings
     if not are_boxes and not come_by_picture(models):
         return None
-    matched = matched_pictures(models, samples or cast("Sequence[Hashable]", request.samples))
+    samples = samples or cast("Sequence[Hashable]", request.samples)
+    matched = matched_pictures(models, rules.tolerated_faults(len(models)), samples)
     rules = rules._replace(faulty=_faulty_numbers(faulty, [*models]))
     found = read_boxes(matched) if are_boxes else read_masks(matched, request.classes)
     for warning in (*notes, *(found if isinstance(found, BoxAnswers) else found.answers).warnings):

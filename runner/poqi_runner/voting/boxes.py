@@ -7,7 +7,6 @@ A model without a box in the group votes for "nothing".
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from heapq import heapify, heappop, heappush
 from pathlib import Path
 from typing import NamedTuple, TypeAlias, cast
 
@@ -17,22 +16,18 @@ from numpy.typing import NDArray
 from poqi_common.terminal import table
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.answers.boxes import BoxAnswers, Detected
+from poqi_runner.answers.overlaps import Boxes, are_firm, boxes_in, grouped_boxes
 from poqi_runner.answers.votes import NodeAnswers
 from poqi_runner.report.page import Report
 from poqi_runner.report.vote import vote_report
 from poqi_runner.voting.export import Results, save
 from poqi_runner.voting.numbers import medians_of
 from poqi_runner.voting.result import Agreement
+from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.vote import Rules, vote
-
-_OVERLAP = 0.5
-"""Minimum intersection over union (IoU) at which two boxes count as the same object."""
 
 _SHOWN = 10
 """Maximum number of boxes in the printed table."""
-
-_PAIRS_AT_ONCE = 1 << 18
-"""Number of pairs of boxes whose overlap is computed in one step, which limits the memory."""
 
 Detections: TypeAlias = dict[str, NDArray[np.float64] | list[Hashable] | list[int] | list[bool]]
 """Boxes in one picture, in torchvision's format.
@@ -54,11 +49,13 @@ class AgreedBoxes:
             - ``boxes``: the median of each edge; shape (boxes, 4).
             - ``labels``: the class.
             - ``support``: the number of models that detected the box with this class.
-            - ``holds_if_one_lies``: true if no single liar could change the class.
+            - ``holds_if_one_lies``: true if, whatever one model answers, the others' boxes still
+              give an agreed box of this class.  It is false if a box of another object is so near
+              that a liar could regroup the two.
             - ``scores``, if most models give any: the highest score that at least half of the
               models reach.
         vote: the vote on the groups of overlapping boxes.  Each group is a sample named
-            ``(picture index, group number)``.
+            ``(picture index, group number)``.  Its ``liars_withstood`` is at most 1.
         samples: the names of the pictures; empty if they have none.
     """
 
@@ -95,7 +92,9 @@ class AgreedBoxes:
             objects[picture] += 1
             name = self.samples[picture] if self.samples else f"picture {picture}"
             names.append(f"{name}, object {objects[picture]}")
-        return vote_report(replace(self.vote, samples=tuple(names)), "object")
+        counted, note = without_strays(replace(self.vote, samples=tuple(names)), are_boxes=True)
+        report = vote_report(counted, "object")
+        return report._replace(notes=(*report.notes, *note))
 
     def _repr_html_(self) -> str:
         return self.report().fragment()
@@ -118,29 +117,13 @@ class AgreedBoxes:
         return "\n".join([summary, *map(str, self.vote.suspects), "", table(rows[: _SHOWN + 1])])
 
 
-class Boxes(NamedTuple):
-    """Boxes of all models in one picture.
-
-    Attributes:
-        edges: the left, top, right and bottom edge of each box; shape (boxes, 4).
-        labels: the class of each box.
-        nodes: the number of the model that found each box, in ascending order.
-        scores: the score of each box from 0 to 1; NaN if the model gives none.
-    """
-
-    edges: NDArray[np.float64]
-    labels: list[Hashable]
-    nodes: NDArray[np.int64]
-    scores: NDArray[np.float64]
-
-
 def agree_on_boxes(read: BoxAnswers, rules: Rules, *, are_named: bool = True) -> AgreedBoxes:
     """Let models agree on the objects in each picture.
 
     ``are_named`` is False if the names of the models are generated.
     """
     pictures = [*zip(*read.models.values(), strict=True)]
-    boxes_by_picture = [*map(_boxes_in, pictures)]
+    boxes_by_picture = [*map(boxes_in, pictures)]
     groups = [
         (index, one) for index, boxes in enumerate(boxes_by_picture) for one in grouped_boxes(boxes)
     ]
@@ -158,7 +141,7 @@ def agree_on_boxes(read: BoxAnswers, rules: Rules, *, are_named: bool = True) ->
         ("nothing", *classes),
         tuple((index, number) for number, (index, _) in enumerate(groups)),
     )
-    decided = vote(answers, rules)
+    decided = _with_firm_groups(vote(answers, rules), boxes_by_picture, groups)
     found: list[list[_AgreedBox]] = [[] for _ in pictures]
     for item in np.flatnonzero(decided.labels > 0).tolist():
         index, group = groups[item]
@@ -171,6 +154,22 @@ def agree_on_boxes(read: BoxAnswers, rules: Rules, *, are_named: bool = True) ->
     bare = sum(any(np.isnan(one.scores).any() for one in own) for own in read.models.values())
     scored = sum(any(np.isfinite(one.scores).any() for one in own) for own in read.models.values())
     return AgreedBoxes(tuple(_detections(found, decided, scored >= bare)), decided, read.samples)
+
+
+def _with_firm_groups(
+    decided: Agreement, pictures: Sequence[Boxes], groups: Sequence[tuple[int, list[int]]]
+) -> Agreement:
+    """Let only those objects withstand a liar whose boxes it cannot group in another way."""
+    if decided.evidence is None:
+        return decided
+    holding: dict[int, list[int]] = {}
+    for item in np.flatnonzero(decided.holds_if_one_lies & (decided.labels > 0)).tolist():
+        holding.setdefault(groups[item][0], []).append(item)
+    # A lone box that "nothing" outvotes can become part of any group.
+    most_liars = np.zeros(len(groups), np.int64)
+    for picture, items in holding.items():
+        most_liars[items] = are_firm(pictures[picture], [groups[item][1] for item in items])
+    return replace(decided, evidence=decided.evidence._replace(most_liars=most_liars))
 
 
 class _AgreedBox(NamedTuple):
@@ -214,97 +213,3 @@ def _detections(
         if with_scores:
             boxes["scores"] = np.array([one.score for one in picture])
         yield boxes
-
-
-def _boxes_in(picture: Sequence[Detected]) -> Boxes:
-    """Join the boxes of all models in one picture."""
-    return Boxes(
-        np.concatenate([one.edges for one in picture]),
-        [label for one in picture for label in one.labels],
-        np.repeat(np.arange(len(picture)), [len(one.labels) for one in picture]),
-        np.concatenate([one.scores for one in picture]),
-    )
-
-
-def grouped_boxes(boxes: Boxes) -> list[list[int]]:
-    """Group boxes that show the same object, with at most one box per model in each group.
-
-    Grouping is greedy, starting with the box that overlaps boxes of the most models.
-
-    Returns:
-        The groups, each as a list of indexes into ``boxes``.
-    """
-    matches = _overlapping_boxes(boxes)
-    left = [True] * len(matches)
-
-    def group_of(box: int) -> tuple[tuple[int, float, int], list[int]]:
-        """Form a candidate group from ``box`` and each other model's best ungrouped match.
-
-        Returns:
-            ``(key, group)``: a sort key, and the group as indexes into ``boxes``.  The candidate
-            with the smallest key is accepted first.
-        """
-        best: dict[int, tuple[int, float]] = {}
-        for node, other, fit in matches[box]:
-            if left[other]:
-                best.setdefault(node, (other, fit))
-        total = sum(fit for _, fit in best.values())
-        # Largest group first, or a liar could split honest boxes by placing a box between them.
-        return (-len(best), -total, box), sorted([box, *(other for other, _ in best.values())])
-
-    groups = []
-    waiting = [group_of(box)[0] for box in range(len(matches))]
-    heapify(waiting)
-    while waiting:
-        *_, box = heappop(waiting)
-        if not left[box]:
-            continue
-        key, group = group_of(box)
-        # Groups never gain boxes, so if this key is still the lowest, its group comes next.
-        if waiting and key > waiting[0]:
-            heappush(waiting, key)
-            continue
-        groups.append(group)
-        for one in group:
-            left[one] = False
-    return groups
-
-
-def _overlapping_boxes(boxes: Boxes) -> list[list[tuple[int, int, float]]]:
-    """Find, for each box, the overlapping boxes of other models.
-
-    Returns:
-        One list of ``(model number, box index, fit)`` per box, best fit first.  ``fit`` is the
-        intersection over union, plus 1 if the classes match.
-    """
-    numbers = {label: number for number, label in enumerate(dict.fromkeys(boxes.labels))}
-    labels = np.array([numbers[label] for label in boxes.labels], dtype=np.int64)
-    found: list[list[tuple[int, int, float]]] = [[] for _ in boxes.labels]
-    # A model's boxes are never compared with each other, so that many of them cost linear time.
-    for node in np.unique(boxes.nodes):
-        own, others = np.flatnonzero(boxes.nodes == node), np.flatnonzero(boxes.nodes != node)
-        step = max(_PAIRS_AT_ONCE // max(len(others), 1), 1)
-        for start in range(0, len(own), step):
-            overlap = _overlaps(boxes.edges[own[start : start + step]], boxes.edges[others])
-            rows, columns = np.nonzero(overlap >= _OVERLAP)
-            one, other = own[start + rows], others[columns]
-            # Of two boxes of a model that overlap this one, that with the same class fits better.
-            fit = overlap[rows, columns] + (labels[one] == labels[other])
-            order = np.lexsort((other, -fit, one))
-            parts = (part[order].tolist() for part in (one, boxes.nodes[other], other, fit))
-            for box, model, match, how_well in zip(*parts, strict=True):
-                found[box].append((model, match, how_well))
-    return found
-
-
-def _overlaps(some: NDArray[np.float64], others: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Compute the intersection over union of each of ``some`` boxes with each of the ``others``."""
-    width, height = (
-        np.minimum.outer(some[:, high], others[:, high])
-        - np.maximum.outer(some[:, low], others[:, low])
-        for low, high in ((0, 2), (1, 3))
-    )
-    common = np.maximum(width, 0) * np.maximum(height, 0)
-    areas = [(edges[:, 2:] - edges[:, :2]).prod(axis=1) for edges in (some, others)]
-    union = np.add.outer(*areas) - common
-    return np.asarray(np.divide(common, union, out=np.zeros_like(common), where=union > 0))

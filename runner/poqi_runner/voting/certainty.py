@@ -20,12 +20,15 @@ class Evidence(NamedTuple):
         is_weighted: True if weights chose among the labels that passed the gate.
         gated: the number of decided samples in which the user's weights prefer a label that did not
             pass the gate.
+        most_liars: for each sample, how many liars cannot change which votes belong to it, as they
+            can for boxes; None if no number of liars can.
     """
 
     votes: VoteTable
     gate: Gate
     is_weighted: bool = False
     gated: int = 0
+    most_liars: Integers | None = None
 
 
 def evidence_of_nodes(config: Config, signed: Integers) -> Evidence | None:
@@ -75,4 +78,4 @@ def certainty_of(evidence: Evidence, agreed: Integers) -> Certainty:
         either_way = np.minimum(withstood(None), withstood(most_faults(size_of(evidence.votes)[0])))
         harmless = liars_leaving_a_crowd(evidence.votes, int(liars.max(initial=0)))
         liars = np.maximum(either_way, liars.clip(max=harmless))
-    return Certainty(cast, support, rival_votes, liars)
+    return Certainty(cast, support, rival_votes, liars.clip(0, evidence.most_liars))

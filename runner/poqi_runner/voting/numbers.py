@@ -29,7 +29,7 @@ NO_PAGE = "numbers have no report page; save them as a table, such as agreed.csv
 
 
 class Medians(NamedTuple):
-    """The median for each sample, and the range in which it stays if f models lie.
+    """The median for each sample, and the range of the honest models' median if f models lie.
 
     All three values are NaN for a sample that too few models answer.
 
@@ -63,7 +63,7 @@ def medians_of(numbers: NDArray[np.float64], faults: int | None, least: int = 1)
         rows = list(ascending[:count, ..., items])
         honest = middle(rows[: count - liars], 1), middle(rows[liars:], 1)
         middles = [each for each in (middle(rows, liars + 1), *honest) if each is not None]
-        medians = [(each.low + each.high) / 2 for each in middles]
+        medians = [each.low / 2 + each.high / 2 for each in middles]  # A sum could overflow.
         found[..., items] = np.where(np.asarray(middles[0].is_supported), medians, np.nan)
     return Medians(*found)
 
@@ -72,7 +72,7 @@ def medians_of(numbers: NDArray[np.float64], faults: int | None, least: int = 1)
 class AgreedNumbers:
     """Agreed numbers: the result of :func:`poqi.agree` with ``kind="numbers"``.
 
-    ``repr`` prints the first ten numbers, each with the range in which it stays if f models lie.
+    ``repr`` prints the first ten numbers, each with the range of the honest models' median.
 
     Attributes:
         answers: the median of all models for each sample, NaN if too few models answer; float64.
@@ -105,9 +105,12 @@ class AgreedNumbers:
     @property
     def liars_withstood(self) -> NDArray[np.int64]:
         """For each sample the f of ``lowest`` and ``highest``; 0 if it is undecided."""
-        answered = (~np.isnan(self.predictions)).sum(axis=0)
-        faults = (self.gate or Gate(self.faults)).faults_among(answered)
+        faults = (self.gate or Gate(self.faults)).faults_among(self._answered)
         return np.where(np.isnan(self.answers), 0, faults)
+
+    @property
+    def _answered(self) -> NDArray[np.int64]:
+        return np.asarray((~np.isnan(self.predictions)).sum(axis=0))
 
     def to_frame(self, package: str = "pandas") -> "DataFrame":
         """Return a table with a row for each sample.
@@ -171,18 +174,27 @@ class AgreedNumbers:
             between = f"{self.lowest[index]:g} to {self.highest[index]:g}"
             name = ", ".join(map(str, (sample, *index[1:])))
             rows.append([name, f"{self.answers[index]:g}", between, *cells])
-        safety = (
-            f"With {liars}, it stays in the range shown."
+        safety = [
+            f"With up to {liars} among them, the median of the honest nodes is in the range shown."
             if self.faults
-            else "It takes four models to withstand a liar."
-        )
-        if fewer := np.count_nonzero(self.liars_withstood[~np.isnan(self.answers)] < self.faults):
-            safety += f" With fewer liars only, as some nodes do not answer: {fewer:,}."
+            else "No liar is tolerated, which takes four nodes."
+        ]
+        gate = self.gate or Gate(self.faults)
+        if gate.faults is None:
+            fewer = np.count_nonzero(self.liars_withstood[~np.isnan(self.answers)] < self.faults)
+            safety.append(
+                "The nodes are a crowd, so f follows from each sample's answers; it is lower for "
+                f"{fewer:,} numbers."
+            )
+        if alone := np.count_nonzero(~np.isnan(self.answers) & (self._answered == 1)):
+            safety.append(f"With the answer of only one node: {alone:,}.")
         if len(self.undecided):
-            safety += f" Undecided, as too few nodes answer: {len(self.undecided):,}."
+            safety.append(f"Undecided, as too few nodes answer: {len(self.undecided):,}.")
+            if gate.min_support <= gate.faults_among(self._answered).max():
+                safety.append(f"With {setting('faults', 0)}, any answer counts, also a liar's.")
         return (
             f"{len(self.predictions)} nodes agree on {decided:,} of {self.answers.size:,} "
-            f"numbers, by their median. {safety}\n\n{table(rows)}"
+            f"numbers, by their median. {' '.join(safety)}\n\n{table(rows)}"
         )
 
 

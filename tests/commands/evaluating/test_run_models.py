@@ -120,7 +120,7 @@ def test_classes_that_do_not_meet_are_both_listed(capsys: Capture) -> None:
         ("evaluate --inputs photos --model colours:name", "there is no model 'colours:name'"),
         ("evaluate --inputs photos --model colours:names --outputs .", "leave it out"),
         ("evaluate --inputs photos --model colours:names --samples 31", "from 1 to 30"),
-        ("evaluate --inputs photos --model colours:names --save-labels a.doc", "a.doc"),
+        ("evaluate --inputs photos --model colours:names --save-labels no/a.csv", "a.csv"),
         ("robustness --inputs photos/red --model colours:names", "needs true labels"),
     ],
 )

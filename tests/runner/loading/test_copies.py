@@ -1,5 +1,6 @@
 """Two files with the same outputs give a warning, because one model may be voting twice."""
 
+import re
 from pathlib import Path
 
 import numpy as np
@@ -43,7 +44,8 @@ def test_the_same_numbers_in_two_formats_are_copies(tmp_path: Path) -> None:
     saved(tmp_path / "table.csv", softmax_outputs(1), "%.4f")
     np.save(tmp_path / "array.npy", np.log(softmax_outputs(1)) + 3)
     np.save(tmp_path / "other.npy", softmax_outputs(2))
-    (warning,) = outputs_in(tmp_path).warnings
+    names, warning = outputs_in(tmp_path).warnings
+    assert re.match(r"the names of the classes \(.*\) come only from table, so no guarantee", names)
     assert warning.startswith("table: it has the same outputs as array, and both vote")
 
 
