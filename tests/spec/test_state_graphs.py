@@ -30,6 +30,7 @@ OTHERS = [*table(REAL_NODES), *table(LARGER)]
 MOST = 100_000
 QUICK = {"P31", "RP02", "RH04", "B03"}
 """Configurations for the normal test run.  Together they use every module of the specification."""
+SMALL = pytest.mark.long, pytest.mark.small_tlc
 
 
 def assert_same(
@@ -78,7 +79,7 @@ def found(row: Configuration) -> Explored | None:
     [
         *(pytest.param(row, id=str(row)) for row in (*ROWS, *OTHERS) if row.name in QUICK),
         *(
-            pytest.param(row, id=str(row), marks=pytest.mark.long)
+            pytest.param(row, id=str(row), marks=SMALL if row in ROWS else pytest.mark.long)
             for row in (*ROWS, *OTHERS)
             if row.name not in QUICK
         ),
