@@ -13,6 +13,7 @@ _PUBLISHED = (
     "NOTICE",
     "docs/**/*",
     "spec/*",
+    "poqi_core/**/*.py",
     "benchmarks/models/*",
     "checker/*/examples/*.py",
 )

@@ -9,6 +9,7 @@ import sys
 from collections.abc import Iterator
 from importlib import import_module
 from inspect import isroutine, unwrap
+from pathlib import Path
 from types import CodeType, FrameType
 from typing import NamedTuple
 
@@ -113,6 +114,16 @@ def test_what_is_named_of_the_core_and_of_its_tests_exists() -> None:
     named = {name for name in NAMED if re.fullmatch(r"test_[a-z0-9_]+[a-z0-9]", name)}
     assert named - defined == set()
     assert {f"test_reading_{entry.name}" for entry in REGISTER} - defined == set()
+
+
+def test_each_equation_leads_to_the_files_that_define_its_rule() -> None:
+    table = section("From the paper to the code")
+    assert re.findall(r"eq\. \((\d)\)", table) == [*"123456"]
+    for name, file in re.findall(r"\[`(\w+\.[\w.]+)`\]\((.+?)\)", table):
+        module, *_, defined = name.split(".")
+        assert Path(file).stem == module
+        definition = rf"^\s*(def |class )?{defined}\b(\(|:| =)"
+        assert re.search(definition, (SPEC / file).read_text(encoding="utf-8"), re.M), name
 
 
 def test_what_is_named_of_the_specification_exists() -> None:
