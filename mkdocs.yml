@@ -4,6 +4,7 @@ strict: true
 use_directory_urls: false
 hooks: [docs/hooks.py]
 watch: [README.md, ARCHITECTURE.md, CONTRIBUTING.md, spec]
+extra_css: [docs/site.css]
 theme:
   name: readthedocs
   highlightjs: false # It would be loaded from another server.

@@ -1,6 +1,5 @@
 """The documentation is true: commands work, output is as shown, files and links exist."""
 
-import os
 import re
 import runpy
 import shlex
@@ -12,18 +11,15 @@ from pathlib import Path
 
 import pytest
 
-import poqi_traces
 from poqi.commands import COMMANDS
 from poqi.main import main
 
 ROOT = Path(__file__).parent.parent
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 SESSIONS = re.findall(
-    r"^```sh\n((?:(?!```).*\n)*)```\n(?:\n```text\n((?:(?!```).*\n)*)```$)?",
-    README.split("\n## ", 1)[1],
-    flags=re.M,
+    r"^```sh\n((?:(?!```).*\n)*)```\n\n```text\n((?:(?!```).*\n)*)```$", README, re.M
 )
-"""The shell commands after the introduction of the README, each with its output."""
+"""The shell commands of the README whose output it shows, each with that output."""
 
 
 def without_times(text: str) -> str:
@@ -37,25 +33,32 @@ def is_shown(printed: str, shown: str) -> bool:
     return re.fullmatch(pattern, without_times(printed).strip(), re.S) is not None
 
 
-def test_the_commands_print_what_the_readme_shows(tmp_path: Path) -> None:
+def test_the_commands_print_what_the_readme_shows(tmp_path: Path, monkeypatch, capsys) -> None:
     """The commands run in their order on the page, as some read files that earlier ones wrote."""
-    assert SESSIONS
-    programs = Path(sys.executable).parent
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("COLUMNS", "100")
+    # A slow machine must find the shortest run, too.
+    monkeypatch.setattr("poqi.commands.check.seconds_for_shortest", lambda nodes: 600.0)
+    statuses, screens = [], []
     for commands, output in SESSIONS:
-        ran = subprocess.run(
-            ["bash", "-euc", commands],
-            cwd=tmp_path,
-            env={**os.environ, "PATH": f"{programs}:{os.environ['PATH']}"},
-            capture_output=True,
-            text=True,
-        )
-        assert ran.returncode in (0, 1), ran.stderr
-        assert not ran.stderr, ran.stderr
-        assert not output or is_shown(ran.stdout, output), f"{commands}{ran.stdout}"
-    picture = poqi_traces.svg(poqi_traces.read(tmp_path / "out.itf.json"))
-    assert picture == (ROOT / "docs" / "agreement.svg").read_text(encoding="utf-8"), (
+        statuses += [main(shlex.split(line)[1:]) for line in commands.splitlines()]
+        printed = capsys.readouterr()
+        assert not printed.err, printed.err
+        assert is_shown(printed.out, output), f"{commands}{printed.out}"
+        screens.append(printed.out)
+    assert statuses == [0, 1, 0, 0]
+    assert f"&& {SESSIONS[0][0]}```" in README.split("\n## ")[0], "it is the first command"
+    assert screens[0].count("\n") <= 23
+    assert Path("slide.svg").read_bytes() == (ROOT / "docs" / "agreement.svg").read_bytes(), (
         "draw it anew: poqi show --svg docs/agreement.svg out.itf.json"
     )
+
+
+@pytest.mark.long
+def test_the_page_of_tables_has_what_the_command_prints(tmp_path: Path, capsys) -> None:
+    assert main(["paper", "tables", "--output", str(tmp_path)]) == 0
+    tables = capsys.readouterr().out.partition("\n- ")[0]
+    assert tables in (ROOT / "docs" / "results" / "tables.md").read_text(encoding="utf-8")
 
 
 PAGES = sorted(
@@ -148,13 +151,11 @@ def test_the_site_builds_without_a_broken_link_or_a_lost_page(tmp_path: Path) ->
     assert "quorum" in (tmp_path / "search" / "search_index.json").read_text(encoding="utf-8")
 
 
-def test_the_figures_of_the_readme_stand_on_the_pages_that_it_cites() -> None:
-    claims = README.split("\n## Figures\n")[1].split("\n## ")[0].split("\n- ")[1:]
-    assert claims
-    for claim in claims:
-        (page,) = re.findall(r"\]\((.+?)\)", claim)
-        measured = re.findall(r"\d+\.\d+", (ROOT / page).read_text(encoding="utf-8"))
-        assert {*re.findall(r"\d+\.\d+", claim)} <= {*measured}, claim
+def test_the_figures_of_the_readme_are_those_of_table_i() -> None:
+    rows = re.findall(r"^\| (.+ \| (?:published|here) \| [\d.]+ \| [\d.]+) \|$", README, re.M)
+    assert rows
+    tables = " ".join((ROOT / "docs" / "results" / "tables.md").read_text(encoding="utf-8").split())
+    assert [row for row in rows if f"| {row} |" not in tables] == []
 
 
 @pytest.mark.parametrize("page", ["commands.md", "python.md"])

@@ -1,4 +1,4 @@
-"""The repaired protocol: PBFT-style ballots to agree on signed predictions (evidence).
+"""The profile ``hardened``: PBFT-style ballots to agree on signed predictions (evidence).
 
 ``--reading agree_on=evidence`` selects this protocol.  Each sample has ballots 0, 1, ...  Every
 node sends its signed prediction to the leader of the ballot, which proposes the collected
