@@ -13,16 +13,18 @@ each tool's lowest processor time.
 Unlike wall-clock time, processor time hardly depends on other work on the machine.
 
 PoQI compiles its search once after the installation, in a background process.  Until that is done,
-it searches in plain Python; the column ``first`` shows such a run.  The column ``PoQI`` shows any
-later run.
+it searches in plain Python.  The column ``first`` is the wall-clock time of such a run, by a copy
+of the checker without machine code; it needs two idle cores.  The column ``PoQI`` is any later run.
 """
 
 import argparse
+import os
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Sequence
 from pathlib import Path
 from resource import RUSAGE_CHILDREN, getrusage
@@ -30,6 +32,7 @@ from typing import NamedTuple
 
 from spin_and_tlc import GCC_OPTIONS, tlc_archive
 
+import poqi_checker
 from poqi_checker.engine.compiled.array_format import NO_MASKS
 from poqi_checker.engine.compiled.machine_code import compile_search_functions
 
@@ -41,17 +44,19 @@ DEPTH = 10_000
 HASH_BITS = 22
 """Base-2 logarithm of the size of Spin's hash table.  The table must have more slots than there are
 states."""
-BEFORE_COMPILING = (
-    "from poqi.main import entry; from poqi_checker.engine.compiled import machine_code;"
-    "machine_code.are_ready = lambda **kind: False; entry()"
+STATES = r"\n([\d,]+) states"
+FIRST_RUN = (
+    "import atexit; from poqi.main import entry;"
+    "from poqi_checker.engine.compiled.machine_code import _background_processes as compiling;"
+    "atexit.register(lambda: [(process.kill(), process.wait()) for process in compiling]); entry()"
 )
-"""A program that runs ``poqi`` as if the background process never finished compiling."""
+"""A program that runs ``poqi``, and then ends the compiler, which would disturb the next tool."""
 
 
 class Ran(NamedTuple):
-    """Measurement of one tool: processor seconds and number of states."""
+    """Measurement of one tool: seconds and number of states."""
 
-    processor: float
+    seconds: float
     states: int
 
 
@@ -72,24 +77,43 @@ def run(commands: Sequence[Sequence[str]], folder: Path, states: str) -> Ran:
     return Ran(processor, int(found[1].replace(",", "")))
 
 
+def first_run(arguments: Sequence[str], folder: Path) -> Ran:
+    """Measure the wall-clock time of ``poqi`` with ``arguments``, as after the installation."""
+    ignored = shutil.ignore_patterns("*.code", "*.nbi", "*.nbc")
+    shutil.copytree(Path(poqi_checker.__file__).parent, folder / "poqi_checker", ignore=ignored)
+    began = time.monotonic()
+    printed = subprocess.check_output(
+        [sys.executable, "-c", FIRST_RUN, *arguments],
+        cwd=folder,
+        env={**os.environ, "PYTHONPATH": str(folder), "XDG_CACHE_HOME": str(folder / "cache")},
+        text=True,
+    )
+    seconds = time.monotonic() - began
+    shutil.rmtree(folder / "poqi_checker")
+    return Ran(seconds, int(re.findall(STATES, printed)[0].replace(",", "")))
+
+
 def run_all(name: str, archive: Path, folder: Path, tools: Sequence[str]) -> dict[str, Ran]:
     """Measure how long the ``tools`` take to find all states of the protocol ``name``."""
     for model in MODELS.glob(f"{name}.*"):
         shutil.copy(model, folder)
     (folder / f"{name}.cfg").write_text("SPECIFICATION Spec\nINVARIANT Holds\n")
     check = [sys.executable, "-m", "poqi", "check", f"{name}.py", "--workers", "1"]
-    first = [sys.executable, "-c", BEFORE_COMPILING, *check[3:]]
     verify = ["./pan", "-E", f"-m{DEPTH}", f"-w{HASH_BITS}"]
     spin = ["spin", "-a", f"{name}.pml"], ["gcc", *GCC_OPTIONS, "-o", "pan", "pan.c"], verify
     java = ["java", "-XX:+UseSerialGC", "-cp", str(archive), "tlc2.TLC", "-workers", "1"]
     tlc = [*java, "-deadlock", f"{name}.tla"]
     ways = {
-        "first": ([first], r"\n([\d,]+) states"),
-        "PoQI": ([check], r"\n([\d,]+) states"),
+        "PoQI": ([check], STATES),
         "Spin": (spin, r"errors: 0\n\s*(\d+) states, stored"),
         "TLC": ([tlc], r"(\d+) distinct states found, 0"),
     }
-    return {tool: run(ways[tool][0], folder, ways[tool][1]) for tool in tools}
+    return {
+        tool: first_run(check[3:], folder)
+        if tool == "first"
+        else run(ways[tool][0], folder, ways[tool][1])
+        for tool in tools
+    }
 
 
 def main() -> None:
@@ -109,9 +133,7 @@ def main() -> None:
         for words in 1, 2:
             compile_search_functions(words, masks)
     tools = "first", "PoQI", "Spin", "TLC"
-    print(
-        f"{'processor seconds':<20}{'states':>10}{''.join(f'{one:>8}' for one in tools)}  of Spin"
-    )
+    print(f"{'seconds':<20}{'states':>10}{''.join(f'{one:>8}' for one in tools)}  of Spin")
     for name in arguments.names:
         with tempfile.TemporaryDirectory() as folder:
             rounds = [
@@ -121,7 +143,7 @@ def main() -> None:
         counts = {ran.states for one in rounds for ran in one.values()}
         if len(counts) > 1:
             sys.exit(f"{name}: the tools find different numbers of states: {counts}")
-        best = {tool: min(one[tool].processor for one in rounds if tool in one) for tool in tools}
+        best = {tool: min(one[tool].seconds for one in rounds if tool in one) for tool in tools}
         told = "".join(f"{seconds:>8.1f}" for seconds in best.values())
         ratio = best["PoQI"] / best["Spin"]
         print(f"{name.replace('_', '-'):<20}{counts.pop():>10,}{told}{ratio:>9.2f}", flush=True)
