@@ -24,6 +24,7 @@ from random import Random
 
 from poqi_checker.instance import Instance, Pattern, QuestionError
 from poqi_checker.poqi_protocol.assumptions.conformance import keeps_to_proof
+from poqi_checker.poqi_protocol.assumptions.sampling import cached_on_disk
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels, counts_answers
 from poqi_checker.poqi_protocol.compositional.liveness import BlockedNodes
 from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
@@ -244,27 +245,8 @@ class RepairedProtocol:
 
     @property
     def takes_most_votes(self) -> bool:
-        """True if the core decides by plurality, so that counting gives the worst case.
-
-        The core may have been edited, so it is tried on random evidence and rewards.
-        """
-        config, random = self._config, Random(0)
-        for _ in range(_TRIALS if config.counts_votes else 0):
-            size, labels = random.randint(config.evidence_size, config.nodes), random.randint(1, 4)
-            odds = [random.random() ** 2 for _ in range(labels + 1)]
-            said = random.choices(range(ABSTAINS, labels), odds, k=size)
-            nodes = sorted(random.sample(range(config.nodes), size))
-            evidence = tuple(map(SignedPrediction, nodes, repeat(0), said))
-            rewards = tuple(Fraction(random.randint(1, 9)) for _ in range(config.nodes))
-            facts = compute_outcome(config, nodes[0], rewards, 0, evidence).facts
-            needed = max(config.support(config.nodes), *map(said.count, range(labels)))
-            leaders = {label for label in range(labels) if said.count(label) >= needed}
-            decided = {fact.label for fact in facts if isinstance(fact, Decided)}
-            in_conflict = any(isinstance(fact, Conflicted) for fact in facts)
-            is_leader = decided <= leaders and bool(decided) == bool(leaders)
-            if not is_leader or in_conflict == (len(leaders) == 1):
-                return False
-        return config.counts_votes
+        """True if the core decides by plurality, so that counting gives the worst case."""
+        return self._config.counts_votes and _decides_by_plurality(self._config)
 
     def canonical(self, pattern: Pattern) -> tuple[Pattern, tuple[Label, ...]]:
         """Convert ``pattern`` to a canonical form, so that equivalent patterns can share a result.
@@ -312,3 +294,25 @@ class RepairedProtocol:
                     for node, label in enumerate(pattern)
                 )
                 yield from product(*choices)
+
+
+@cached_on_disk
+def _decides_by_plurality(config: Config) -> bool:
+    """Try the core, which may have been edited, on random evidence and rewards."""
+    random = Random(0)
+    for _ in range(_TRIALS):
+        size, labels = random.randint(config.evidence_size, config.nodes), random.randint(1, 4)
+        odds = [random.random() ** 2 for _ in range(labels + 1)]
+        said = random.choices(range(ABSTAINS, labels), odds, k=size)
+        nodes = sorted(random.sample(range(config.nodes), size))
+        evidence = tuple(map(SignedPrediction, nodes, repeat(0), said))
+        rewards = tuple(Fraction(random.randint(1, 9)) for _ in range(config.nodes))
+        facts = compute_outcome(config, nodes[0], rewards, 0, evidence).facts
+        needed = max(config.support(config.nodes), *map(said.count, range(labels)))
+        leaders = {label for label in range(labels) if said.count(label) >= needed}
+        decided = {fact.label for fact in facts if isinstance(fact, Decided)}
+        in_conflict = any(isinstance(fact, Conflicted) for fact in facts)
+        is_leader = decided <= leaders and bool(decided) == bool(leaders)
+        if not is_leader or in_conflict == (len(leaders) == 1):
+            return False
+    return True
