@@ -84,6 +84,19 @@ def shares_in(result) -> list[float]:
     return [int(part.replace(",", "")) / int(whole.replace(",", "")) for part, whole in counts]
 
 
+def test_stray_tags_raise_no_figure(trials) -> None:
+    for random in trials(4):
+        models = {f"m{number}": tag_sets(random, 8, TAGS) for number in range(7)}
+        before = poqi.agree(models)
+        strays = [f"stray {number}" for number in range(random.integers(1, 60))]
+        for name in ("m0", "m3")[: random.integers(1, 3)]:
+            models[name] = [models[name][0] | {*strays}, *models[name][1:]]
+        after = poqi.agree(models)
+        assert after.answers.tolist() == before.answers.tolist()
+        assert shares_in(after) == shares_in(before)
+        assert repr(after).split(".")[0] == repr(before).split(".")[0]
+
+
 def test_the_median_stays_where_the_result_says(trials) -> None:
     for random in trials(25):
         is_named = random.random() < 0.5

@@ -21,6 +21,7 @@ from poqi_runner.report.page import Report, ShortAnswer, section
 from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_of
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
+from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.table import doubts_of, is_mask, rule_of
 from poqi_runner.voting.tally import is_mostly_empty, labels_of, matches_of
 
@@ -44,6 +45,7 @@ def vote_report(
         unit: what a row of the vote stands for.
         pictures: the pictures of masks, if the shape of the labels does not tell them.
     """
+    findings, strays = without_strays(findings)
     if pictures is None and is_mask(findings):
         pictures = mask_pictures(findings)
     size = (
@@ -81,7 +83,7 @@ def vote_report(
         suspicion_of(marked, len(findings.node_names)),
         _lies(findings, place),
         (*sections,),
-        (*_notes(findings, pictures.names if pictures else findings.samples),),
+        (*_notes(findings, pictures.names if pictures else findings.samples), *strays),
     )
 
 

@@ -16,6 +16,7 @@ from poqi_runner.report.markup import percent
 from poqi_runner.voting.certainty import Evidence
 from poqi_runner.voting.decisions import UNDECIDED
 from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.tally import labels_of, part_of, tallies, votes_of_models
 
 if TYPE_CHECKING:
@@ -37,7 +38,8 @@ def text_of(agreement: VoteFindings) -> str:
     The text says how sure the answers are, lists the first samples, and tells how often each model
     differs from the agreed answers.
     """
-    summary = "\n".join([" ".join(summary_of(agreement)), *suspects_of(agreement)])
+    agreement, strays = without_strays(agreement)
+    summary = "\n".join([" ".join([*summary_of(agreement), *strays]), *suspects_of(agreement)])
     parts = [summary] if is_mask(agreement) else [summary, table([*rows_of(agreement)])]
     return "\n\n".join(filter(None, [*parts, table_of_differences(agreement), agreement.guess]))
 
