@@ -108,7 +108,7 @@ def scope_of(found: Findings) -> str:
     extent = ""
     if found.exhausted is not None:
         extent = (
-            f"{found.finished} of {counted(found.instances, 'instance')} finished when "
+            f"{found.finished} of {counted(found.instances, 'case')} finished when "
             f"{STOP_REASONS[found.exhausted]}, of "
         )
     return f"Scope: {extent}{found.scope}."

@@ -84,7 +84,7 @@ def test_a_violation_is_told_at_once(
     assert later.err.startswith("a term begins: violated after 1 step\n  1  server 0 campaigns")
     assert "the search continues" in later.err
     assert "a term begins  violated" in later.out
-    assert "0 of 1 instance finished when the state limit was reached" in later.out
+    assert "0 of 1 case finished when the state limit was reached" in later.out
     assert trace.is_file()
 
 
