@@ -1,13 +1,14 @@
-"""Search all runs of a custom protocol, for each choice of faulty processes.
+"""Search all runs of a custom protocol, for one choice of faulty processes.
 
 A search starts over whenever it learns a fact that changes what a state consists of, such as an
 attribute that a property reads (:class:`.LearnedError`).
 """
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Generic, NamedTuple, TypeAlias, cast
 
 from poqi_checker.actors.common import TransitAndHistory, TransitAndHistoryRules
@@ -39,7 +40,7 @@ from poqi_checker.actors.properties.liveness import (
 from poqi_checker.actors.properties.observation import AttributeTracker, Seen
 from poqi_checker.actors.properties.refinement import Abstraction, Refinement
 from poqi_checker.actors.properties.safety import Condition, ConditionObserver, Conditions, Kind
-from poqi_checker.actors.result import BEYOND, LEAVES_BOUNDS, Findings, ModelResult, merged
+from poqi_checker.actors.result import BEYOND, LEAVES_BOUNDS, Findings, ModelResult
 from poqi_checker.actors.run import RunSetup, repeat_while_learning, tell
 from poqi_checker.actors.scheduler import EngineError, ReducedSearch, explored_by
 from poqi_checker.actors.state import ProcessEvent, ProcessState
@@ -53,7 +54,7 @@ from poqi_checker.verdict import Verdict
 from poqi_traces.itf.codec import Json, decode, encode
 
 if TYPE_CHECKING:
-    from poqi_checker.actors.checkpoint import Checkpoint, SavedSearch, SearchFolder
+    from poqi_checker.actors.checkpoint import Checkpoint, SavedSearch
 
 ProcessRunSetup: TypeAlias = RunSetup[ProcessState, ProcessEvent, Packet, Seen, Seen | None]
 
@@ -131,14 +132,21 @@ class ProtocolRuns(Generic[Kind]):
         lies: Lies,
     ) -> None:
         self._prototypes, self._conditions, self.faults = prototypes, conditions, faults
-        self._lies = lies
+        self.lies = lies
         self._settings = settings
         self._within = cast("Callable[[Process], object] | None", within)
         self._tracker = AttributeTracker([type(one) for one in prototypes])
         self._method_facts = MethodFacts()
         self._checkpoint: Checkpoint | None = None
+        self._searched: HandlerSystem | None = None
         everybody = self._system(MessageNetwork(), Faults())
         self.faults_in_words = faults.told(everybody.name)
+
+    @property
+    def properties(self) -> Sequence[str]:
+        """The names of the user's properties."""
+        never, *liveness = self._conditions
+        return [*never, *self._settings.history_properties, *chain(*liveness)]
 
     def _system(self, network: MessageNetwork, faults: Faults) -> HandlerSystem:
         return HandlerSystem(
@@ -155,7 +163,7 @@ class ProtocolRuns(Generic[Kind]):
 
     def _honest_system(self) -> HandlerSystem:
         kind = self._settings.network
-        network = MessageNetwork(self.faults.lying, self._lies.messages, kind)
+        network = MessageNetwork(self.faults.lying, self.lies.told_by(self.faults.lying), kind)
         return self._system(network, self.faults)
 
     def learn_lies(self) -> None:
@@ -164,11 +172,9 @@ class ProtocolRuns(Generic[Kind]):
         Call this method only on a :class:`ProtocolRuns` in which no process lies.  The messages are
         shared with the :class:`ProtocolRuns` objects that do have liars.
         """
-
-        def sent() -> Collection[Packet]:
-            return sent_at_random(self._honest_system(), self._tracker)
-
-        self._lies.learn(repeat_while_learning(sent))
+        network, restarts = self._settings.network, self._settings.restarts
+        restarting = self.faults.crashing if restarts else ()
+        self.lies.learn(sent_at_random(self._prototypes, network, self._within, restarting))
 
     def _common_rules(
         self, system: HandlerSystem, observer: ConditionObserver[Kind]
@@ -252,13 +258,14 @@ class ProtocolRuns(Generic[Kind]):
         if checkpoint is not None and checkpoint.about is not None:
             with checkpoint.folder.reading():
                 self._restore(decode(_Facts, checkpoint.about.facts, "facts"))
-        found, system = self._search(engine, budget)
-        if budget.exhausted is None:
-            return found
-        notes = [*found.notes, *what_grows(system)]
+        return self._search(engine, budget)
+
+    def doubts(self, budget: Budget) -> Iterator[str]:
+        """Yield the notes on a search that has not ended: what grows, and a possible error."""
+        if self._searched is not None:
+            yield from what_grows(self._searched)
         if self._method_facts.failure and NO_ERROR not in budget.violated:
-            notes.append(possible_error(self._method_facts.failure))
-        return replace(found, notes=tuple(notes))
+            yield possible_error(self._method_facts.failure)
 
     def _facts(self) -> Json:
         tracker, known = self._tracker, self._method_facts
@@ -285,8 +292,8 @@ class ProtocolRuns(Generic[Kind]):
         )
         self._method_facts = MethodFacts(facts.failure, facts.results, {*facts.routes}, facts.drops)
 
-    def _search(self, engine: str, budget: Budget) -> tuple[Findings, HandlerSystem]:
-        """Search all runs, and return ``(verdicts, searched system)``.
+    def _search(self, engine: str, budget: Budget) -> Findings:
+        """Search all runs, and return the verdicts.
 
         The search restarts after each :class:`LearnedError`.  For example, when a property first
         reads an attribute, the search must distinguish states by that attribute too.
@@ -294,8 +301,8 @@ class ProtocolRuns(Generic[Kind]):
         used = budget.used
         while True:
             try:
-                system = self._honest_system()
-                return self._search_once(system, engine, budget), system
+                self._searched = self._honest_system()
+                return self._search_once(self._searched, engine, budget)
             except LearnedError:
                 budget.used = used
             finally:
@@ -324,7 +331,7 @@ class ProtocolRuns(Generic[Kind]):
     def _without_liveness(self) -> "ProtocolRuns[Kind]":
         never = Conditions(self._conditions.never, {}, {}, {})
         return ProtocolRuns(
-            self._prototypes, never, self.faults, self._within, self._settings, self._lies
+            self._prototypes, never, self.faults, self._within, self._settings, self.lies
         )
 
     def _is_reported(self, result: ModelResult) -> bool:
@@ -403,9 +410,7 @@ class ProtocolRuns(Generic[Kind]):
         if uses_reduced and reduced.should_take_over():
             reduced.answer = reduced.explore_for(float("inf"), float("inf"))
         budget.used, budget.exhausted = whole.used, whole.exhausted
-        is_explored = found.complete or (
-            reduced.answer is not None and reduced.answer[0][0].complete
-        )
+        is_explored = found.complete or (reduced.answer is not None and reduced.answer[0].complete)
         results = []
         for name in (*names, *liveness):
             result = ModelResult.of_search(
@@ -481,7 +486,7 @@ class ProtocolRuns(Generic[Kind]):
         if gains and not has_channels:
             spare.used, spare.states = 0, int((states + 1) / _LEAST_GAIN)
             spare.violated, trial._method_facts.drops = dict(budget.violated), True
-            found, _ = trial._search("auto", spare)
+            found = trial._search("auto", spare)
             gains = found.complete or found.covered > budget.depth
         if gains:
             self._method_facts.drops = True
@@ -501,42 +506,5 @@ class ProtocolRuns(Generic[Kind]):
         from poqi_checker.actors.digest import Digests
 
         digests = Digests(system, observer)
-        lies = digests.of(frozenset(map(Strict, self._lies.messages)))
+        lies = digests.of(frozenset(map(Strict, cast("HandlerSystem", system.inner).network.lies)))
         return SavedSearch(checkpoint, self._facts(), lies, system, digests, budget)
-
-
-def explore_every_choice(
-    several: Sequence[ProtocolRuns[Kind]],
-    lies: Lies,
-    engine: str,
-    budget: Budget,
-    folder: "SearchFolder | None",
-) -> Findings:
-    """Search all runs for each choice of faulty processes, and merge the verdicts.
-
-    ``several`` has one entry per choice.  ``lies`` contains the messages that liars can send.  A
-    liar can imitate any message that was sent in some run, so each search can add to ``lies``.  The
-    searches with liars are repeated until ``lies`` stops growing.
-
-    Once all properties are violated, the remaining choices are searched only for shorter runs.
-    ``folder`` holds the checkpoints; None disables them.
-    """
-    parts: dict[Faults, tuple[int, Findings]] = {}
-    while not parts or budget.exhausted is None:
-        left = [
-            runs
-            for runs in several
-            if runs.faults not in parts or (runs.faults.lying and parts[runs.faults][0] < len(lies))
-        ]
-        if not left:
-            break
-        known = len(lies)
-        name = f"{several.index(left[0])}-{known}"
-        part = left[0].check(engine, budget, None if folder is None else folder.part(name, budget))
-        parts[left[0].faults] = known, part
-        if any(runs.faults.lying for runs in several):
-            lies.learn(cast("tuple[Packet, ...]", part.messages))
-    found = merged([part for _, part in parts.values()])
-    # A property is proved only if every choice of faults was searched to the end.
-    is_whole = len(parts) == len(several) and budget.exhausted is None
-    return replace(found if is_whole else found.without_proofs(), instances=len(several))

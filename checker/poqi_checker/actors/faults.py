@@ -34,6 +34,16 @@ def check_faults(processes: int, crashes: int, liars: int, *, restarts: bool) ->
         )
 
 
+def check_lies(lies: str) -> None:
+    """Validate the argument ``lies`` of a protocol.
+
+    Raises:
+        ModelError: there are no such lies.
+    """
+    if lies not in ("auto", "assembled", "whole"):
+        raise ModelError(f"there are no lies {lies!r}; choose auto or assembled or whole")
+
+
 def every_choice(processes: int, crashes: int, liars: int) -> Iterator[Faults]:
     """Yield each choice of ``crashes`` crashing processes and up to ``liars`` lying processes."""
     everybody = range(processes)

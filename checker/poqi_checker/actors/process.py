@@ -143,7 +143,7 @@ class Process:
             raise ModelError("self.choose() has nothing to choose from")
         turn = self._turn
         place = len(turn.chosen)
-        option = turn._script[place] if place < len(turn._script) else 0
+        option = turn._script[place] % len(options) if place < len(turn._script) else 0
         turn.chosen.append((option, len(options)))
         turn.options.append(options[option])
         return options[option]

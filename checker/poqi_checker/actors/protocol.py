@@ -24,13 +24,8 @@ from poqi_checker.actors.diagnostics.lint import (
     true_at_first,
 )
 from poqi_checker.actors.diagnostics.purity import changed_globals, global_values
-from poqi_checker.actors.explore import (
-    ProcessRunSetup,
-    ProtocolRuns,
-    ProtocolSettings,
-    explore_every_choice,
-)
-from poqi_checker.actors.faults import check_faults, every_choice
+from poqi_checker.actors.explore import ProcessRunSetup, ProtocolRuns, ProtocolSettings
+from poqi_checker.actors.faults import check_faults, check_lies, every_choice
 from poqi_checker.actors.network.byzantine import Lies
 from poqi_checker.actors.network.channels import CAPACITY, chosen_network
 from poqi_checker.actors.process import Process
@@ -41,6 +36,7 @@ from poqi_checker.actors.replay import replayed, shorten_told_run, still_violate
 from poqi_checker.actors.result import Findings, ModelResult, scope_of_search
 from poqi_checker.actors.run import repeat_while_learning
 from poqi_checker.actors.simulation import STEPS, RandomRunSettings, make_random_runs
+from poqi_checker.actors.turns import ONLY_WHOLE, Sweep, explore_every_choice
 from poqi_checker.budget import Budget
 from poqi_checker.system import require_known
 from poqi_checker.verdict import Verdict
@@ -105,6 +101,7 @@ class Protocol(Generic[Kind]):
         restarts: bool = True,
         history: Mapping[str, object] | None = None,
         refines: tuple[type[Process], Callable[[Sequence[Kind]], object]] | None = None,
+        lies: str = "auto",
     ) -> None:
         """Define a protocol.
 
@@ -119,8 +116,8 @@ class Protocol(Generic[Kind]):
             settles: name -> condition that must eventually stay true forever, in every run.
             crashes: how many processes can crash; every choice of them is checked.
             liars: how many processes can lie; every choice of them is checked.  A liar can send any
-                message that occurs in any run of the protocol, to any other process, but cannot
-                forge the signatures in it (:meth:`.Process.sign`).
+                message that occurs in any run of the protocol, to any other process, also with
+                one part replaced, but cannot forge signatures (:meth:`.Process.sign`).
             within: a predicate on one process that bounds the search; a process for which it is
                 false takes no more steps.
             network: how messages arrive: ``repeats`` (in any order, late and repeatedly), ``once``
@@ -138,6 +135,9 @@ class Protocol(Generic[Kind]):
                 attributes of the abstract process from the list of processes.  Each step of the
                 protocol must leave these attributes unchanged, or change them as a step of the
                 abstract process could.
+            lies: ``assembled`` lets liars replace parts of messages, and ``whole`` does not.
+                ``auto`` is ``assembled``, but answers for ``whole``, and says so, if only that
+                search ends.
 
         Raises:
             ModelError: an argument is invalid.
@@ -159,7 +159,8 @@ class Protocol(Generic[Kind]):
         self.refines = None if refines is None else abstraction_of(refines)
         check_names(self.properties)
         self.crashes, self.liars, self._within = crashes, liars, within
-        self._lies = Lies()
+        check_lies(lies)
+        self._lies_asked, self._lies = lies, Lies(assembles=lies != "whole")
         self._network, self._restarts = chosen_network(network, capacity, loses=loses), restarts
         check_faults(len(self._prototypes), crashes, liars, restarts=restarts)
 
@@ -189,17 +190,20 @@ class Protocol(Generic[Kind]):
         alone.settles = {name: it for name, it in self.settles.items() if name in names}
         return alone
 
-    def _runs(self, tested: set[str] | None = None) -> list[ProtocolRuns[Kind]]:
+    def _runs(
+        self, tested: set[str] | None = None, lies: Lies | None = None
+    ) -> list[ProtocolRuns[Kind]]:
         """Return a :class:`.ProtocolRuns` for each choice of the processes that crash or lie."""
+        lies = self._lies if lies is None else lies
         conditions = Conditions(self.never, self.in_the_end, self.leads_to, self.settles)
         settings = ProtocolSettings(
             self._network, self._restarts, Histories(self.history), self.refines, tested
         )
         several = [
-            ProtocolRuns(self._prototypes, conditions, faults, self._within, settings, self._lies)
+            ProtocolRuns(self._prototypes, conditions, faults, self._within, settings, lies)
             for faults in every_choice(len(self._prototypes), self.crashes, self.liars)
         ]
-        if self.liars and not self._lies:
+        if self.liars and not lies:
             for runs in several:
                 if not runs.faults.lying:
                     runs.learn_lies()
@@ -223,8 +227,15 @@ class Protocol(Generic[Kind]):
         budget.begin_check()
         kinds, tested = dict.fromkeys(map(type, self._prototypes)), set[str]()
         before = global_values(kinds)
+
+        def with_whole() -> Sweep[Kind]:
+            return Sweep(self._runs(tested, Lies(assembles=False)), engine, budget)
+
         with method_timeout(), self._saving(save) as folder:
-            found = explore_every_choice(self._runs(tested), self._lies, engine, budget, folder)
+            sweep = Sweep(self._runs(tested), engine, budget, folder)
+            found = explore_every_choice(
+                sweep, with_whole if self._lies_asked == "auto" else None, budget
+            )
         return replace(
             found,
             results=tuple(self._with_doubt(one, None if save else tested) for one in found.results),
@@ -241,6 +252,7 @@ class Protocol(Generic[Kind]):
                 self._network,
                 restarts=self._restarts,
                 has_bounds=self._within is not None,
+                assembles=self._lies.assembles and ONLY_WHOLE not in found.notes,
             ),
         )
 
@@ -286,7 +298,9 @@ class Protocol(Generic[Kind]):
         functions += [] if self.refines is None else [self.refines.kind, self.refines.mapping]
         # The default network adds nothing, so that the hash is the one in a folder of format 1.
         network = () if self._network.is_default else astuple(self._network)
-        settings = repr((self.crashes, self.liars, self._restarts, self.properties, *network))
+        lies = () if self._lies.assembles else (self._lies_asked,)
+        faults = self.crashes, self.liars, self._restarts
+        settings = repr((*faults, self.properties, *network, *lies))
         hashes = hash_of_protocol(settings, self._prototypes, functions)
         with noting_files() as noted:
             yield SearchFolder(Path(path), hashes, noted)

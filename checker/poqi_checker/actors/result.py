@@ -196,12 +196,19 @@ def scope_of_search(
     *,
     restarts: bool,
     has_bounds: bool,
+    assembles: bool = False,
 ) -> str:
     """Return a sentence that says which runs were searched.
 
     ``crashes`` and ``liars`` are the maximum numbers of crashing and lying processes.
+    ``assembles`` says whether liars replace parts of messages.
     """
-    lying = f"; up to {liars} of them {'lies' if liars == 1 else 'lie'}"
+    lying = f"; up to {liars} of them {'lies' if liars == 1 else 'lie'}, " + (
+        "sending any message of any run, also with one part or certificate replaced by another "
+        "that it can have, but forging no signature"
+        if assembles
+        else "sending only whole messages of some run, also under their own signature"
+    )
     if restarts:
         crashing = "crashes and restarts" if crashes == 1 else "crash and restart"
     else:

@@ -22,13 +22,13 @@ from typing import Any
 
 import pytest
 from plain_network import Environment
-from plain_protocol import PlainSearch, TooManyStatesError, signatures
+from plain_protocol import PlainSearch, TooManyStatesError, lies_from, signatures
 from plain_verdicts import expected, plain_searches
 from random_protocols import VALUES, RandomProtocol, draw
 
 from poqi import Process, Protocol, timer
 from poqi_checker import budget
-from poqi_checker.actors import explore, order, scheduler
+from poqi_checker.actors import explore, order, scheduler, turns
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.engine import hybrid
 from poqi_checker.engine.compiled import machine_code
@@ -97,6 +97,7 @@ def eager(way: str, seed: int) -> Iterator[set[str]]:
         # The engine ``reduced`` is interrupted at many places, and another one takes over.
         patch.setattr(budget, "_SECONDS_BETWEEN_CHECKS", 0)
         patch.setattr(scheduler, "_FIRST_TRY", (0.0005, 0.002, 0.05)[seed % 3])
+        patch.setattr(turns, "_FIRST_TURN", (0.001, 0.01, 1)[seed // 3 % 3])
         patch.setattr(hybrid, "_MOST_TO_RESUME", 20)
         patch.setattr(hybrid, "_SECONDS_IN_PYTHON", 0)
         patch.setattr(hybrid, "_SECONDS_BEFORE_LIVENESS", 0)
@@ -140,6 +141,9 @@ def features(drawn: RandomProtocol, searches: list[PlainSearch]) -> Iterator[str
     yield from ["history"] * bool(environment.forbidden) + ["refines"] * bool(environment.allowed)
     if any(signatures(lie) for search in searches for lie in search.lies):
         yield "signatures and liars"
+    sent = frozenset().union(*(search.messages_sent() for search in searches))
+    if any(it.lies > lies_from(sent, it.lying, assembles=False) for it in searches):
+        yield "assembled lies"
     for search in searches[-1:]:
         for one in (
             it for world in search.depths if not search.failed(world) for it in search.look(world)

@@ -7,8 +7,7 @@ follows these rules:
 - The *network* can deliver a message at any time, and more than once.
 - A process that *crashes* restarts at once: ``start`` runs, the persistent attributes are restored,
   and then ``restart`` runs.
-- A *liar* can send messages to any process at any time, but only messages that some process sends
-  in some run.  It can put its own name under the signatures of one signer, or of all.  A message
+- A *liar* can send messages to any process at any time (``plain_lies.py``).  A message
   with the signature of an honest process needs that signature to have been sent in this run.
 - Runs are *fair*: neither a timer nor a delivery can be postponed forever while it could change the
   state.
@@ -20,10 +19,12 @@ from array import array
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator
 from copy import deepcopy
+from functools import lru_cache
 from itertools import product
 from typing import Any, ClassVar, NamedTuple, TypeAlias
 
 import networkx as nx
+import plain_lies
 
 from poqi import Signed
 
@@ -168,18 +169,16 @@ def written(value: Any, known: dict[int, int]) -> str:
 
 def signatures(words: str) -> list[Signed]:
     """Return the signatures in a message, which is given as text."""
-    message = Actor.messages[words]
-    return [one for one in (message if type(message) is list else [message]) if type(one) is Signed]
+    return plain_lies.signatures(Actor.messages[words])
 
 
-def with_own_signatures(words: str, liar: int) -> Iterator[str]:
-    """Yield the messages in which ``liar`` signs in place of one signer, or of all."""
-    signers = {one.signer for one in signatures(words)}
-    for replaced in [signers, *({one} for one in signers)] if signers else ():
-        signed = [Signed(liar if by in replaced else by, value) for by, value in signatures(words)]
-        message = signed if type(Actor.messages[words]) is list else signed[0]
-        Actor.messages[repr(message)] = message
-        yield repr(message)
+@lru_cache
+def lies_from(sent: frozenset[str], lying: tuple[int, ...], *, assembles: bool) -> frozenset[str]:
+    """Return, as text, what liars can make of the messages that are ``sent`` in some run."""
+    lies = plain_lies.PlainLies([Actor.messages[words] for words in sent if lying], lying)
+    told = {repr(lie): lie for lie in (*lies.whole, *(lies.assembled() if assembles else ()))}
+    Actor.messages.update(told)
+    return frozenset(told)
 
 
 def happens_finitely_often(event: tuple[int, Any]) -> bool:
@@ -240,8 +239,7 @@ class PlainSearch:
         """
         self.kinds, self.crashing, self.lying, self.within = kinds, crashing, lying, within
         self.attributes: dict[str, dict[str, Any]] = {"": {}}
-        signed = {it for lie in lies for liar in lying for it in with_own_signatures(lie, liar)}
-        self.lies = {*lies, *signed} if lying else ()
+        self.lies = lies
         self.honest = [one for one in range(len(kinds)) if one not in lying]
 
     def honest_signatures(self, messages: Iterable[str]) -> frozenset[str]:

@@ -1,9 +1,10 @@
 """Reference verdicts for a random protocol, computed by a plain search."""
 
+from functools import partial
 from itertools import combinations
 
 from plain_network import PlainNetworkSearch
-from plain_protocol import PlainSearch, ShortestRun
+from plain_protocol import PlainSearch, ShortestRun, lies_from
 from random_protocols import RandomProtocol
 
 
@@ -16,10 +17,11 @@ def plain_searches(drawn: RandomProtocol) -> list[PlainSearch]:
     # Iterate to a fixed point: a liar can send every message that an earlier search has found.
     while lies != tried:
         tried = set(lies)
+        told = partial(lies_from, frozenset(tried), assembles=drawn.faults["lies"] != "whole")
         searches = [
-            PlainSearch(kinds, crashing, lying, tried, within)
+            PlainSearch(kinds, crashing, lying, told(lying), within)
             if environment is None
-            else PlainNetworkSearch(kinds, crashing, lying, tried, within, environment)
+            else PlainNetworkSearch(kinds, crashing, lying, told(lying), within, environment)
             for number in range(liars + 1)
             for lying in combinations(everybody, number)
             for crashing in combinations([one for one in everybody if one not in lying], crashes)

@@ -12,6 +12,8 @@ from random_containers import CONTAINERS, Container
 from poqi import Process, Signed, timer
 
 VALUES = range(3)
+WITH_LIARS = "signatures", "records", "certificates"
+"""The themes of protocols in which mostly a process lies."""
 
 
 class Ask(NamedTuple):
@@ -52,7 +54,7 @@ class Drawn(Process):
 
     def start(self):
         self.x, self.heard, self.log, self.waiting = 0, set(), [], {}
-        self.box = self.container.new()
+        self.box, self.kept = self.container.new(), frozenset()
         self.follow("start")
 
     def restart(self):
@@ -73,13 +75,17 @@ class Drawn(Process):
             self.follow(("certified by", len({one.signer for one in message})), sender)
         elif isinstance(message, dict):
             self.follow(("shown", next(iter(message), 0)), sender)
+        elif message[0] == "proof":
+            _, number, signed = message
+            signers = {one.signer for one in signed if one.value == number}
+            self.follow(("proved by", len(signers)), sender, certificate=signed)
         else:
             self.follow(message, sender)
 
     def numbers(self):
         return self.container.numbers(self.box)
 
-    def follow(self, event, sender=0, signed=None):
+    def follow(self, event, sender=0, signed=None, certificate=None):
         least = self.x if self.only_rises else 0
         for name, *arguments in self.rules.get((repr(event), self.x), ()):
             match name:
@@ -120,6 +126,16 @@ class Drawn(Process):
                     self.send(self.others, signed)
                 case "certify" if signed:
                     self.send(self.others, [signed, self.sign(signed.value)])
+                case "prove" if signed:
+                    self.send(
+                        self.others, ("proof", signed.value, [signed, self.sign(self.x or 1)])
+                    )
+                case "keep" if certificate:
+                    self.kept = frozenset(certificate)
+                case "show kept" if self.kept:
+                    self.send(self.others, ("proof", min(self.kept).value, sorted(self.kept)))
+                case "name signer" if self.kept:
+                    self.x = max(self.kept).signer
                 case "fail":
                     assert not self.heard
         self.x = max(self.x, least)
@@ -137,7 +153,7 @@ class RandomProtocol(NamedTuple):
     """
 
     kinds: list[type[Drawn]]
-    faults: dict[str, int]
+    faults: dict[str, Any]
     promises: dict[str, dict[str, Any]]
     within: Callable[[Any], object] | None
     environment: Environment | None
@@ -173,7 +189,25 @@ def _actions(random: Random, processes: int, theme: str) -> list[tuple[Any, ...]
     if theme == "signatures":
         several += [("sign", word), ("pass on",), ("certify",)]
         weights += [12, 5, 5]
+    if theme == "records":
+        several += [("tell", ("pair", *random.choices(VALUES, k=2)))]
+        weights += [30]
     return random.choices(several, weights, k=random.choice((1, 1, 2)))
+
+
+def _certifying(random: Random, processes: int) -> dict[tuple[str, int], list[tuple[Any, ...]]]:
+    """Return rules by which processes make certificates, keep them, pass them on and read them."""
+
+    def moves_on() -> list[tuple[Any, ...]]:
+        return [("set", random.choice((1, 2)))] * (random.random() < 0.7)
+
+    rules = {("'works'", 0): [("sign", random.choice((1, 1, 2))), *moves_on()]}
+    for signer in random.choices(range(processes), k=2):
+        rules[repr(("signed by", signer)), random.choice(VALUES)] = [("prove",), *moves_on()]
+    for signers in 2, random.choice((0, 1, 2)):
+        rules[repr(("proved by", signers)), random.choice(VALUES)] = [("keep",), *moves_on()]
+    rules["'rests'", random.choice(VALUES)] = [random.choice((("show kept",), ("name signer",)))]
+    return {key: actions for key, actions in rules.items() if random.random() < 0.8}
 
 
 def _kind(random: Random, number: int, processes: int, theme: str) -> type[Drawn]:
@@ -183,6 +217,8 @@ def _kind(random: Random, number: int, processes: int, theme: str) -> type[Drawn
     if theme == "signatures":
         triggers += [("signed by", one) for one in range(processes)]
         triggers.append(("certified by", random.choice((1, 2, 2))))
+    if theme == "records":
+        triggers += [("pair", *random.choices(VALUES, k=2)) for _ in range(5)]
     events = [*map(repr, triggers)]
     rules = {
         (random.choice(events), random.choice((0, *VALUES))): _actions(random, processes, theme)
@@ -191,6 +227,8 @@ def _kind(random: Random, number: int, processes: int, theme: str) -> type[Drawn
     if random.random() < 0.2:
         rules["'start'", 0] = [it for it in _actions(random, processes, theme) if it != ("fail",)]
         rules["'restart'", random.choice(VALUES)] = _actions(random, processes, theme)
+    if theme == "certificates":
+        rules = {**dict(list(rules.items())[:3]), **_certifying(random, processes)}
     keeps = random.choice(((), ("x",), ("log", "waiting"), ("box",)))
     container = CONTAINERS[random.choice([*CONTAINERS, "dict", "dict", "dict"])]
     return type(
@@ -249,10 +287,10 @@ def draw(seed: int) -> RandomProtocol:
     is_symmetric = random.random() < 0.3
     processes = 3 if is_symmetric else random.choice((1, 2, 2, 2, 3))
     kinds = random.choice((1, 1, 2) if is_symmetric else (1, 2, 3))
-    theme = random.choice(("plain", "containers", "containers", "signatures"))
+    theme = random.choice(("plain", "containers", "containers", *WITH_LIARS))
     several = [_kind(random, number, processes, theme) for number in range(kinds)]
     faults = ((0, 0), (0, 0), (1, 0), (0, 1), (0, 1), (1, 1), (2, 0), (0, 2))
-    if theme == "signatures":
+    if theme in WITH_LIARS:
         faults += ((0, 1),) * 10
     crashes, liars = random.choice([pair for pair in faults if sum(pair) < processes] or [(1, 0)])
 
@@ -272,7 +310,7 @@ def draw(seed: int) -> RandomProtocol:
         promises = {**{key: {} for key in promises}, "never": {"never": condition()}}
         if random.random() < 0.5:
             promises["never"]["nothing"] = lambda all: False
-    liars *= not is_symmetric
+    liars *= not is_symmetric or theme in WITH_LIARS
     bound, who = random.choice(VALUES), random.randrange(processes)
     within = None
     if random.random() < 0.15:
@@ -294,7 +332,7 @@ def draw(seed: int) -> RandomProtocol:
         )
     return RandomProtocol(
         [random.choice(several) for _ in range(processes)],
-        {"crashes": crashes, "liars": liars},
+        {"crashes": crashes, "liars": liars, "lies": random.choice(("auto", "auto", "whole"))},
         promises,
         within,
         environment,

@@ -7,8 +7,10 @@ import re
 import time
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import fields, is_dataclass
 from itertools import pairwise
 from random import Random
+from textwrap import shorten
 
 from poqi_checker.actors.freeze import thaw
 from poqi_checker.actors.process import Packet
@@ -27,6 +29,8 @@ _SECONDS = 1.0
 """Processor seconds after which the random run ends, since the search's time may be up already."""
 _HUGE = 10_000
 """The size from which a value counts as growing if the run had to end early."""
+_LESSONS = 2
+"""How often liars must have learnt a larger message before the user is warned."""
 
 
 def what_grows(system: HandlerSystem) -> Iterator[str]:
@@ -60,7 +64,7 @@ def what_grows(system: HandlerSystem) -> Iterator[str]:
         if time.thread_time() > ends:
             yield from _huge_values(system, states, sent[-1:])
             return
-        largest += [max(sent, key=lambda packet: _size(packet.message))] if sent else []
+        largest += [max(sent, key=lambda packet: size_of(packet.message))] if sent else []
     found = dict[tuple[type, str], str]()
     for (one, name), values in known.items():
         if len(values) == _PARTS and _grows(values):
@@ -99,6 +103,17 @@ def _huge_values(
             parts.extend(part if isinstance(part, tuple | frozenset) else ())
 
 
+def growing_lies(largest: Sequence[Hashable]) -> Iterator[str]:
+    """Yield a warning if each search gives liars larger messages; these are the ``largest``."""
+    if len(largest) > _LESSONS:
+        words = message_as_text(largest[-1])
+        yield (
+            "the messages of liars seem to grow forever, as honest processes answer each with a "
+            f"larger one, such as {shorten(words, 120, placeholder=' ...')}; a receiver has to "
+            "refuse them from some size on"
+        )
+
+
 def _bound(attribute: str, first: object, last: object) -> str:
     """Suggest a bound for a growing attribute, as Python code such as ``one.count <= 2``.
 
@@ -113,15 +128,17 @@ def _bound(attribute: str, first: object, last: object) -> str:
 
 
 def _grows(values: Collection[Hashable]) -> bool:
-    return all(before < after for before, after in pairwise(map(_size, values)))
+    return all(before < after for before, after in pairwise(map(size_of, values)))
 
 
-def _size(value: object) -> int:
+def size_of(value: object) -> int:
     """Return a measure of growth: the sum of all integers and container lengths in ``value``."""
     if isinstance(value, int):
         return abs(value)
     if isinstance(value, str):
         return sum(map(int, re.findall(r"\d{1,9}", value)))
     if isinstance(value, tuple | frozenset):
-        return len(value) + sum(map(_size, value))
+        return len(value) + sum(map(size_of, value))
+    if is_dataclass(value) and not isinstance(value, type):
+        return 1 + sum(size_of(getattr(value, field.name)) for field in fields(value))
     return 0

@@ -1,43 +1,87 @@
-"""What liars can send: every message that some process has sent in some run."""
+"""What liars can send: the messages of all runs, and what can be put together from them."""
 
-from collections.abc import Collection, Hashable, Iterable, Iterator
+from collections import Counter
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from random import Random
+from typing import cast
 
-from poqi_checker.actors.coupling import ProtocolCells
-from poqi_checker.actors.diagnostics.guard import GuardedObserver, GuardedSystem
-from poqi_checker.actors.freeze import StrictNumbering
+from poqi_checker.actors.diagnostics.growth import size_of
+from poqi_checker.actors.freeze import Strict, StrictNumbering, freeze, thaw
+from poqi_checker.actors.network.assembly import Assembly, TooManyLiesError
+from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.network.signatures import Publication, signatures_in
-from poqi_checker.actors.process import Packet, Process
-from poqi_checker.actors.properties.history import Histories
-from poqi_checker.actors.properties.observation import AttributeTracker
-from poqi_checker.actors.properties.safety import ConditionObserver
-from poqi_checker.actors.step import HandlerSystem
-from poqi_checker.engine.cells import processes_of
-from poqi_checker.engine.transition_table import Tables, Vector
+from poqi_checker.actors.network.terms import Term, Terms
+from poqi_checker.actors.process import Packet, Process, Turn, initial_attributes, timer_methods
+from poqi_checker.actors.properties.observation import process_with
+from poqi_checker.actors.state import RESTART, names_on_disk
 
-_RUNS, _STEPS = 10, 200
-"""The number of random runs in :func:`sent_at_random`, and the maximum steps per run."""
+_MOST_LIES = 50_000
+"""The number of lies at which no more are put together."""
+_FRUITLESS_RUNS, _MOST_RUNS, _MOST_MESSAGES, _STEPS = 30, 300, 300, 200
+"""Limits of :func:`sent_at_random`: runs without a new message, all runs, messages, and steps."""
+_CHOICES, _REPEATS = 8, 0.1
+"""How many calls of ``choose`` in a step are random, and how often a message arrives again."""
 
 
 class Lies:
-    """The messages that a lying process can send."""
+    """The messages that a lying process can send.
 
-    def __init__(self) -> None:
+    Attributes:
+        assembles: whether liars replace parts of messages (:mod:`.assembly`).
+        is_cut: True if they can put together more messages than are tried.
+        has_assembled: True if they have put together a message that is not among the whole ones.
+        largest: the largest message after each lesson that has brought a larger one.
+    """
+
+    def __init__(self, *, assembles: bool) -> None:
+        self.assembles, self.is_cut, self.has_assembled = assembles, False, False
+        self.terms = Terms()
+        self.largest: list[Hashable] = []
         self._said: StrictNumbering[Hashable] = StrictNumbering()
+        self._told: dict[tuple[int, ...], list[Term]] = {}
 
     def __len__(self) -> int:
         return len(self._said)
 
     @property
     def messages(self) -> Collection[Hashable]:
-        """All messages that a lying process can send, without their senders and recipients."""
+        """The messages that were sent in some run, without their senders and recipients."""
         return tuple(self._said.values)
 
-    def learn(self, packets: Iterable[Packet]) -> None:
-        """Add messages that were sent in some run, so that liars can send them too."""
-        for packet in packets:
-            if not isinstance(packet.message, Publication):
-                self._said.number(packet.message)
+    def learn(self, messages: Iterable[Hashable]) -> None:
+        """Add messages that were sent in some run, so that liars can use them."""
+        known = len(self)
+        for message in messages:
+            if not isinstance(message, Publication):
+                self._said.number(message)
+        if len(self) > known:
+            self._told = {}
+            largest = max([*self.largest[-1:], *self._said.values[known:]], key=size_of)
+            self.largest += [] if self.largest and largest is self.largest[-1] else [largest]
+
+    def terms_of(self, lying: tuple[int, ...]) -> Sequence[Term]:
+        """Return what the processes ``lying`` can send, if the signatures in it are public."""
+        if lying and lying not in self._told:
+            assembly = Assembly(self.terms, list(map(self.terms.of, self.messages)), lying)
+            told = dict.fromkeys(assembly.whole)
+            try:
+                for lie in assembly.assembled() if self.assembles else ():
+                    told[lie] = None
+                    if len(told) > _MOST_LIES:
+                        raise TooManyLiesError
+            except TooManyLiesError:
+                self.is_cut = True
+            self.has_assembled |= self.is_cut or len(told) > len(assembly.whole)
+            self._told[lying] = list(told)
+        return self._told.get(lying, ())
+
+    def told_by(self, lying: tuple[int, ...]) -> Sequence[Hashable]:
+        """Return the lies of :meth:`terms_of` as frozen messages."""
+        lies: StrictNumbering[Hashable] = StrictNumbering()
+        for lie in (*self.messages, *(it.value for it in self.terms_of(lying))) if lying else ():
+            lies.number(lie)
+        return lies.values
 
     def remarks(self) -> Iterator[str]:
         """Yield a note on a counterexample with lies, if no message is signed."""
@@ -48,22 +92,108 @@ class Lies:
             )
 
 
-def sent_at_random(system: HandlerSystem, tracker: AttributeTracker) -> Collection[Packet]:
-    """Return the messages that processes send in a few random runs."""
-    guarded, observer = (
-        GuardedSystem(system),
-        GuardedObserver(ConditionObserver[Process](tracker, {})),
-    )
-    tables, random, ends, coupling = Tables(guarded), Random(0), list[Vector](), None
-    if not system.network.kind.is_default:
-        coupling = ProtocolCells(guarded, observer, Histories({}), None).coupling
-    processes = processes_of(tables, observer, coupling)
-    for _ in range(_RUNS):
-        world = random.choice(processes.initial())
+class _LiveRun:
+    """A random run without liars, on objects that are changed in place.
+
+    That is fifty times as fast as the steps of a search, which store and compare states.
+    """
+
+    def __init__(
+        self,
+        prototypes: Sequence[Process],
+        network: NetworkKind,
+        within: Callable[[Process], object] | None,
+        random: Random,
+    ) -> None:
+        self._prototypes, self._kinds = prototypes, [type(one) for one in prototypes]
+        self._network, self._within, self._random = network, within, random
+        self._transit: list[tuple[int, Packet]] = []
+        self._processes: list[Process] = []
+        self.sent: list[Hashable] = []
+
+    def _turn(self, number: int) -> Turn:
+        return Turn(number, self._kinds, self._random.randbytes(_CHOICES))
+
+    def _started(self, number: int) -> Process:
+        attributes = cast(
+            "dict[str, object]", thaw(freeze(initial_attributes(self._prototypes[number])))
+        )
+        process = process_with(self._kinds[number], (), self._turn(number))
+        vars(process).update(attributes)
+        process.start()
+        return process
+
+    def _send(self, process: Process) -> None:
+        for packet in process._turn.sent:
+            self.sent.append(packet.message)
+            self._transit += [(recipient, packet) for recipient in packet.to]
+        process._turn = self._turn(process.me)
+
+    def _is_within(self, process: Process) -> bool:
+        return self._within is None or bool(self._within(process))
+
+    def run(self, timers: Sequence[tuple[int, str]], haste: float) -> None:
+        """Take steps; ``haste`` is the probability that a timer expires before a message comes."""
+        random, transit, network = self._random, self._transit, self._network
+        self._processes = [self._started(number) for number in range(len(self._kinds))]
+        for process in filter(self._is_within, self._processes):
+            self._send(process)
         for _ in range(_STEPS):
-            following = [after for after in processes.successors(world) if after != world]
-            if not following:
-                break
-            world = random.choice(following)
-        ends.append(world)
-    return guarded.messages(tables.messages_in(processes.sent_in_any(ends)))
+            if network.arrives_once:
+                loads = Counter((recipient, packet.sender) for recipient, packet in transit)
+                if max(loads.values(), default=0) > network.capacity:
+                    return
+            if transit and random.random() > haste:
+                self._deliver()
+            elif timers:
+                self._expire(*random.choice(timers))
+
+    def _deliver(self) -> None:
+        index = self._random.randrange(len(self._transit))
+        recipient, packet = self._transit[index]
+        if self._network.name == "fifo":
+            routes = [(to, other.sender) for to, other in self._transit]
+            index = routes.index((recipient, packet.sender))
+        process = self._processes[recipient]
+        if self._is_within(process):
+            _, packet = self._transit[index]
+            if self._network.arrives_once or self._random.random() > _REPEATS:
+                del self._transit[index]
+            if hasattr(process, "receive"):
+                process.receive(packet.sender, thaw(packet.message))
+            self._send(process)
+
+    def _expire(self, number: int, timer: str) -> None:
+        process = self._processes[number]
+        if not self._is_within(process):
+            return
+        if timer == RESTART:
+            names = names_on_disk(type(process), vars(process)).intersection(vars(process))
+            on_disk = {name: vars(process)[name] for name in names}
+            process = self._processes[number] = self._started(number)
+            vars(process).update(on_disk)
+        getattr(process, timer)()
+        self._send(process)
+
+
+def sent_at_random(
+    prototypes: Sequence[Process],
+    network: NetworkKind,
+    within: Callable[[Process], object] | None,
+    restarting: Collection[int],
+) -> Iterator[Hashable]:
+    """Yield the messages of random runs without liars; some are yielded more than once."""
+    random, fruitless, known = Random(0), 0, set[Strict]()
+    timers = [(me, name) for me, one in enumerate(prototypes) for name in timer_methods(type(one))]
+    timers += [(number, RESTART) for number in restarting]
+    for _ in range(_MOST_RUNS):
+        run, size = _LiveRun(prototypes, network, within, random), len(known)
+        # A search reports the error, with the run that leads to it.
+        with suppress(Exception, SystemExit):
+            # Timers that expire early keep a run from getting to the last phases of a protocol.
+            run.run(timers, random.choice((0.0, 0.02, 0.1, 0.5)))
+        known.update(map(Strict, run.sent))
+        yield from run.sent
+        fruitless = fruitless + 1 if len(known) == size else 0
+        if fruitless == _FRUITLESS_RUNS or len(known) > _MOST_MESSAGES:
+            return

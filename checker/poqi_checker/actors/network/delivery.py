@@ -2,23 +2,26 @@
 
 A full step builds a process object from the stored state, delivers one message, and freezes the
 new state.  Most messages have no effect, so :class:`MessageListener` reuses a single object for
-message after message, until one has.
+message after message, until one has.  Lies are too many even for that, so it also remembers on
+which attributes their effect depends (:mod:`.unread`).
 """
 
 from bisect import bisect_left
 from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from itertools import starmap
-from operator import is_
+from operator import is_, length_hint
 from types import FunctionType
+from typing import NamedTuple
 
-from poqi_checker.actors.freeze import PLAIN, StrictNumbering, freeze, same_types, thaw
+from poqi_checker.actors.freeze import PLAIN, Strict, freeze, same_types, thaw
 from poqi_checker.actors.network.channels import NetworkKind
-from poqi_checker.actors.network.signatures import publications, signed_by_liars
+from poqi_checker.actors.network.signatures import publications
 from poqi_checker.actors.order import WATCHED, ReversedFrozenSet, ReversedSet, Shuffle
 from poqi_checker.actors.process import Packet, Process, Turn
 from poqi_checker.actors.properties.observation import Memory
 from poqi_checker.actors.state import ProcessEvent, ProcessState
+from poqi_checker.actors.unread import EVERYTHING, Unread, UnreadError
 
 _CONTAINERS: tuple[type, ...] = (
     list,
@@ -57,11 +60,48 @@ def _same(one: Collection[object], other: Collection[object]) -> bool:
     return len(one) == len(other) and all(map(is_, one, other))
 
 
+class _Arrival(NamedTuple):
+    """A message that can arrive.
+
+    Attributes:
+        number: the number of the event.
+        changes: whether the message is mutable, so that each call needs its own copy.
+        reversed: the message with its sets reversed, if it is immutable.
+    """
+
+    number: int
+    sender: int
+    message: Hashable
+    changes: bool
+    reversed: object
+
+
+class _Sieve(NamedTuple):
+    """What lies do in all states that agree in some attributes.
+
+    Attributes:
+        heeded: the numbers of the lies that may have an effect.
+        waiting: attribute -> the lies whose effect depends on this one, too.
+        finer: ``(attribute, its value)`` -> what these lies do then.
+    """
+
+    heeded: set[int]
+    waiting: dict[str, list[_Arrival]]
+    finer: "dict[tuple[str, Strict], _Sieve]"
+
+
+_FEW_LIES = 30
+"""The number of lies up to which trying each in every state is faster than a :class:`_Sieve`."""
+
+
 class MessageListener:
     """A filter that quickly finds the events that can have an effect on a process."""
 
     def __init__(
-        self, create: Callable[[Memory, Shuffle | None], tuple[Process, Turn]], results: int
+        self,
+        kind: type[Process],
+        create: Callable[[Memory, Shuffle | None], tuple[Process, Turn]],
+        results: int,
     ) -> None:
         """Start with no events; register the events of the process with :meth:`add`.
 
@@ -69,14 +109,12 @@ class MessageListener:
         that represent the arrival of one message.  There can be several, because each possible
         result of a method that calls ``choose`` is a separate event.
         """
-        self._create, self._results = create, results
+        self._create, self._results, self._unread = create, results, Unread(kind)
         self._others: list[int] = []
         """The numbers of all events except the arrivals of messages."""
-        self._numbers: list[int] = []
-        self._messages: list[tuple[int, int, Hashable, bool]] = []
-        """For each message: ``(number of its arrival event, sender, message, is mutable)``."""
-        self._reversed: dict[int, Hashable] = {}
-        """Number of an arrival -> its message, with the sets reversed if it is immutable."""
+        self._messages: list[_Arrival] = []
+        self._lies: list[_Arrival] = []
+        self._sieve: _Sieve | None = None
 
     def add(self, number: int, event: ProcessEvent) -> None:
         """Add an event under ``number``, which must be greater than all numbers so far."""
@@ -85,11 +123,10 @@ class MessageListener:
             self._others.append(number)
         elif not event.branch:
             changes = thaw(packet.message) is not packet.message
-            self._numbers.append(number)
-            self._messages.append((number, packet.sender, packet.message, changes))
-            self._reversed[number] = (
-                packet.message if changes else thaw(packet.message, None, Shuffle())
-            )
+            backwards = None if changes else thaw(packet.message, None, Shuffle())
+            arrival = _Arrival(number, packet.sender, packet.message, changes, backwards)
+            (self._lies if event.lie else self._messages).append(arrival)
+            self._sieve = None if event.lie else self._sieve
 
     def heeded(self, state: ProcessState, events: range) -> Iterator[int]:
         """Yield the number of each event that can affect the process in ``state``.
@@ -97,48 +134,82 @@ class MessageListener:
         ``events`` is the range of event numbers to examine.  Only message arrivals are filtered;
         timers and other events are always included.
         """
-        first, end = (bisect_left(self._others, one) for one in (events.start, events.stop))
+        ends = events.start, events.stop
+        first, end = (bisect_left(self._others, one) for one in ends)
         yield from self._others[first:end]
-        first, end = (bisect_left(self._numbers, one) for one in (events.start, events.stop))
-        messages = self._messages[first:end]
-        # Like a full step, a message counts as ignored only if it is so in a second call, too.
-        heeded = {*self._heeded(state.memory, messages, shuffles=False)}
-        messages = [
-            (number, sender, self._reversed[number], changes)
-            for number, sender, _, changes in messages
-            if number not in heeded
-        ]
-        heeded.update(self._heeded(state.memory, messages, shuffles=True))
-        for number in sorted(heeded):
+        messages, lies = (
+            arrivals[slice(*(bisect_left(arrivals, (one,)) for one in ends))]
+            for arrivals in (self._messages, self._lies)
+        )
+        if len(lies) > _FEW_LIES:
+            sifted = self._sifted(state.memory)
+            lies = [lie for lie in lies if lie.number in sifted]
+        for number in sorted(self._heeded(state.memory, messages + lies, {})):
             yield from range(number, number + self._results)
 
-    def _heeded(
-        self, memory: Memory, messages: Sequence[tuple[int, int, Hashable, bool]], *, shuffles: bool
-    ) -> Iterator[int]:
-        """Yield the event number of each message that has an effect, or reads an order."""
-        left, number = iter(messages), -1
-        while messages and number != messages[-1][0]:
-            shuffle = Shuffle() if shuffles else None
-            found = self._next(left, *self._create(memory, shuffle), shuffle)
-            if found is None:
-                return
-            yield (number := found)
+    def _sifted(self, memory: Memory) -> set[int]:
+        """Return the numbers of the lies that may have an effect in a state."""
+        values = {name: Strict(((name, value),)) for name, value in memory}
+        values[EVERYTHING] = Strict(memory)
 
-    @staticmethod
+        def sieve_of(lies: Sequence[_Arrival], given: frozenset[str]) -> _Sieve:
+            waiting = dict[str, list[_Arrival]]()
+            part = tuple(pair for pair in memory if pair[0] in given or EVERYTHING in given)
+            with self._unread.only(given):
+                return _Sieve(self._heeded(part, lies, waiting), waiting, {})
+
+        self._sieve = self._sieve or sieve_of(self._lies, frozenset())
+        heeded, sieves = set[int](), [(self._sieve, frozenset[str]())]
+        for sieve, given in sieves:
+            heeded |= sieve.heeded
+            for name, lies in sieve.waiting.items():
+                key = name, values.get(name) or Strict(())
+                if key not in sieve.finer:
+                    sieve.finer[key] = sieve_of(lies, given | {name})
+                sieves.append((sieve.finer[key], given | {name}))
+        is_sound = self._unread.methods.isdisjoint(values)
+        return heeded if is_sound else {lie.number for lie in self._lies}
+
+    def _heeded(
+        self, memory: Memory, arrivals: Sequence[_Arrival], waiting: dict[str, list[_Arrival]]
+    ) -> set[int]:
+        """Return the numbers of the messages that have an effect, or read an order.
+
+        Those that read an attribute which :class:`.Unread` withholds are put into ``waiting``.
+        """
+        heeded = set[int]()
+        # Like a full step, a message counts as ignored only if it is so in a second call, too.
+        for shuffles in False, True:
+            left, ignored = iter(arrivals), list[_Arrival]()
+            while length_hint(left):
+                shuffle = Shuffle() if shuffles else None
+                process, turn = self._create(memory, shuffle)
+                number = self._next(left, process, turn, shuffle, ignored, waiting)
+                if number is None:
+                    break
+                heeded.add(number)
+            arrivals = ignored
+        return heeded
+
     def _next(
-        messages: Iterator[tuple[int, int, Hashable, bool]],
-        one: Process,
+        self,
+        arrivals: Iterator[_Arrival],
+        process: Process,
         turn: Turn,
         shuffle: Shuffle | None,
+        ignored: list[_Arrival],
+        waiting: dict[str, list[_Arrival]],
     ) -> int | None:
-        """Deliver ``messages`` to the process ``one`` until a message has an effect.
+        """Deliver messages to ``process`` until one has an effect; add the others to the lists.
 
         Return the number of that message's arrival event; None if no message has an effect.
         """
-        receive = getattr(one, "receive", None)
-        if receive is None:
+        held, unread = object.__getattribute__(process, EVERYTHING), self._unread
+        if "receive" not in held and not hasattr(type(process), "receive"):
+            unread.methods.add("receive")
             return None
-        sent, chosen, held = turn.sent, turn.chosen, vars(one)
+        receive = process.receive  # type: ignore[attr-defined]
+        sent, chosen = turn.sent, turn.chosen
         read = () if shuffle is None else shuffle.read
         before, count = list(held.items()), len(held)
         remembered = [value for value in held.values() if value is not turn]
@@ -158,8 +229,16 @@ class MessageListener:
         ]
         # A protocol with many messages spends most of its time in this loop.
         try:
-            for number, sender, message, changes in messages:
-                receive(sender, thaw(message, None, shuffle) if changes else message)
+            for arrival in arrivals:
+                number, sender, message, changes, backwards = arrival
+                unread.wanted = None
+                try:
+                    if changes:
+                        receive(sender, thaw(message, None, shuffle))
+                    else:
+                        receive(sender, message if shuffle is None else backwards)
+                except UnreadError:
+                    pass
                 if sent or chosen or read or turn.recorded or len(held) != count:
                     return number
                 for name, value in before:
@@ -171,6 +250,8 @@ class MessageListener:
                     now = freeze(part)
                     if now != was or not same_types(now, was):
                         return number
+                wanted = unread.wanted
+                (ignored if wanted is None else waiting.setdefault(wanted, [])).append(arrival)
         except Exception:  # The full step will report the error.
             return number
         return None
@@ -191,11 +272,7 @@ class MessageNetwork:
         lies: Collection[Hashable] = (),
         kind: NetworkKind | None = None,
     ) -> None:
-        told: StrictNumbering[Hashable] = StrictNumbering()
-        for lie in lies if lying else ():
-            for one in lie, *signed_by_liars(lie, lying):
-                told.number(one)
-        self.lying, self.lies = lying, told.values
+        self.lying, self.lies = lying, lies
         self.kind = NetworkKind() if kind is None else kind
 
     def arrivals(self, process: int, sent: Collection[Packet]) -> Iterator[ProcessEvent]:

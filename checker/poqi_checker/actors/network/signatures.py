@@ -5,10 +5,8 @@ public.  The search treats that as a further packet without recipients (:func:`p
 every lie with this signature needs.
 """
 
-from collections.abc import Callable, Collection, Hashable, Iterator
-from copy import copy
+from collections.abc import Collection, Hashable, Iterator
 from dataclasses import fields, is_dataclass
-from typing import cast
 
 from poqi_checker.actors.freeze import PLAIN, Strict, freeze, thaw
 from poqi_checker.actors.process import Packet, Signed
@@ -37,26 +35,3 @@ def publications(message: Hashable, lying: Collection[int]) -> tuple[Packet, ...
     return tuple(
         dict.fromkeys(Packet(one.signer, (), Publication(freeze(thaw(one)))) for one in honest)
     )
-
-
-def signed_by_liars(message: Hashable, lying: Collection[int]) -> Iterator[Hashable]:
-    """Yield copies of a frozen message in which a liar signs in place of one signer, or of all."""
-    signers = sorted({one.signer for one in signatures_in(message)})
-    for replaced in [*([one] for one in signers), *[signers] * (len(signers) > 1)]:
-        for liar in lying:
-            yield freeze(thaw(_with_signer(message, replaced, liar)))
-
-
-def _with_signer(value: object, replaced: Collection[int], liar: int) -> object:
-    """Return a frozen value with the signer ``liar`` in place of the signers ``replaced``."""
-    if isinstance(value, Signed) and value.signer in replaced:
-        value = value._replace(signer=liar)
-    if isinstance(value, tuple | frozenset):
-        make = cast("Callable[[list[object]], object]", getattr(value, "_make", type(value)))
-        return make([_with_signer(part, replaced, liar) for part in value])
-    if is_dataclass(value) and not isinstance(value, type):
-        value = copy(value)
-        for field in fields(value):
-            part = _with_signer(getattr(value, field.name), replaced, liar)
-            object.__setattr__(value, field.name, part)
-    return value

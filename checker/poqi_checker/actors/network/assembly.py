@@ -1,0 +1,198 @@
+"""The lies that liars put together from the messages of honest processes.
+
+A liar begins with a message that is sent in some run, in which it may put its own name under the
+signatures of one signer, or of all.  Then it replaces one part: in one place, or a plain value
+wherever it occurs.  A part *can have* each value that some message has
+
+- in the same place, or
+- in the same field of the same kind of record, if the two values have the same shape, or
+- anywhere, if the two values have signatures and the same shape.
+
+A certificate has further alternatives (:meth:`Assembly._certificates`).  No lie has a signature of
+an honest process that is in none of the messages.  More messages never take a lie away.
+"""
+
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Iterator
+from itertools import chain, combinations
+from typing import TypeAlias
+
+from poqi_checker.actors.network.terms import Form, Term, Terms
+from poqi_checker.budget import check_budget
+
+_Place: TypeAlias = tuple[Hashable, ...]
+"""The way from a message to one of its parts: the kind of each record, and the part's index."""
+
+_ANYWHERE = "anywhere"
+_MOST_CHANGES = 1_000_000
+"""The number of replacements, repeated ones included, at which an assembly gives up."""
+
+
+class TooManyLiesError(Exception):
+    """Liars can put together more messages than are tried."""
+
+
+class Assembly:
+    """The lies of some liars.
+
+    Attributes:
+        whole: the given messages, also with the liars' names under signatures.
+    """
+
+    def __init__(self, terms: Terms, messages: Collection[Term], lying: Collection[int]) -> None:
+        self._terms, self._lying = terms, frozenset(lying)
+        self._signatures = frozenset[Term]().union(*(one.signatures for one in messages))
+        renamed = (it for message in messages for it in self._with_own_name(message))
+        self.whole = list(dict.fromkeys(chain(messages, filter(self._is_unforged, renamed))))
+        self._values: dict[Hashable, dict[Term, None]] = defaultdict(dict)
+        """A place, a field or a shape -> the values that messages have there."""
+        self._known: dict[tuple[Term, _Place], list[Term]] = {}
+        self._changes = 0
+
+    def _with_own_name(self, message: Term) -> Iterator[Term]:
+        def renamed(term: Term, signers: Collection[Hashable], liar: int) -> Term:
+            if not term.signatures:
+                return term
+            is_replaced = term.form is Form.SIGNATURE and term.head.label in signers
+            head = term.head._replace(label=liar) if is_replaced else term.head
+            return self._terms.made(head, [renamed(part, signers, liar) for part in term.parts])
+
+        signers = sorted({one.head.label for one in message.signatures}, key=repr)
+        for replaced in [*([one] for one in signers), signers] if signers else ():
+            for liar in sorted(self._lying):
+                yield renamed(message, replaced, liar)
+
+    def _is_unforged(self, term: Term) -> bool:
+        return all(one.head.label in self._lying for one in term.signatures - self._signatures)
+
+    def _counted(self, changed: Term) -> bool:
+        """Count a replacement, and return whether it forges nothing."""
+        self._changes += 1
+        if self._changes > _MOST_CHANGES:
+            raise TooManyLiesError
+        if not self._changes % 1_000:
+            check_budget()
+        return self._is_unforged(changed)
+
+    def _is_own(self, term: Term) -> bool:
+        return bool(term.signers) and self._lying.issuperset(term.signers)
+
+    def assembled(self) -> Iterator[Term]:
+        """Yield the lies in which a part is replaced; some are yielded more than once.
+
+        Raises:
+            TooManyLiesError: there are too many.
+        """
+        kinds_by_rest = defaultdict[tuple[Term, ...], dict[Hashable, None]](dict)
+        for message in self.whole:
+            self._note(message, ())
+            if message.signatures:
+                self._values[_ANYWHERE, message.shape][message] = None
+            if message.form is Form.RECORD and isinstance(message.head.label, str):
+                kinds_by_rest[message.parts][message.head.label] = None
+        # A first text is a value, and not only a kind, if messages differ in nothing else.
+        others = defaultdict[Hashable, dict[Hashable, None]](dict)
+        for parts, kinds in kinds_by_rest.items():
+            for kind in kinds:
+                others[kind, len(parts)].update(kinds)
+        for shape in dict.fromkeys(message.shape for message in self.whole):
+            yield from self._values[_ANYWHERE, shape]
+        for message in self.whole:
+            yield from self._changed(message, ())
+            yield from self._changed_everywhere(message)
+            for kind in others.get((message.head.label, len(message.parts)), ()):
+                yield self._terms.made(message.head._replace(label=kind), message.parts)
+
+    @staticmethod
+    def _parts(term: Term, place: _Place) -> Iterator[tuple[Term, _Place, list[Hashable]]]:
+        """Yield each part of a term with its place, and with its keys in :attr:`_values`."""
+        is_named = term.head.kind is not tuple or term.head.label is not None
+        for index, part in enumerate(term.parts):
+            its_place = (*place, term.kind, index if term.form is Form.RECORD else None)
+            keys: list[Hashable] = [its_place]
+            if term.form is Form.SIGNATURE:
+                keys.append((Form.SIGNATURE, part.shape))
+            elif term.form is Form.RECORD and (is_named or term.signatures):
+                keys.append((term.kind if is_named else term.shape, index, part.shape))
+            if part.signatures:
+                keys.append((_ANYWHERE, part.shape))
+            yield part, its_place, keys
+
+    def _note(self, term: Term, place: _Place) -> None:
+        for part, its_place, keys in self._parts(term, place):
+            is_new = part not in self._values[its_place]
+            for key in keys:
+                self._values[key][part] = None
+            if is_new:
+                self._note(part, its_place)
+
+    def _changed(self, term: Term, place: _Place) -> list[Term]:
+        """Return the terms that differ from ``term`` in one part."""
+        known = self._known.get((term, place))
+        if known is None:
+            options = [
+                [*(it for key in keys for it in self._values[key]), *self._changed(part, its_place)]
+                for part, its_place, keys in self._parts(term, place)
+            ]
+            changed: Iterator[Term] = (
+                self._terms.replaced(term, index, option)
+                for index, several in enumerate(options)
+                for option in dict.fromkeys(several)
+            )
+            if term.is_certificate:
+                changed = self._certificates(term, options)
+            known = list(dict.fromkeys(filter(self._counted, changed)))
+            self._known[term, place] = known
+        return known
+
+    def _certificates(self, certificate: Term, options: list[list[Term]]) -> Iterator[Term]:
+        """Yield the alternatives to a certificate; ``options`` has those to each of its elements.
+
+        An alternative has
+
+        - fewer elements, or one element in every place;
+        - one other element: any if the elements sign different values, and otherwise one for the
+          same value, or one of a liar; or
+        - the same signers under another value, where the liars' elements may stay as they are.
+        """
+        terms, head, elements = self._terms, certificate.head, certificate.parts
+        is_mixed = len({element.statement for element in elements}) > 1
+        for size in range(1, len(elements)):
+            yield from (terms.made(head, some) for some in combinations(elements, size))
+        for index, element in enumerate(elements):
+            yield terms.made(head, [element] * len(elements))
+            for option in dict.fromkeys(options[index]):
+                if is_mixed or option.statement == element.statement or self._is_own(option):
+                    yield terms.replaced(certificate, index, option)
+        for statement in dict.fromkeys(option.statement for option in options[0]):
+            others = [self._restated(element, iter(statement)) for element in elements]
+            if all(other in several for other, several in zip(others, options, strict=True)):
+                yield terms.made(head, others)
+                pairs = zip(elements, others, strict=True)
+                yield terms.made(head, [own if self._is_own(own) else it for own, it in pairs])
+
+    def _restated(self, term: Term, statement: Iterator[Term]) -> Term:
+        """Return ``term`` with the next values of ``statement`` under its outermost signatures."""
+        if term.form is Form.SIGNATURE:
+            return self._terms.made(term.head, [next(statement, term.parts[0])])
+        return self._terms.made(term.head, [self._restated(it, statement) for it in term.parts])
+
+    def _changed_everywhere(self, message: Term) -> Iterator[Term]:
+        """Yield ``message`` with a plain value replaced by one that all its places can have."""
+        shared: dict[Term, dict[Term, None]] = {}
+
+        def visit(term: Term, place: _Place) -> None:
+            for part, its_place, keys in self._parts(term, place):
+                if part.form is Form.LEAF:
+                    values = {it: None for key in keys for it in self._values[key] if not it.parts}
+                    shared[part] = {it: None for it in shared.get(part, values) if it in values}
+                visit(part, its_place)
+
+        def changed(term: Term, old: Term, new: Term) -> Term:
+            if not term.parts:
+                return new if term is old else term
+            return self._terms.made(term.head, [changed(part, old, new) for part in term.parts])
+
+        visit(message, ())
+        lies = (changed(message, old, new) for old in shared for new in shared[old])
+        return filter(self._counted, lies)

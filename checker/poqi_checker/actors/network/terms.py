@@ -1,0 +1,194 @@
+"""Frozen values as trees of parts, which can be taken apart and put together again.
+
+Equal values with the same types are one :class:`Term`, so terms are compared by identity.
+"""
+
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from dataclasses import fields, is_dataclass
+from enum import Enum, auto
+from functools import cached_property
+from typing import NamedTuple, cast
+
+from poqi_checker.actors.freeze import Frozen, Shared, Strict, freeze, thaw
+from poqi_checker.actors.process import Signed
+
+
+class Form(Enum):
+    """How a term consists of its parts."""
+
+    LEAF = auto()
+    SIGNATURE = auto()
+    """Its one part is the signed value."""
+    RECORD = auto()
+    """Each part has its own meaning, as in a named tuple."""
+    SEQUENCE = auto()
+    """A list, a dictionary, or a tuple of signatures of one kind."""
+    SET = auto()
+
+
+class Head(NamedTuple):
+    """All of a term but its parts.
+
+    Attributes:
+        kind: the class of the value.
+        label: a leaf's value, a signature's signer, the text with which a plain tuple begins, or
+            the :class:`.Frozen` object without its content.
+        names: the names of the parts of a record.
+    """
+
+    form: Form
+    kind: type
+    label: Hashable = None
+    names: tuple[Hashable, ...] = ()
+
+
+class Term:
+    """A value in a message or in the state of a process.
+
+    Attributes:
+        outermost: the signatures in the term that are not inside another signature.
+    """
+
+    def __init__(self, head: Head, parts: "tuple[Term, ...]") -> None:
+        self.head, self.parts, self.form = head, parts, head.form
+        self.outermost: tuple[Term, ...] = (self,)
+        if head.form is not Form.SIGNATURE:
+            self.outermost = tuple(one for part in parts for one in part.outermost)
+
+    @cached_property
+    def signatures(self) -> "frozenset[Term]":
+        """All signatures in the term, also those inside signed values."""
+        return frozenset(self.outermost).union(*(part.signatures for part in self.parts))
+
+    @cached_property
+    def signers(self) -> tuple[Hashable, ...]:
+        """The signers of the outermost signatures."""
+        return tuple(one.head.label for one in self.outermost)
+
+    @cached_property
+    def statement(self) -> "tuple[Term, ...]":
+        """The values under the outermost signatures."""
+        return tuple(one.parts[0] for one in self.outermost)
+
+    @cached_property
+    def kind(self) -> Hashable:
+        """What tells the term from other kinds of values: its class, and a record's first text."""
+        form, kind, label, names = self.head
+        return (kind, label, names) if form is Form.RECORD else kind
+
+    @cached_property
+    def shape(self) -> Hashable:
+        """What code needs to take the term apart: the names of fields, and the types of leaves."""
+        form, kind, label, names = self.head
+        parts = [part.shape for part in self.parts]
+        if form is Form.RECORD:
+            return names, isinstance(label, str), *parts
+        return kind, frozenset(parts)
+
+    @cached_property
+    def text(self) -> str:
+        """A text by which terms are sorted, the same in every Python process."""
+        label = self.head.label.value if isinstance(self.head.label, Strict) else self.head.label
+        return f"{self.head.kind.__name__} {label!r}({', '.join(it.text for it in self.parts)})"
+
+    @property
+    def is_certificate(self) -> bool:
+        """Whether the term is a collection in which every element has a signature."""
+        is_collection = self.form is Form.SEQUENCE or self.form is Form.SET
+        return is_collection and all(part.outermost for part in self.parts)
+
+    @cached_property
+    def value(self) -> Hashable:
+        """The frozen value."""
+        form, kind, label, names = self.head
+        parts = [part.value for part in self.parts]
+        if form is Form.LEAF:
+            return cast("Strict", label).value
+        if form is Form.SIGNATURE:
+            return Signed(cast("int", label), parts[0])
+        if isinstance(label, Frozen):
+            if form is Form.RECORD:
+                held = cast(
+                    "tuple[tuple[str, Hashable], ...]", tuple(zip(names, parts, strict=True))
+                )
+                return freeze(thaw(label._replace(attributes=held)))
+            content = frozenset(parts) if form is Form.SET else tuple(parts)
+            # Thawing drops the second of two equal keys of a dictionary.
+            return freeze(thaw(label._replace(content=content)))
+        make = cast("Callable[[list[Hashable]], Hashable]", getattr(kind, "_make", kind))
+        return make(parts if label is None else [label, *parts])
+
+    def walk(self) -> "Iterator[Term]":
+        """Yield the term, its parts, their parts, and so on."""
+        yield self
+        for part in self.parts:
+            yield from part.walk()
+
+
+class Terms:
+    """The terms that were made so far."""
+
+    def __init__(self) -> None:
+        self._terms: dict[tuple[Head, tuple[Term, ...]], Term] = {}
+
+    def made(self, head: Head, parts: Iterable[Term]) -> Term:
+        """Return the term with this head and these parts."""
+        if head.form is Form.SET:
+            parts = sorted(set(parts), key=lambda part: part.text)
+        key = head, tuple(parts)
+        term = self._terms.get(key)
+        if term is None:
+            term = self._terms[key] = Term(*key)
+        return term
+
+    def replaced(self, term: Term, index: int, part: Term) -> Term:
+        """Return ``term`` with another part at ``index``."""
+        return self.made(term.head, (*term.parts[:index], part, *term.parts[index + 1 :]))
+
+    def of(self, value: Hashable) -> Term:
+        """Return the term of a frozen value; an object with two references becomes two objects."""
+        kind = type(value)
+        if isinstance(value, Shared):
+            return self.of(value.content)
+        if isinstance(value, Signed) and type(value.signer) is int:
+            head = Head(Form.SIGNATURE, Signed, value.signer)
+            return self.made(head, [self.of(value.value)])
+        if isinstance(value, Frozen):
+            return self._of_object(value)
+        if is_dataclass(value) and not isinstance(value, type):
+            names = getattr(value, "__dict__", None) or [field.name for field in fields(value)]
+            held = tuple((name, getattr(value, name)) for name in names)
+            return self._of_object(Frozen(kind, attributes=held)) if held else self._leaf(value)
+        if isinstance(value, frozenset) and value:
+            return self.made(Head(Form.SET, kind), map(self.of, value))
+        if isinstance(value, tuple) and value:
+            return self._of_tuple(value)
+        return self._leaf(value)
+
+    def _leaf(self, value: Hashable) -> Term:
+        return self.made(Head(Form.LEAF, type(value), Strict(value)), ())
+
+    def _of_tuple(self, value: tuple[Hashable, ...]) -> Term:
+        kind, names = type(value), getattr(value, "_fields", ())
+        label = value[0] if not names and isinstance(value[0], str) else None
+        parts = [self.of(part) for part in value[label is not None :]]
+        if not names and label is None and _are_alike_and_signed(parts):
+            return self.made(Head(Form.SEQUENCE, kind), parts)
+        return self.made(Head(Form.RECORD, kind, label, names or tuple(range(len(parts)))), parts)
+
+    def _of_object(self, value: Frozen) -> Term:
+        kind, content, _, attributes = value
+        if attributes and not content:
+            names = tuple(name for name, _ in attributes)
+            head = Head(Form.RECORD, kind, value._replace(attributes=()), names)
+            return self.made(head, [self.of(part) for _, part in attributes])
+        if not content or not hasattr(kind, "__len__"):
+            return self._leaf(value)
+        form = Form.SET if isinstance(content, frozenset) else Form.SEQUENCE
+        return self.made(Head(form, kind, value._replace(content=())), map(self.of, content))
+
+
+def _are_alike_and_signed(parts: Sequence[Term]) -> bool:
+    """Return whether the parts of a plain tuple are the elements of a certificate."""
+    kinds = {(part.kind, *(value.kind for value in part.statement)) for part in parts}
+    return len(kinds) == 1 and all(part.outermost for part in parts)
