@@ -21,9 +21,10 @@ from poqi.checking.custom import explained_departures
 from poqi.checking.loading import departure_error, load_any, load_protocol
 from poqi.checking.options import add_instance_options, add_protocol_options, question_of
 from poqi.checking.recorded import add_protocol_file_option, protocol_of, refuse_protocol_file
-from poqi.explorer.custom import OwnPages, pages_from
-from poqi.explorer.pages import PoqiPages, Scenario, scenario_of_question, scenario_of_trace
-from poqi.explorer.server import PORT, ExplorerServer, Pages
+from poqi.explorer.custom import own_pages, pages_from
+from poqi.explorer.pages import Pages
+from poqi.explorer.poqi_protocol import Scenario, scenario_of_question, scenario_of_trace
+from poqi.explorer.server import PORT, ExplorerServer
 from poqi_checker.instance import QuestionError
 from poqi_checker.model import ModelError
 from poqi_common.errors import CommandError, Exit
@@ -62,11 +63,11 @@ def run(arguments: argparse.Namespace) -> int:
     return Exit.OK
 
 
-def _pages_for(scenario: Scenario) -> PoqiPages:
+def _pages_for(scenario: Scenario) -> Pages:
     """Create the explorer pages for PoQI's own protocol, showing progress in the meantime."""
     with TaskProgress("listing what can happen"):
         _ = scenario.system
-    return PoqiPages(scenario)
+    return scenario.pages()
 
 
 def _pages(arguments: argparse.Namespace) -> Pages:
@@ -96,7 +97,7 @@ def _pages(arguments: argparse.Namespace) -> Pages:
     if re.search(r"\.py(:\w+)?$", name):
         refuse_protocol_file(arguments)
         try:
-            return OwnPages(load_protocol(name), name)
+            return own_pages(load_protocol(name), name)
         except ModelError as error:
             raise CommandError(f"{name}: {error}") from None
     trace = load_any(name)

@@ -1,285 +1,133 @@
-"""Pages of ``poqi explore`` for the PoQI protocol: next steps, text and saved trace."""
+"""The pages of ``poqi explore``, for any protocol whose runs are an :class:`ExploredRun`.
 
-from collections.abc import Iterator
-from contextlib import suppress
-from dataclasses import dataclass
-from functools import cached_property, lru_cache
-from itertools import islice
-
-import poqi_traces
-from poqi.explorer.links import (
-    MOST_CHOICES,
-    Choices,
-    ListedStep,
-    address,
-    link,
-    list_of_steps,
-    query,
-)
-from poqi_checker.instance import Instance, QuestionError
-from poqi_checker.poqi_protocol.byzantine import byzantine_messages
-from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem
-from poqi_checker.question import Question
-from poqi_core.history import Record
-from poqi_core.node.step_outputs import Send
-from poqi_core.properties import Property, properties_for
-from poqi_core.runs.possible_events import ExecutedStep, Execution
-from poqi_core.runs.run import Delivery, Run
-from poqi_traces.drawings.diagram import Drawing, as_html
-from poqi_traces.drawings.page import cards, diagram, page, settings
-from poqi_traces.recording import violation_now
-from poqi_traces.text.run import with_letters
-from poqi_traces.text.steps import Step, describe_step
-from poqi_traces.text.words import counted
-
-MOST_NODES = 16
-"""Maximum number of nodes that ``poqi explore`` accepts; more would make a page too long."""
-
-MOST_MESSAGES = 50_000
-"""Limit on the distinct messages of faulty nodes, above which ``poqi explore`` refuses a scenario.
-
-More messages would be too many to explore by hand.  The user must then allow fewer, for example
-with ``--views``.
+A URL holds the whole run.  For example, ``/?walk=3.0.7`` means the first 3 steps of the trace file,
+then entry 0 in the list of next steps, and then entry 7 in the following list.  So the server is
+stateless, and the browser's back button works.
 """
 
+from collections.abc import Callable, Iterable, Iterator
+from functools import lru_cache
+from html import escape
+from itertools import groupby, islice
+from typing import NamedTuple, Protocol, TypeAlias
 
-@dataclass(frozen=True)
-class Scenario:
-    """Nodes, predictions, faults and network of a run that the user explores step by step.
+from poqi_traces.drawings.diagram import as_html
+from poqi_traces.drawings.page import page
+from poqi_traces.text.words import counted
 
-    Attributes:
-        instance: the number of nodes, the faulty nodes, and what the honest nodes predict.
-        network: ``asynchronous`` or ``rounds``.
-        profile: the name of the protocol, such as ``paper``.
-        start: the first steps of the run, if the user continues a trace file.
+Choices: TypeAlias = tuple[int, ...]
+"""The user's choices that make up a run, such as (3, 0, 7) for ``walk=3.0.7``."""
 
-    Raises:
-        QuestionError: there are too many nodes or messages, or the faults or the network are not
-            supported.
-    """
+MOST_CHOICES = 500
+"""Maximum number of choices that a user can make in one run."""
 
-    instance: Instance
-    network: str
-    profile: str
-    start: tuple[Delivery, ...] = ()
+MOST_LISTED = 300
+"""Maximum number of next steps that a page lists."""
 
-    def __post_init__(self) -> None:
-        instance = self.instance
-        nodes = instance.config.nodes
-        if self.network not in ("asynchronous", "rounds") or not (
-            instance.fault.forges or not instance.byzantine
-        ):
-            raise QuestionError(
-                "only runs with Byzantine nodes, in the networks asynchronous and rounds, can be "
-                f"explored, not {self.network} with the fault {instance.fault.name}"
-            )
-        if nodes > MOST_NODES:
-            raise QuestionError(
-                f"{nodes} nodes are too many to explore by hand, at most {MOST_NODES}"
-            )
-        if next(islice(byzantine_messages(instance), MOST_MESSAGES, None), None) is not None:
-            raise QuestionError(
-                f"the faulty nodes can send more than {MOST_MESSAGES:,} messages, too many to "
-                "explore by hand; allow fewer with --views, --ballots or --adversary-labels"
-            )
-
-    @cached_property
-    def system(self) -> PoqiSystem:
-        """The honest nodes as a transition system, which lists the messages they can receive."""
-        return PoqiSystem(self.instance)
-
-    def run(self, deliveries: tuple[Delivery, ...]) -> Run:
-        """Return the run with the steps ``deliveries``."""
-        return self.instance.run(self.network, deliveries)
+NOT_BEGUN = -1
+"""The number of steps of a run whose initial state the user has yet to choose."""
 
 
-def scenario_of_question(question: Question, profile: str) -> Scenario:
-    """Return the scenario that the options of ``poqi explore`` select.
-
-    Raises:
-        QuestionError: the options leave the predictions or the faulty nodes open, or there are too
-            many nodes or messages.
-    """
-    if question.instances_count > 1:
-        raise QuestionError(
-            f"there are {question.instances_count:,} choices of predictions and faulty nodes, and "
-            "only one can be explored; name it with --predictions, such as '?AAB'"
-        )
-    return Scenario(next(question.instances()), question.network, profile)
-
-
-def scenario_of_trace(trace: poqi_traces.Trace) -> Scenario:
-    """Return a scenario that continues a recorded run.
-
-    Raises:
-        QuestionError: there are too many nodes or messages, or the faults or the network are not
-            supported.
-    """
-    run, config = trace.run, trace.run.config
-    instance = Instance(
-        config,
-        tuple(tuple(labels.get(node) for node in range(config.nodes)) for labels in run.predicted),
-        config.conflict_after if run.views is None else run.views,
-        run.start_view,
-        config.faults + 1 if run.ballots is None else run.ballots,
-        fault=run.fault,
-    )
-    return Scenario(instance, run.network, trace.origin.profile, run.deliveries)
-
-
-class ExploredRun:
-    """The state of a run after the steps that the user has chosen so far.
+class ListedStep(NamedTuple):
+    """An entry in a page's list of possible next steps.
 
     Attributes:
-        deliveries: the steps so far: which message or timeout reached which node.
-        executed_steps: what each step changed.
-        execution: the state of all nodes after the last step.
-        round: the current round of the network.
+        number: the index of the step in the list, which identifies it in URLs.
+        where: the heading above the step, such as the name of the node.
+        what: the event, such as the arrival of a message.
+        outcome: the effects of the event, one sentence each.
     """
 
-    def __init__(
-        self, scenario: Scenario, deliveries: tuple[Delivery, ...], round_number: int = 0
-    ) -> None:
-        """Execute the steps ``deliveries`` in order.
+    number: int
+    where: str
+    what: str
+    outcome: Iterable[str]
 
-        ``round_number`` is the current round of the network.  By default it is the round of the
-        last step.
 
-        Raises:
-            DepartureError: a step is not possible at its position, or an earlier round cannot end
-                yet.
-        """
-        self.scenario = scenario
-        self.deliveries = deliveries
-        self.execution = Execution(scenario.run(deliveries))
-        self.executed_steps = [self.execution.perform(delivery) for delivery in deliveries]
-        self.round = max(round_number, deliveries[-1].round if deliveries else 0)
-        self.execution.advance_to(self.round)
+class Picture(NamedTuple):
+    """What a page shows of the run so far.
 
-    @cached_property
-    def possible_steps(self) -> tuple[Delivery, ...]:
-        """The enabled steps that would change a node's state, ordered by node."""
-        return tuple(
-            delivery
-            for delivery in dict.fromkeys(self._possible())
-            if self.execution.effect(delivery)[0] != self.execution.states[delivery.node]
-        )
+    Attributes:
+        diagram: the HTML of the sequence diagram.
+        cards: the HTML of the state of each process.
+        violations: ``(name, why)`` for each violated property; ``why`` may be empty.
+        remarks: sentences about what can happen next.
+        settings: the HTML of the protocol's settings.
+    """
 
-    def described(self, delivery: Delivery) -> Step:
-        """Describe in words what the step ``delivery`` would change if it came next."""
-        before = self.execution.states[delivery.node]
-        executed = ExecutedStep(delivery, before, *self.execution.effect(delivery), Record())
-        return describe_step(self.execution.run, len(self.deliveries), executed, needed=True)
+    diagram: Iterable[str] = ()
+    cards: Iterable[str] = ()
+    violations: Iterable[tuple[str, str]] = ()
+    remarks: Iterable[str] = ()
+    settings: Iterable[str] = ()
 
-    def _possible(self) -> Iterator[Delivery]:
-        """Yield all enabled steps, including those without effect."""
-        sent = dict.fromkeys(
-            HonestMessage(executed.delivery.node, output.recipients, output.message)
-            for executed in self.executed_steps
-            for output in executed.outputs
-            if isinstance(output, Send)
-        )
-        system = self.scenario.system
-        for node, state in self.execution.states.items():
-            if not self.execution.run.is_within_limits(state):
-                continue
-            slots = system.slots(node, state)
-            for happening in system.events(node, sent):
-                if slots is not None and system.slot(happening) not in slots:
-                    continue
-                delivery = Delivery(node, happening.event, self.round)
-                if self.execution.why_impossible(delivery) is None:
-                    yield delivery
+
+class ExploredRun(Protocol):
+    """A run that the user extends step by step; a step gives a new run and leaves this one."""
 
     @property
-    def can_end_round(self) -> bool:
-        """True if the network has rounds, and all messages of the current round have arrived."""
-        return self.execution.rounds is not None and next(self.execution.pending(), None) is None
+    def steps(self) -> int:
+        """The number of steps so far, or :data:`NOT_BEGUN`."""
+        ...
 
-    def violations(self) -> Iterator[tuple[Property, str]]:
-        """Yield each violated property, with the reason."""
-        for entry in properties_for(self.scenario.instance.config):
-            found = violation_now(entry, self.execution)
-            if found is not None and not (entry.when_stuck and self._beyond_bounds()):
-                yield entry, with_letters(found.conjunct)
+    def next_steps(self) -> Iterator[ListedStep]:
+        """Yield the steps that can come next, those with the same heading together."""
+        ...
 
-    def _beyond_bounds(self) -> bool:
-        """Return whether a node has stopped only because it has used up its views or ballots.
+    def after(self, choice: int) -> "ExploredRun | None":
+        """Return the run after the next step with the number ``choice``; None if there is none."""
+        ...
 
-        If the protocol uses ballots and the network is lock-step, the result is always False.  The
-        protocol then promises a decision before the ballots run out, so an undecided node is a real
-        violation.
-        """
-        execution = self.execution
-        if execution.rounds is not None and self.scenario.instance.config.has_ballots:
-            return False
-        return not all(map(execution.run.is_within_limits, execution.states.values()))
+    def picture(self, address_of_step: Callable[[int], str]) -> Picture:
+        """Return what a page shows of the run; each step in the diagram links to its address."""
+        ...
 
-
-END_ROUND = -1
-"""Special choice in a URL that ends the current round instead of selecting a step."""
-
-
-class PoqiPages:
-    """Pages on which a user chooses the steps of a run of PoQI's protocol."""
-
-    def __init__(self, scenario: Scenario) -> None:
-        self.scenario = scenario
-        self._explored = lru_cache(maxsize=MOST_CHOICES)(self._explore)
-
-    @property
-    def first_steps(self) -> int:
-        """Number of steps that come from a trace file.  The user starts after them."""
-        return len(self.scenario.start)
-
-    def explored_runs(self, chosen: Choices) -> list[ExploredRun]:
-        """Return the state of the run after each of the user's choices.
+    def file(self) -> str:
+        """Return the run as a trace file, which is a counterexample if it violates a property.
 
         Raises:
-            ValueError: the page did not offer one of these choices.
+            ValueError: the run has not begun.
         """
-        if len(chosen) > MOST_CHOICES:
-            raise ValueError(f"it has more than {MOST_CHOICES} choices")
-        return [self._explored(chosen[:length]) for length in range(1, len(chosen) + 1)]
+        ...
+
+
+class Pages:
+    """Pages on which a user chooses the steps of a run.
+
+    Attributes:
+        first_steps: the number of steps that come from a trace file.  The user starts after them.
+    """
+
+    def __init__(self, begin: Callable[[int], ExploredRun], first_steps: int) -> None:
+        """Create the pages; ``begin(k)`` returns the run after k steps of the trace file."""
+        self._begin, self.first_steps = begin, first_steps
+        self._run = lru_cache(maxsize=MOST_CHOICES)(self._explore)
 
     def _explore(self, chosen: Choices) -> ExploredRun:
-        """Return the state of the run after all of the user's choices.
+        if len(chosen) == 1:
+            if not 0 <= chosen[0] <= self.first_steps:
+                raise ValueError(f"the run to start from has {counted(self.first_steps, 'step')}")
+            return self._begin(chosen[0])
+        before = self._run(chosen[:-1])
+        run = before.after(chosen[-1])
+        if run is None:
+            steps = counted(max(before.steps, 0), "step")
+            raise ValueError(f"there is no choice {chosen[-1]} after {steps}")
+        return run
 
-        Raises:
-            ValueError: the page did not offer the last of these choices.
-        """
-        *before, choice = chosen
-        if not before:
-            if not 0 <= choice <= len(self.scenario.start):
-                raise ValueError(
-                    f"the run to start from has {counted(len(self.scenario.start), 'step')}"
-                )
-            return ExploredRun(self.scenario, self.scenario.start[:choice])
-        explored = self._explored(tuple(before))
-        if choice == END_ROUND and explored.can_end_round:
-            return ExploredRun(self.scenario, explored.deliveries, explored.round + 1)
-        if not 0 <= choice < len(explored.possible_steps):
-            raise ValueError(
-                f"there is no choice {choice} after {counted(len(explored.deliveries), 'step')}"
-            )
-        return ExploredRun(self.scenario, (*explored.deliveries, explored.possible_steps[choice]))
+    def _runs(self, chosen: Choices) -> list[ExploredRun]:
+        """Return the run after each of the user's choices."""
+        if len(chosen) > MOST_CHOICES:
+            raise ValueError(f"it has more than {MOST_CHOICES} choices")
+        return [self._run(chosen[:length]) for length in range(1, len(chosen) + 1)]
 
     def file(self, chosen: Choices) -> str:
         """Return the content of a trace file with the run that the user has chosen.
 
-        If the last step violates a property, the file says so.  Then commands such as ``poqi show``
-        treat the run as a counterexample.
-
         Raises:
-            ValueError: the page did not offer one of these choices.
+            ValueError: no page has offered one of these choices, or the run has not begun.
         """
-        explored = self.explored_runs(chosen)[-1]
-        run, profile = self.scenario.run(explored.deliveries), self.scenario.profile
-        for entry, _ in explored.violations():
-            # Recording fails if the property was violated before the last step; try the next.
-            with suppress(poqi_traces.TraceError):
-                return poqi_traces.write(poqi_traces.record(run, entry.name, profile=profile))
-        return poqi_traces.write(poqi_traces.record(run, None, profile=profile))
+        return self._runs(chosen)[-1].file()
 
     def html(self, chosen: Choices, search: str = "") -> str:
         """Return the page on which the user chooses the next step.
@@ -287,65 +135,83 @@ class PoqiPages:
         The page lists only the next steps whose description contains ``search``.
 
         Raises:
-            ValueError: the page did not offer one of these choices.
+            ValueError: no page has offered one of these choices.
         """
-        explored_runs = self.explored_runs(chosen)
-        explored = explored_runs[-1]
-        run = self.scenario.run(explored.deliveries)
-        trace = poqi_traces.record(run, None, profile=self.scenario.profile)
-        steps = [len(explored.deliveries) for explored in explored_runs]
+        runs = self._runs(chosen)
+        run, lengths = runs[-1], [earlier.steps for earlier in runs]
+        choices = _list_of_steps(run.next_steps(), chosen, search, run.steps)
+        if run.steps == NOT_BEGUN:
+            head = "<header><h1>How does it begin?</h1></header><main><div><section>"
+            return page("PoQI explorer", [head, *choices, "</section></div></main>"])
 
         def address_of_step(number: int) -> str:
-            if number <= chosen[0]:
-                return address((number,), number)
-            return address(chosen[: steps.index(number) + 1], number)
+            walk = (number,) if number <= chosen[0] else chosen[: lengths.index(number) + 1]
+            return _address(walk, number)
 
-        drawn = Drawing(trace, explored.executed_steps, address=address_of_step)
+        picture = run.picture(address_of_step)
+        violations = [
+            f"<p><strong>{as_html(name)} is violated</strong>{why and ': '}{as_html(why)}</p>"
+            for name, why in picture.violations
+        ]
         body = [
             "<header><h1>Explore a run</h1>",
             "<p>Choose what happens next, and see what it changes. To go back, click an earlier "
             "step, or use your browser's button.</p>",
-            *settings(trace),
+            *picture.settings,
             "</header><main><div>",
-            *diagram(drawn),
+            *picture.diagram,
             "<section><h2>What can happen next</h2>",
-            *_next_steps(explored, chosen, search),
-            f"</section></div><aside><h2>After {counted(steps[-1], 'step')}</h2>",
-            *_violations(explored),
-            f"<p>{link('/walk.itf.json?' + query(chosen), 'Save as a trace file')}, or ",
-            f"{link('/?walk=0', 'start again')}</p>",
-            *cards(trace, explored.executed_steps),
+            *(f"<p>{as_html(remark)}</p>" for remark in picture.remarks),
+            *choices,
+            f"</section></div><aside><h2>After {counted(run.steps, 'step')}</h2>",
+            *(violations or ["<p>Nothing is violated so far.</p>"]),
+            f"<p>{_link('/walk.itf.json?' + _query(chosen), 'Save as a trace file')}, or ",
+            f"{_link('/?walk=0', 'start again')}</p>",
+            *picture.cards,
             "</aside></main>",
         ]
         return page("PoQI explorer", body)
 
 
-def _violations(explored: ExploredRun) -> Iterator[str]:
-    """Yield the HTML that says which properties are violated."""
-    violations = list(explored.violations())
-    for entry, why in violations:
-        yield f"<p><strong>{entry.name} is violated</strong>: {as_html(why)}</p>"
-    if not violations:
-        yield "<p>Every property holds so far.</p>"
+def _query(chosen: Choices) -> str:
+    return f"walk={'.'.join(map(str, chosen))}"
 
 
-def _next_steps(explored: ExploredRun, chosen: Choices, search: str) -> Iterator[str]:
-    """Yield the HTML with the steps that can come next, grouped by node."""
-    steps = len(explored.deliveries)
-    if explored.execution.rounds is not None:
-        end = link(address((*chosen, END_ROUND), steps), "End it")
-        due = "It can end when no node has anything left to do in it."
-        yield f"<p>This is round {explored.round}. {end if explored.can_end_round else due}</p>"
-    described = (
-        (number, explored.described(one)) for number, one in enumerate(explored.possible_steps)
+def _address(chosen: Choices, step: int) -> str:
+    """Return the URL of the page for the run ``chosen``, scrolled to step ``step``."""
+    return f"/?{_query(chosen)}#step-{step}"
+
+
+def _link(to: str, html: str) -> str:
+    return f'<a href="{escape(to)}">{html}</a>'
+
+
+def _list_of_steps(
+    listed_steps: Iterable[ListedStep], chosen: Choices, search: str, steps: int
+) -> Iterator[str]:
+    """Yield the HTML of the list of possible next steps, with a search field.
+
+    Only steps whose description contains ``search`` are listed.  ``steps`` is the length of the run
+    so far.
+    """
+    yield (
+        f'<form action="/#step-{steps}">'
+        f'<input type="hidden" name="walk" value="{".".join(map(str, chosen))}">'
+        f'<input type="search" name="only" value="{escape(search)}" aria-label="only those with">'
+        ' <button>Filter</button></form><div class="choices">'
     )
-    listed_steps = (
-        ListedStep(
-            number,
-            f"at node {step.node}",
-            step.what,
-            [*step.changes, *(f"sends {sent}" for sent in step.sent)],
-        )
-        for number, step in described
-    )
-    yield from list_of_steps(listed_steps, chosen, search, steps)
+    found = (step for step in listed_steps if search.lower() in step.what.lower())
+    shown = list(islice(found, MOST_LISTED))
+    for where, offered in groupby(shown, lambda step: step.where):
+        yield f"<ul><li><h3>{escape(where)}</h3></li>"
+        for step in offered:
+            html = f"<b>{as_html(step.what)}</b><br>{as_html('; '.join(step.outcome))}"
+            yield f"<li>{_link(_address((*chosen, step.number), steps + 1), html)}</li>"
+        yield "</ul>"
+    yield "</div>"
+    if search and not shown:
+        yield "<p>No step matches the filter.</p>"
+    elif not shown:
+        yield "<p>Nothing can happen that would change a state.</p>"
+    elif next(found, None) is not None:
+        yield f"<p>Only the first {MOST_LISTED} are shown; use the filter to find others.</p>"

@@ -7,10 +7,9 @@ address.  Without the second check, a web site could read the pages by DNS rebin
 import sys
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Protocol
 from urllib.parse import parse_qs, urlsplit
 
-from poqi.explorer.links import Choices
+from poqi.explorer.pages import Pages
 from poqi_common.errors import CommandError
 
 ADDRESS = "127.0.0.1"
@@ -18,33 +17,6 @@ ADDRESS = "127.0.0.1"
 
 PORT = 0
 """Default port of the server; 0 means any free port."""
-
-
-class Pages(Protocol):
-    """Pages on which a user chooses the steps of a run."""
-
-    @property
-    def first_steps(self) -> int:
-        """Number of steps that come from a trace file.  The user starts after them."""
-        ...
-
-    def html(self, chosen: Choices, search: str = "") -> str:
-        """Return the page on which the user chooses the next step.
-
-        The page lists only the possible steps whose description contains the text ``search``.
-
-        Raises:
-            ValueError: ``chosen`` contains a choice that no page has offered.
-        """
-        ...
-
-    def file(self, chosen: Choices) -> str:
-        """Return the content of a trace file with the run that the user has chosen.
-
-        Raises:
-            ValueError: ``chosen`` contains a choice that no page has offered.
-        """
-        ...
 
 
 class ExplorerServer(ThreadingHTTPServer):

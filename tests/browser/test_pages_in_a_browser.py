@@ -9,7 +9,7 @@ from playwright.sync_api import Browser, Page, expect
 from trace_runs import by_name
 
 import poqi_traces
-from poqi.explorer.pages import PoqiPages, scenario_of_trace
+from poqi.explorer.poqi_protocol import scenario_of_trace
 from poqi.explorer.server import ExplorerServer
 
 CONTRASTS = """
@@ -172,7 +172,7 @@ def test_what_a_hostile_file_says_is_shown_and_not_run(browser: Browser, tmp_pat
 
 def test_one_explores_by_choosing_and_goes_back(page: Page, tmp_path: Path) -> None:
     trace = by_name()["forged final"].trace()
-    with ExplorerServer(PoqiPages(scenario_of_trace(trace)), 0) as server:
+    with ExplorerServer(scenario_of_trace(trace).pages(), 0) as server:
         thread = threading.Thread(target=server.serve_forever, args=(0.05,))
         thread.start()
         page.goto(server.url)

@@ -9,7 +9,7 @@ import pytest
 from trace_runs import Found, at_random, by_name, forged_final, two_words
 
 import poqi_traces
-from poqi.explorer.pages import scenario_of_trace
+from poqi.explorer.poqi_protocol import scenario_of_trace
 from poqi_checker.answer import answer
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.question import Question

@@ -18,10 +18,9 @@ import pytest
 from trace_runs import by_name
 
 import poqi_traces
-from poqi.explorer.pages import (
+from poqi.explorer.poqi_protocol import (
     END_ROUND,
-    ExploredRun,
-    PoqiPages,
+    PoqiRun,
     Scenario,
     scenario_of_question,
     scenario_of_trace,
@@ -54,21 +53,17 @@ def scenario(
     return scenario_of_question(question, profile)
 
 
-def random_steps(
-    where: Scenario, seed: int, most: int = 25
-) -> Iterator[tuple[ExploredRun, Delivery]]:
+def random_steps(where: Scenario, seed: int, most: int = 25) -> Iterator[tuple[PoqiRun, Delivery]]:
     """Choose up to ``most`` random events; yield ``(run before the event, event)`` for each."""
     chance = random.Random(seed)
-    pages = PoqiPages(where)
-    path: tuple[int, ...] = (0,)
-    while len(path) < most:
-        explored = pages.explored_runs(path)[-1]
+    explored = PoqiRun(where, ())
+    for _ in range(most - 1):
         if explored.can_end_round and (not explored.possible_steps or chance.random() < 0.3):
-            path = (*path, END_ROUND)
+            explored = explored.after(END_ROUND)
         elif explored.possible_steps:
             chosen = chance.randrange(len(explored.possible_steps))
             yield explored, explored.possible_steps[chosen]
-            path = (*path, chosen)
+            explored = explored.after(chosen)
         else:
             return
 
@@ -103,14 +98,12 @@ def test_every_honest_step_is_offered_and_no_forged_name(predictions: str, profi
 
 def test_a_violated_property_is_shown_at_the_step_that_breaks_it() -> None:
     where = scenario_of_trace(by_name()["forged final"].trace())
-    assert list(ExploredRun(where, where.start[:10]).violations()) == []
-    ((entry, why),) = ExploredRun(where, where.start).violations()
+    assert list(PoqiRun(where, where.start[:10]).violations()) == []
+    ((entry, why),) = PoqiRun(where, where.start).violations()
     assert entry.name == "decided-validity"
     assert why == "node 2 decided label C for sample 0, which no honest node predicted"
     stuck = scenario_of_trace(by_name()["dead zone"].trace())
-    assert [entry.name for entry, _ in ExploredRun(stuck, stuck.start).violations()] == [
-        "termination"
-    ]
+    assert [entry.name for entry, _ in PoqiRun(stuck, stuck.start).violations()] == ["termination"]
 
 
 def test_a_node_beyond_the_last_ballot_is_not_called_stuck() -> None:
@@ -122,11 +115,11 @@ def test_a_node_beyond_the_last_ballot_is_not_called_stuck() -> None:
     deliveries: tuple[Delivery, ...] = ()
     while alone := [
         delivery
-        for delivery in ExploredRun(where, deliveries).possible_steps
+        for delivery in PoqiRun(where, deliveries).possible_steps
         if not isinstance(delivery.event, Received)
     ]:
         deliveries = (*deliveries, alone[0])
-    assert list(ExploredRun(where, deliveries).violations()) == []
+    assert list(PoqiRun(where, deliveries).violations()) == []
 
 
 def test_questions_too_large_to_explore_by_hand_are_refused() -> None:
@@ -142,7 +135,7 @@ def test_questions_too_large_to_explore_by_hand_are_refused() -> None:
 @pytest.fixture(scope="module")
 def server() -> Iterator[ExplorerServer]:
     trace = by_name()["forged final"].trace()
-    with ExplorerServer(PoqiPages(scenario_of_trace(trace)), 0) as running:
+    with ExplorerServer(scenario_of_trace(trace).pages(), 0) as running:
         thread = threading.Thread(target=running.serve_forever, args=(0.05,))
         thread.start()
         yield running
@@ -171,6 +164,15 @@ def test_links_lead_on_and_back(server: ExplorerServer) -> None:
     assert "After 4 steps" in further
     assert 'href="/?walk=3#step-3"' in further
     assert f'href="{choice}#step-4"' in further
+
+
+def test_a_round_ends_by_a_link_once_nothing_is_left_in_it() -> None:
+    pages, walk = scenario("AAAA", network="rounds").pages(), (0,)
+    while "round 0 ends" not in (page := pages.html(walk).replace("\xa0", " ")):
+        assert "It can end when" in page
+        walk = (*walk, 0)
+    assert f".{END_ROUND}#" in page
+    assert "This is round 1." in pages.html((*walk, END_ROUND)).replace("\xa0", " ")
 
 
 def test_a_saved_run_is_a_trace_with_or_without_a_violation(server: ExplorerServer) -> None:

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from poqi.checking.loading import load_protocol
-from poqi.explorer.custom import OwnPages
+from poqi.explorer.custom import own_pages, pages_from
+from poqi.explorer.pages import Pages
 from poqi.main import main
 from poqi_traces import own_from_text
 
@@ -41,13 +42,13 @@ protocol = Protocol(
 MODEL = "from poqi_checker.examples.two_phase_commit import model\nprotocol = model(2)"
 
 
-def pages(tmp_path: Path, text: str = PROTOCOL) -> OwnPages:
+def pages(tmp_path: Path, text: str = PROTOCOL) -> Pages:
     file = tmp_path / "keys.py"
     file.write_text(text)
-    return OwnPages(load_protocol(str(file)), str(file))
+    return own_pages(load_protocol(str(file)), str(file))
 
 
-def go(explored: OwnPages, *choices: str) -> tuple[tuple[int, ...], str]:
+def go(explored: Pages, *choices: str) -> tuple[tuple[int, ...], str]:
     """Choose events by substrings of their text; return ``(event numbers, last page as HTML)``."""
     walk: tuple[int, ...] = (0,)
     for choice in choices:
@@ -73,23 +74,22 @@ def test_a_walk_that_breaks_something_becomes_a_counterexample(
     trace = tmp_path / "walk.itf.json"
     steps = ["server 1 can crash; server 0: key = 'one'", "asks", "asks", 'receives "give"']
     walk, page = go(pages(tmp_path), *steps, 'receives "key"')
-    assert "<strong>two keys: violated</strong>" in page
+    assert "<strong>two keys is violated</strong>" in page
     monkeypatch.chdir(tmp_path)
-    trace.write_text(OwnPages(load_protocol("keys.py"), "keys.py").file(walk))
+    trace.write_text(own_pages(load_protocol("keys.py"), "keys.py").file(walk))
     assert main(["trace", "shrink", trace.name, "-o", "short.itf.json"]) == 0
     assert "two keys is violated in 3 steps" in capsys.readouterr().out
     recorded = own_from_text(trace.read_text())
     assert recorded is not None
-    again = pages(tmp_path)
-    again.start_from(recorded)
+    again = pages_from(recorded, load_protocol("keys.py"), "keys.py")
     assert again.first_steps == 4
-    assert "two keys: violated" in again.html((4,))
-    assert "two keys: violated" not in again.html((3,))
+    assert "two keys is violated" in again.html((4,))
+    assert "two keys is violated" not in again.html((3,))
 
 
 def test_where_nothing_is_left_to_do_a_property_is_violated(tmp_path: Path) -> None:
     _, page = go(pages(tmp_path), "server 0 can crash; server 0: key = 'none'", "asks", "to the")
-    assert "who asks gets it: violated" in page
+    assert "who asks gets it is violated" in page
 
 
 def test_a_model_is_explored_as_well(tmp_path: Path) -> None:
