@@ -38,6 +38,7 @@ from poqi_runner.formats.coded import (
     text_of,
 )
 from poqi_runner.formats.header import is_unnamed
+from poqi_runner.formats.nested import elements_in, with_one_cell_in_a_row
 from poqi_runner.formats.registry import stem_of
 from poqi_runner.formats.table import Column, Table
 from poqi_runner.layouts.boxes import BoxesError
@@ -156,11 +157,17 @@ class _Reader:
         Raises:
             DataError: a path of the schema matches nothing.
         """
-        self._schema, self._place = schema, place
         paths = (*schema.values, *schema.keys)
         self._table = table
         if table.document and not all(fields_at(table, path, schema) for path in paths):
             self._table = unfolded(table, schema)
+        if schema.role == "answer" and schema.answer[0].endswith("/{model}"):
+            lists = schema.answer[0].removesuffix("/{model}")
+            if not fields_at(self._table, schema.answer[0], schema) and fields_at(
+                table, lists, schema
+            ):
+                schema = schema._replace(answer=(lists,), split=schema.split or ",")
+        self._schema, self._place = schema, place
         self.used = dict.fromkeys([one.name for one in self._table.columns], "")
         self.used |= dict.fromkeys(self._table.skipped, "")
         self._found: dict[str, list[MatchedField]] = {}
@@ -215,7 +222,10 @@ class _Reader:
 
     def _key(self, key: str, rows: int) -> Coded | None:
         """Return each row's ``sample``, ``model`` or ``class``; None if nothing names it."""
-        parts = [self._extracted(one.column, key) for one in self._found.get(key, ())]
+        columns = [field.column for field in self._found.get(key, ())]
+        if key == "model" and self._schema.split:
+            columns = [*map(with_one_cell_in_a_row, columns)]
+        parts = [self._extracted(column, key) for column in columns]
         if any(part.codes.shape != (rows,) for part in parts):
             raise DataError(f"{self._table.path} does not have one {key} for each of {rows} rows")
         parts = parts or [one.coded for one in self._table.columns if one.name == f"{{{key}}}"]
@@ -260,18 +270,19 @@ class _Reader:
     def _split(
         self, found: _Rows, column: Column, models: Coded | None, mark: str
     ) -> tuple[_Rows, Coded]:
-        """Give a row to each vote in cells such as ``a,b,a``; models are listed alike, or counted.
+        """Give a row to each vote in cells such as ``a,b,a`` or ``[1, 0, 1]``.
+
+        The models are listed alike in another column, are the keys of a dict, or are counted.
 
         Raises:
             DataError: a row has more or fewer votes than models.
         """
-
-        def lists(cells: Coded) -> list[list[str]]:
-            parts = [[*map(str.strip, text_of(one).split(mark))] for one in cells.values]
-            return [parts[code] for code in cells.codes.ravel().tolist()]
-
-        votes = lists(column.texts)
-        names = lists(models) if models else [[*map(str, range(len(own)))] for own in votes]
+        cells = elements_in(column, mark)
+        votes = [[*cell.values()] for cell in cells]
+        names = [[*cell] for cell in cells]
+        if models:
+            listed = elements_in(Column("", models), mark)
+            names = [[*cell.values()] for cell in listed]
         for row, (own, called) in enumerate(zip(votes, names, strict=False)):
             if len(own) != len(called):
                 raise DataError(

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from functools import lru_cache
+from functools import lru_cache, reduce
 from itertools import islice
 from typing import NamedTuple, TypeAlias
 
@@ -24,6 +24,9 @@ ROW = "{row}"
 """Name of the column in which an unfolded table has the number of each record."""
 
 _WILD = re.compile(r"(\{(?:model|sample|class)\}|\*\*/|\*)")
+
+_SHOWN_NUMBERS = 8
+"""Number of the first elements by which lists in cells are shown and told apart."""
 
 _NOTHING = object()
 """Stands for the value at a path that does not exist."""
@@ -302,6 +305,29 @@ def _beside(match: _Match, steps: Sequence[str], own: Sequence[str]) -> object:
     for step in own[shared:]:
         node = _child(node, match.captured.get(step[1:-1], step) if _WILD.fullmatch(step) else step)
     return node
+
+
+def values_by_path(table: Table) -> Iterator[tuple[str, list[str]]]:
+    """Yield each path that a schema can use in a table, with the distinct values there."""
+    records = table.document() if table.document else None
+    if isinstance(records, list) and records and isinstance(records[0], Mapping):
+        for path in filter(None, paths_in(records[0])):
+            nodes = (reduce(_child, path.split("/"), record) for record in records)
+            texts = (str(node) for node in nodes if node is not _NOTHING and node is not None)
+            yield path, [*filter(None, dict.fromkeys(texts))]
+        return
+    for column in table.columns:
+        if len(column.shape) == 1:
+            yield path_of(column.name), [*filter(None, map(str, column.texts.values))]
+        elif column.labels is not None:
+            pairs = (
+                zip(*row, strict=True) for row in zip(column.labels, column.cells, strict=True)
+            )
+            cells = (" ".join(f"{label}:{score:g}" for label, score in row) for row in pairs)
+            yield path_of(column.name), [*dict.fromkeys(cells)]
+        elif column.name:
+            rows = column.cells.reshape(column.shape[0], -1)[:, :_SHOWN_NUMBERS].tolist()
+            yield column.name, [*dict.fromkeys(map(str, rows))]
 
 
 def paths_in(node: object, at: str = "") -> Iterator[str]:

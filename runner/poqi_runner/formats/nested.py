@@ -97,11 +97,51 @@ def _parsed(text: str) -> object:
     if re.fullmatch(r"\[[^'\"]+\]", text, re.S) and "..." not in text:
         words = re.findall(r"[^\s,\[\]]+", text)  # Java writes lists without quotes: [cat, dog].
         return words if len(words) > 1 else text
-    if text.startswith(("[", "{")):
-        with suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
-            # NumPy prints arrays without commas.
-            found = ast.literal_eval(re.sub(r"'\s+'", "', '", plain))
-            return text if isinstance(found, list) and ... in found else found
+    parsed = _literal(plain) if text.startswith(("[", "{")) else plain
+    return text if parsed is plain else parsed
+
+
+def with_one_cell_in_a_row(column: Column) -> Column:
+    """Convert each row of an array to a tuple; return other columns unchanged."""
+    if len(column.shape) < 2:
+        return column
+    rows = column.cells.reshape(column.shape[0], -1).tolist()
+    return Column(column.name, Coded.of(map(tuple, rows)), is_nested=True)
+
+
+def elements_in(column: Column, mark: str) -> list[dict[str, str]]:
+    """Return for each row the elements of its list by their numbers, or of its dict by their keys.
+
+    A text that is neither JSON nor Python has ``mark`` between the elements, and perhaps brackets.
+    An empty cell has one empty element, so that its row stays a sample.
+    """
+
+    def elements(cell: object) -> dict[str, str]:
+        if isinstance(cell, str) and cell.startswith(("[", "(", "{")):
+            cell = _literal(cell)
+        if not isinstance(cell, list | tuple | dict):
+            inner = re.fullmatch(r"[\[({](.*)[\])}]", text_of(cell), re.S)
+            text = re.sub(r"\b(?:nan|null|None)\b", "", inner[1]) if inner else text_of(cell)
+            cell = text.split(mark) if text else []
+        pairs = cell.items() if isinstance(cell, dict) else enumerate(cell)
+        return {str(key): text_of(element) for key, element in pairs}
+
+    values, codes = with_one_cell_in_a_row(column).coded
+    parsed = [*map(elements, values)]
+    blank = {next((key for cell in parsed for key in cell), "0"): ""}
+    return [parsed[code] or blank for code in codes.tolist()]
+
+
+def _literal(text: str) -> object:
+    """Return what a text spells in JSON or in Python, or else the text itself."""
+    with suppress(ValueError, RecursionError):
+        return json.loads(text)
+    if re.fullmatch(r"\[[-\d.\s]+\]", text) and "..." not in text:  # NumPy prints no commas.
+        return text[1:-1].split()
+    with suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
+        found = ast.literal_eval(re.sub(r"'\s+'", "', '", text))
+        if isinstance(found, dict) or (isinstance(found, list | tuple) and ... not in found):
+            return found
     return text
 
 

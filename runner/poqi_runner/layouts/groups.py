@@ -135,7 +135,9 @@ def _is_summary(column: Rows, others: Rows) -> bool:
     ]
     if len(column) >= _MANY_ROWS:
         known += [others.min(axis=1), others.max(axis=1), np.median(others, axis=1)]
-    return any(np.allclose(column, one, rtol=0, atol=0.6 * 10.0**-written) for one in known)
+    # The others can have been rounded as well, after the summary was computed.
+    rounding = 0.6 * (10.0**-written + 10.0 ** -max(decimals(others), written))
+    return any(np.allclose(column, summary, rtol=0, atol=rounding) for summary in known)
 
 
 def _agreement_of_columns(rows: Rows) -> float:

@@ -166,17 +166,10 @@ def _refuse_counts(table: Table, names: Sequence[str]) -> None:
     if 1 < (total := constant_sum(rows) or 0) <= _FEW_VOTERS and not any(
         map(is_model, table.scalars)
     ):
-        paths, ignore = pattern_for(names, table, "class")
         raise LayoutError(
             f"{table.path} seems to have counts of how often each class was chosen, {total:g} in a "
             "row; counts do not say who gave which vote, and a vote needs each voter's answers",
             table,
-            [
-                TableLayout(
-                    "the counts as the scores of a single model",
-                    (Schema(scores=paths, ignore=ignore),),
-                )
-            ],
         )
 
 

@@ -101,11 +101,18 @@ class LayoutError(AmbiguousFileError):
     Attributes:
         table: one of the tables.
         layouts: the layouts among which the user can choose.
+        kinds: further kinds of answers that the tables may have.
     """
 
-    def __init__(self, message: str, table: Table, layouts: Sequence[TableLayout] = ()) -> None:
+    def __init__(
+        self,
+        message: str,
+        table: Table,
+        layouts: Sequence[TableLayout] = (),
+        kinds: Sequence[str] = (),
+    ) -> None:
         super().__init__(message)
-        self.table, self.layouts = table, layouts
+        self.table, self.layouts, self.kinds = table, layouts, kinds
 
 
 @dataclass(frozen=True, eq=False)

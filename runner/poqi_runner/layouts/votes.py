@@ -409,15 +409,17 @@ def _without_others(table: Table, names: Sequence[str]) -> list[list[str]]:
         if len(names) <= _MOST_COMPARED
         else []
     )
+    majorities = []
     for name, own in zip(names, votes, strict=False):
-        others, counts = [one for one in names if one != name], sum(votes) - own
+        others, counts = [other for other in names if other != name], sum(votes) - own
         first, second = np.sort(counts, axis=1)[:, :-3:-1].T
-        leads = own.argmax(axis=1) == counts.argmax(axis=1)
-        is_sure = len(others) > 2 and ((second > 0) & (first > second)).sum() > _FEW_SAMPLES
-        is_computed = leads[first > second].all() and (is_sure or COMPUTED.search(words_of(name)))
-        if is_computed or _is_series(others):
+        always_leads = (own.argmax(axis=1) == counts.argmax(axis=1))[first > second].all()
+        if _is_series(others) or (always_leads and COMPUTED.search(words_of(name))):
             return [others]
-    return []
+        if always_leads and len(others) > 2:
+            majorities.append((others, ((second > 0) & (first > second)).sum() > _FEW_SAMPLES))
+    # Several columns that are always with the majority are good models.
+    return [others for others, is_sure in majorities if is_sure and len(majorities) == 1]
 
 
 def _is_series(names: Sequence[str]) -> bool:

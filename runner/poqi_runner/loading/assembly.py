@@ -13,7 +13,6 @@ from poqi_runner.answers.fields import select
 from poqi_runner.answers.model import Complaints, ModelAnswers, most
 from poqi_runner.answers.paths import path_of
 from poqi_runner.answers.schema import Paths, Schema
-from poqi_runner.answers.scores import ONE_NUMBER
 from poqi_runner.answers.texts import read_texts
 from poqi_runner.answers.votes import NodeAnswers, SparseVotes
 from poqi_runner.errors import DataError, setting
@@ -22,7 +21,6 @@ from poqi_runner.formats.coded import Coded, Indices, text_of
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import LEAST_ROWS_READ, Table, TableOptions
-from poqi_runner.layouts.columns import words_of
 from poqi_runner.loading.align import SampleAxis, align, column_beside
 from poqi_runner.loading.checks import agreeing_by_chance, warnings_about_copies
 from poqi_runner.loading.discovery import GivenFiles
@@ -31,9 +29,6 @@ from poqi_runner.loading.models import choose_nodes
 from poqi_runner.loading.outputs import LoadedAnswers, Source
 from poqi_runner.loading.request import ReadRequest
 from poqi_runner.loading.truth import Known, TrueLabels, TruthSearch, true_labels
-
-_PROBABILITIES = re.compile(r"\b(p|prob(s|a|ability|abilities)?|logits?|sigmoid|softmax)\b")
-"""Pattern for words in the name of a field which say that its numbers score a class."""
 
 
 class Found(NamedTuple):
@@ -110,8 +105,6 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
             _of_texts(job, search, request) if kind == "texts" else _of_classes(job, search, found)
         )
         reading = _first(reading, count)
-        if found.is_guess and schema.model and not (kind or classes or reading.truth):
-            _check_probabilities(schema, search.models)
     used, schemas, truth = {**found.used}, found.schemas, reading.truth
     if truth is not None and found.is_files:
         is_beside = any(truth.path == one.path for one in models)
@@ -179,20 +172,6 @@ def _has_header_as_row(truth: Table, used: Mapping[str, str]) -> bool:
     keys = {name for name, key in used.items() if key == "sample" and not name.isdecimal()} - {""}
     first = {name for one in truth.scalars.values() for name in as_text(one.cells[:1])}
     return not keys & {*truth.scalars} and bool(keys & first)
-
-
-def _check_probabilities(schema: Schema, models: Sequence[ModelAnswers]) -> None:
-    """Check the guess that one number for each sample and model is the score of a class.
-
-    Raises:
-        DataError: the name of their field does not say so, and they can as well be plain numbers.
-    """
-    are_single = all(one.role == "scores" and one.array.shape[1:] == (1,) for one in models)
-    if are_single and not _PROBABILITIES.search(words_of(" ".join(schema.scores))):
-        raise DataError(
-            f"each model {ONE_NUMBER} in {', '.join(schema.scores)}; if they score the second of "
-            f"two classes, use {setting('kind', 'probabilities')} or {setting('kind', 'logits')}"
-        )
 
 
 def _chosen(found: Found, request: ReadRequest) -> Sequence[ModelAnswers]:

@@ -81,7 +81,7 @@ def first_samples(reading: LoadedAnswers) -> list[str]:
         rows.append(
             [text_of(name), *(own[sample] for own in cells.values()), *true, *["..."] * (more > 0)]
         )
-    return table([[printable(_cut(cell)) for cell in row] for row in rows]).splitlines()
+    return table([[printable(shortened(cell)) for cell in row] for row in rows]).splitlines()
 
 
 def _short_names(names: Sequence[str]) -> Sequence[str]:
@@ -90,8 +90,9 @@ def _short_names(names: Sequence[str]) -> Sequence[str]:
     return short if max(map(len, names)) > _WIDTH and all(short) else names
 
 
-def _cut(text: str) -> str:
-    text = " ".join(text[: 4 * _WIDTH].split())
+def shortened(text: str) -> str:
+    """Cut the middle out of a long name or answer."""
+    text = " ".join(f"{text[: 4 * _WIDTH]}{text[4 * _WIDTH :][-4 * _WIDTH :]}".split())
     return text if len(text) <= _WIDTH else f"{text[: _WIDTH // 2 - 1]}..{text[1 - _WIDTH // 2 :]}"
 
 

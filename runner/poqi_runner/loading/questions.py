@@ -1,151 +1,52 @@
-"""Ask the user where the evidence is thin.  Every schema that is offered has been tried."""
+"""Ask the user where the evidence is thin.  Every schema that is offered has passed the check."""
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import TypeAlias, cast
+from itertools import islice
+from typing import TypeAlias
 
-import numpy as np
-
-from poqi_runner.answers.fields import known
+from poqi_common.terminal import table as text_table
+from poqi_runner.answers.paths import values_by_path
 from poqi_runner.answers.schema import Schema
 from poqi_runner.answers.scores import ONE_NUMBER
-from poqi_runner.answers.votes import SparseVotes
 from poqi_runner.arrays import TooLargeError
 from poqi_runner.errors import AmbiguousKindError, DataError, setting
-from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.registry import stem_of
 from poqi_runner.formats.table import Table
-from poqi_runner.layouts.columns import ColumnRole, role_by_name
-from poqi_runner.layouts.layout import LayoutError, TableLayout
-from poqi_runner.layouts.statistics import kind_of_cells
-from poqi_runner.loading.assembly import Found
+from poqi_runner.layouts.layout import LayoutError
 from poqi_runner.loading.discovery import GivenFiles
-from poqi_runner.loading.guess import first_samples, how_to_give, written
+from poqi_runner.loading.guess import first_samples, how_to_give, shortened, written
 from poqi_runner.loading.outputs import LoadedAnswers
 from poqi_runner.loading.parts import pattern_of
 
 Attempt: TypeAlias = Callable[[LayoutError | None, str | None], LoadedAnswers]
 """Function that reads the data with the first layout of a question, or with a kind of answers."""
 
-_LONG_TEXT = 12
-"""Number of words from which a vote is a text that states an answer, and not the answer itself."""
+_MOST_FIELDS = 40
+"""Maximum number of fields that a question lists."""
 
-_FEWEST_SAMPLES = 20
-"""Number of samples from which it is not chance if models never agree."""
-
-_COMPARED = 10_000
-"""Maximum number of samples on which :func:`check_agreement` compares the models."""
+_HINTS = (
+    '# For a column for each model, leave out model, and let answer be "{model}" or their list.',
+    '# For a list of votes in each cell, let answer be "FIELD/{model}".',
+    "# For scores of classes or for plain numbers, write scores or number in place of answer.",
+)
+"""Lines below the schema that the user can fill in."""
 
 _KINDS = {
     "multilabel": "a sample can have any number of tags",
     "probabilities": "a sample has one class",
+    "numbers": "the models give plain numbers",
     "texts": "the texts state the answers",
     "votes": "the whole texts are the answers",
 }
 
 
-def check_evidence(found: Found, kind: str | None) -> None:
-    """Ask if inference has found one model alone, only copies, or votes that are long texts.
-
-    Raises:
-        LayoutError: the answers may well be in fields that are not used.
-        AmbiguousKindError: the votes are long texts.
-    """
-    votes = [one.values for one in found.models if one.role == "answer" and not one.fault]
-    table = next(table for table in found.files.tables if table.columns)
-    unused = [
-        name
-        for name, key in found.used.items()
-        if not key and role_by_name(name) not in (ColumnRole.SAMPLE, ColumnRole.TRUTH)
-        if name not in table.scalars or kind_of_cells([table.scalars[name]]) != "fraction"
-    ]
-    if len(votes) < len(found.models) / 2 or not votes:
-        # Of two fields whose values repeat, one could name the models and one have their answers.
-        columns = (table.scalars[name].coded for name in unused if name in table.scalars)
-        if len(found.models) == 1 and sum(1 < len(one.values) < table.rows for one in columns) > 1:
-            raise _question(f"{table.path} seems to have only one model", found)
-        return
-    first, *others = cast("list[Coded]", votes)
-    texts = [
-        text_of(one.values[code])
-        for one in (first, *others[:4])
-        for code in one.codes.ravel()[:50].tolist()
-    ]
-    are_long = 2 * sum(len(text.split()) >= _LONG_TEXT for text in {*texts}) > len(texts) > 10
-    if kind is None and are_long:
-        raise AmbiguousKindError(
-            f"the answers in {table.path} are long texts, of which few are equal",
-            ("texts", "votes"),
-        )
-    if len(found.models) == 1:
-        if all(text.count(",") + text.count(";") > 1 for text in texts):
-            raise DataError(
-                f"{table.path} has whole rows in one cell; if quotation marks hold them together, "
-                f"use {setting('quotes', False)}"
-            )
-        if unused or (not table.has_names and len(table.columns) > 1):
-            raise _question(f"{table.path} seems to have only one model", found)
-    elif unused and len(found.files.models) > 1:
-        if all(np.array_equal(first.decoded(), one.decoded()) for one in others):
-            raise _question(
-                f"all {'files' if table.is_file else 'models'} have the same answers in "
-                f"{found.schemas[0].answer[0]}, which may be the true labels",
-                found,
-            )
-
-
-def check_agreement(found: Found, reading: LoadedAnswers) -> None:
-    """Ask if the supposed models in one table hardly ever give the same answer to a sample.
-
-    Raises:
-        LayoutError: other fields may name the samples, or have the answers.
-        AmbiguousKindError: the answers may be free texts.
-    """
-    votes = reading.answers.votes
-    is_one_table = len(found.files.tables) == 1 < len(reading.sources)
-    if not is_one_table or reading.samples < _FEWEST_SAMPLES or reading.numbers is not None:
-        return
-    # Rows of scores are answers, even those of untrained networks.
-    if any(model.role == "scores" for model in found.models):
-        return
-    step = -(-reading.samples // _COMPARED)
-    if isinstance(votes, SparseVotes):
-        compared = votes.sample % step == 0
-        sample, label = votes.sample[compared] // step, votes.label[compared]
-    elif votes.ndim == 2:
-        model, sample = np.nonzero(votes[:, ::step] >= 0)
-        label = votes[model, sample * step]
-    else:
-        return
-    pairs, counts = np.unique(sample + _COMPARED * label.astype(np.int64), return_counts=True)
-    agreeing, shared = len(np.unique(pairs[counts > 1] % _COMPARED)), np.bincount(sample) > 1
-    if 100 * agreeing <= shared.sum():
-        if shared.any() and any(" " in str(name) for name in reading.answers.classes):
-            raise AmbiguousKindError(
-                f"the models found in {found.files.tables[0].path} hardly ever give the same "
-                "answer, word for word",
-                ("texts", "votes"),
-            )
-        what = "give the same answer" if shared.any() else "answer the same sample"
-        raise _question(
-            f"the models found in {found.files.tables[0].path} hardly ever {what}", found
-        )
-
-
-def _question(text: str, found: Found) -> LayoutError:
-    """Return a question that offers what inference has found, for the user to confirm or edit."""
-    table = next(table for table in found.files.tables if table.columns)
-    schemas = tuple(one._replace(files=()) for one in found.schemas)
-    return LayoutError(
-        text, table, [TableLayout("what PoQI has found", schemas, models_in="files")]
-    )
-
-
 def _offer(title: str, reading: LoadedAnswers) -> Iterator[str]:
-    """Yield lines that show a schema, and what it has read when it was tried."""
-    models = len(reading.sources)
+    """Yield lines that show a schema and what it has read; none if that is a single model."""
+    if (models := len(reading.sources)) < 2:
+        return
     yield ""
-    yield f"# {title}: {models:,} model{'s' * (models != 1)}, {reading.samples:,} samples"
+    yield f"# {title}: {models:,} models, {reading.samples:,} samples"
     yield from written(reading.schemas)
     yield from (f"#   {line}" for line in first_samples(reading))
 
@@ -162,29 +63,34 @@ def _has_marks(table: Table) -> bool:
     return sum({*one.texts.values} <= {"0", "1", ""} for one in columns) > 1
 
 
+def _fields(table: Table) -> list[str]:
+    """List the fields of a table, each with its number of values and the first of them."""
+    fields = [*islice(values_by_path(table), _MOST_FIELDS + 1)]
+    rows = [["field", "values", "examples"]]
+    for path, values in fields[:_MOST_FIELDS]:
+        rows.append([path, f"{len(values):,}", ", ".join(map(shortened, values[:3]))])
+    rows += [["...", "", ""]] * (len(fields) > _MOST_FIELDS)
+    lines = text_table(rows).splitlines()
+    return ["", *(f"  {line}".rstrip() for line in lines), ""] if fields else []
+
+
 def asked(question: LayoutError, files: GivenFiles, attempt: Attempt) -> DataError:
     """Complete a question with the schemas that work, and with one to fill in if they are few."""
-    table, offers = question.table, []
-    if (
-        len(files.models) > 1
-        and _has_marks(table)
-        and (tags := [*_offers_of_kinds(["multilabel"], attempt)])
-    ):
-        offers.append(tags)
+    table = question.table
+    kinds = [*question.kinds, *["multilabel"] * (len(files.models) > 1 and _has_marks(table))]
+    offers = [lines for kind in kinds if (lines := [*_offers_of_kinds([kind], attempt)])]
     for layout in question.layouts:
         with suppress(DataError):
-            offers.append(
-                [*_offer(layout.description, attempt(LayoutError("", table, [layout]), None))]
-            )
+            reading = attempt(LayoutError("", table, [layout]), None)
+            offers += filter(None, [[*_offer(layout.description, reading)]])
     if len(offers) < 2:
         is_alone = len(files.models) == 1
         place = table.place if is_alone else pattern_of(table, stem_of(table.place), files)
         blank = Schema(
             (place,) * table.is_file, sample=("?",), model=("?",) * is_alone, answer=("?",)
         )
-        offers.append(["", "# to fill in, for a row for each answer", *written([blank])])
-    fields = f"  The fields are {known(table)}." if known(table) not in ("", ".") else ""
-    lines = [f"{question}.{fields}  Choose or edit a schema, and {how_to_give()}:"]
+        offers.append(["", "# to fill in, for a row for each answer", *written([blank]), *_HINTS])
+    lines = [f"{question}.", *_fields(table), f"Choose or edit a schema, and {how_to_give()}:"]
     return LayoutError("\n".join([*lines, *(line for offer in offers for line in offer)]), table)
 
 

@@ -28,11 +28,12 @@ from poqi_runner.layouts.boxes import BoxesError
 from poqi_runner.layouts.layout import Hints, LayoutError
 from poqi_runner.loading.assembly import Found, assembled
 from poqi_runner.loading.discovery import GivenFiles, files_in, options_for, root_of
+from poqi_runner.loading.evidence import checked
 from poqi_runner.loading.guess import understood
 from poqi_runner.loading.outputs import LoadedAnswers
 from poqi_runner.loading.parts import pattern_of, with_ignored
 from poqi_runner.loading.proposal import propose
-from poqi_runner.loading.questions import asked, check_agreement, check_evidence, with_other_kinds
+from poqi_runner.loading.questions import asked, with_other_kinds
 from poqi_runner.loading.request import ReadProgress, ReadRequest, unwatched
 from poqi_runner.models.result import AskedModels
 from poqi_runner.models.schemas import schemas_of_answers
@@ -143,15 +144,15 @@ def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> Lo
     # By the convention of data frames each column is a variable, so the doubt is only a warning.
     try:
         reading = attempt(first, None)
+    except LayoutError as doubt:
+        raise asked(doubt, files, attempt) from None
     except DataError as error:
         raise with_other_kinds(error, files, attempt) from None
     others = " or ".join(one.description for one in first.layouts[1:])
     warning = (
         f"each column is a model, but the table could also have {others}; if so, give a schema"
     )
-    return replace(
-        reading, answers=reading.answers._replace(warnings=(*reading.answers.warnings, warning))
-    )
+    return reading.with_warning(warning)
 
 
 def _with_files(schema: Schema, files: GivenFiles, request: ReadRequest) -> Schema:
@@ -219,10 +220,6 @@ def _inferred(
         own |= {model.name: [model] for model in models}
         models = [model for table in files.tables for model in own.get(table.place, ())]
     found = Found(models, used, proposal.files, proposal.schemas, proposal.layouts, True, unread)
-    is_open = decided is None and not request.usecols
-    if is_open:
-        check_evidence(found, kind)
-    reading = assembled(found, request)
-    if is_open and kind is None:
-        check_agreement(found, reading)
+    is_said = request.usecols or len(own) > len(rest)
+    reading = assembled(found, request) if is_said else checked(found, request)
     return replace(reading, answers=reading.answers._replace(guess=understood(reading)))

@@ -86,7 +86,7 @@ def test_true_labels_beside_a_single_model_do_not_vote(
     command = ["evaluate", "--profile", "hardened", "--outputs", str(table)]
     assert main(command) == 2
     question = " ".join(capsys.readouterr().err.split())
-    assert 'answer = "model" truth = "human"' in question
+    assert "whether human and model are equal" in question
     assert main([*command, "--label-col", "human", "--usecols", "model"]) == 0
     assert "75.00" in capsys.readouterr().out
     assert main([*command, "--usecols", "human,model"]) == 0

@@ -200,7 +200,7 @@ def test_no_file_runs_a_program(tmp_path: Path, capsys: pytest.CaptureFixture[st
         ("a,p\nx.png,[0.1 ... 0.3]\n", "only their first and last numbers", ""),
         (
             "id,logits,probs\na,[1.5 2.5],[0.7 0.3]\n",
-            "(?s)'scores': 'probs'.*'scores': 'logits'|'scores': 'logits'.*'scores': 'probs'",
+            "(?s)several ways.*logits.*probs",
             "",
         ),
     ],

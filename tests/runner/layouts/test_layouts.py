@@ -315,23 +315,20 @@ def classes_on_the_second_axis(folder: Path) -> None:
         (the_majority_beside_the_models, "in all columns but all"),
         (votes_by_question_and_judge, "# a row for each model: 3 models, 30 samples"),
         (thousands_of_trees, "use decimal=',' if"),
-        (a_threshold_of_its_own, r"(?s)'answer': 'predict'.*'scores': \['cat', 'other'\]"),
+        (a_threshold_of_its_own, "the column predict contradicts the scores"),
         (models_below_each_other_without_names, "tables of 3 models: its row index restarts at 0"),
         (classes_on_the_second_axis, "sum to 1 along axis 1"),
         (votes_above_a_total, "has 11 in its last row"),
         (two_epochs, "# a model for each epoch: 2 models, 30 samples"),
-        (
-            margins_of_boosters,
-            "(?s)# a column for each model: .*# a column for each class: 1 model",
-        ),
+        (margins_of_boosters, r"can be read in several ways.\s+field +values"),
         (ranks, "has the rank of each class"),
         (
             the_best_scores_without_their_classes,
-            "has no outputs that PoQI recognizes.  The fields are column 0, p1, p2, p3",
+            r"(?s)has no outputs that PoQI recognizes.*\n  p3 +30 ",
         ),
         (distances, "called dist, where lower is better"),
         (passes_of_dropout, "the second axis has several outputs for each sample"),
-        (two_samples, "(?s)# a column for each model: .*# a column for each class: 1 model"),
+        (two_samples, "(?s)several ways.*# a column for each model: "),
     ],
 )
 def test_what_can_be_read_in_several_ways_is_asked_about(
