@@ -176,9 +176,8 @@ def _by_sample(model: ModelAnswers, name: str) -> dict[object, str]:
 
 def _follows(cells: Coded, model: ModelAnswers) -> bool:
     """Return whether a field nearly always has the same cell beside the same answer of a model."""
-    answers = model.array[:_COMPARED]
-    if model.role != "answer":
-        answers = argmax_of(answers.reshape(len(answers), -1).astype(np.float64))
+    head = model.array[:_COMPARED]
+    answers = head if model.role == "answer" else argmax_of(head.reshape(len(head), -1))
     pairs = Counter(zip(answers.ravel().tolist(), cells.codes.tolist(), strict=False))
     usual = {answer: count for (answer, _), count in reversed(pairs.most_common())}
     return sum(usual.values()) >= 0.95 * pairs.total()
@@ -255,7 +254,9 @@ def _some_numbers(model: ModelAnswers) -> Rows:
     cells = thinned(model.array).flat[:_COMPARED]
     if not isinstance(model.values, Coded):
         return np.asarray(cells, np.float64)
-    return as_numbers(objects_of([text_of(model.values.values[code]) for code in cells.tolist()]))
+    return as_numbers(
+        objects_of([text_of(model.values.values[int(code)]) for code in cells.tolist()])
+    )
 
 
 def _compared_votes(reading: LoadedAnswers) -> tuple[Indices, Indices]:
@@ -295,7 +296,7 @@ def _no_vote(found: Found, reading: LoadedAnswers, table: Table, kind: str | Non
             )
         if 100 * agreeing <= shared:
             return f"{subject} hardly ever give the same answer"
-    is_described = _says(_ANSWERS, values) or _says(_SCORES, values)
+    is_described = _says(_ANSWERS, values) or _says(_SCORES, found.used)
     if are_many and len(np.unique(label)) == 1 and kind is None and not is_described:
         if unused or (reading.sources[0].kind == "logits" and not _is_array(found, table)):
             return f"{subject} give one answer to all samples in {', '.join(values[:3])}"

@@ -49,8 +49,16 @@ def paths_in(source: object) -> tuple[Path, ...]:
     return tuple(map(Path, cast("Sequence[Path]", source))) if is_list else ()
 
 
-_NUMBERS = ("sample", "model", "number")
-"""Columns of a long table of numbers that needs no schema, such as a cluster's history gives."""
+_NUMBERS = Schema(sample=("sample",), model=("model",), number=("number",))
+
+_OWN_TABLES = {
+    ("sample", "model", "number"): _NUMBERS,
+    ("sample", "model", "number", "time", "request", "agreed_number"): _NUMBERS,
+    ("sample", "model", "label", "time", "request", "agreed_label"): _NUMBERS._replace(
+        number=(), answer=("label",)
+    ),
+}
+"""Columns of a table that a cluster's history gives -> its schema."""
 
 
 def read(
@@ -83,9 +91,9 @@ def read(
     if not request.schemas and (schemas := schemas_of_answers(files.tables, request.kind)):
         request = request._replace(schemas=schemas)
     columns = {tuple(column.name for column in table.columns) for table in files.tables}
-    if not request.schemas and columns == {_NUMBERS} and request.kind in (None, "numbers"):
-        sample, model, number = ((name,) for name in _NUMBERS)
-        request = request._replace(schemas=(Schema(sample=sample, model=model, number=number),))
+    own = _OWN_TABLES.get(columns.pop()) if len(columns) == 1 else None
+    if own and not request.schemas and request.kind in (None, "numbers" if own.number else "votes"):
+        request = request._replace(schemas=(own,))
     if unread := {table.unread for table in files.tables} - {0}:
         # The first rows are enough only if all files have the same samples in the same order.
         if len({table.unread for table in files.tables}) == 1:
