@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from poqi.evaluating.certification import (
     CertificationRequest,
+    about_other_f,
     certified_answer,
     certify_protocol,
 )
@@ -74,7 +75,10 @@ class Certification:
 
     def _answer(self) -> ShortAnswer:
         who = f"any {self.faults} of {self.nodes} models"
-        return certified_answer(self.faults, who, self.profile, self.certified, self.breakable)
+        remark = about_other_f(self.faults, self.nodes)
+        return certified_answer(
+            self.faults, who, self.profile, self.certified, self.breakable, remark
+        )
 
     def _repr_html_(self) -> str | None:
         return None if self.vote is None else self.report().fragment()

@@ -30,11 +30,13 @@ from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_core import Config
 from poqi_core.readings import Readings
+from poqi_runner.errors import setting
 from poqi_runner.loading.outputs import Outputs
 from poqi_runner.loading.truth import TrueLabels
 from poqi_runner.report.markup import percent
 from poqi_runner.report.page import ShortAnswer
 from poqi_runner.voting.tally import Integers
+from poqi_runner.voting.vote import Rules
 
 PROFILES_TO_CERTIFY = ("paper", "hardened")
 """Profiles that ``poqi certify`` supports."""
@@ -89,10 +91,18 @@ class CertificationRequest:
         return Margins(self.answers, self.labels.values, number_of(self.liars))
 
 
+def about_other_f(faults: int, nodes: int) -> str:
+    """Return a further sentence if a vote of so many models has another f by default."""
+    default = Rules().tolerated_faults(nodes)
+    if faults == default:
+        return ""
+    return f" That is in a vote with {setting('faults', faults)}; by default, f is {default}."
+
+
 def certified_answer(
-    liars: int, who: str, profile: str, certified: Flags, breakable: Flags
+    liars: int, who: str, profile: str, certified: Flags, breakable: Flags, remark: str
 ) -> ShortAnswer:
-    """Say what a number of ``liars`` can do, such as "any 2 of 7 models"."""
+    """Say what a number of ``liars`` can do, such as "any 2 of 7 models"; add a ``remark``."""
     # Under the published protocol, a silent liar can keep any sample from getting a label.
     promise = "get the right label all the same"
     if profile != "hardened":
@@ -101,7 +111,7 @@ def certified_answer(
     return ShortAnswer(
         f"{share} %",
         f"If {who} {'lies' if liars == 1 else 'lie'}, {share}% of {len(certified):,} samples "
-        f"{promise}, and {percent(float(breakable.mean()))}% can get a wrong one.",
+        f"{promise}, and {percent(float(breakable.mean()))}% can get a wrong one.{remark}",
         question="" if liars == 1 else f"What if {liars} lie?",
     )
 

@@ -131,6 +131,16 @@ class VoteFindings:
         return None if self.evidence is None else self.evidence.gate.faults
 
     @property
+    def is_crowd(self) -> bool:
+        """True if the voters were taken for a crowd, in which each sample has some of many."""
+        return self.evidence is not None and self.faults is None
+
+    @property
+    def rests_on_one(self) -> NDArray[np.bool_]:
+        """True for samples whose agreed answer only one of several models gave."""
+        return self.voted & (self.support < min(len(self.node_names), 2))
+
+    @property
     def support(self) -> NDArray[np.int64]:
         """For each sample, the number of models that gave the agreed answer; 0 if undecided."""
         return self._certainty.support.reshape(self.labels.shape)

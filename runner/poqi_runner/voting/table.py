@@ -95,14 +95,13 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
     """Yield sentences that count the agreed, tied and undecided samples."""
     nodes, total = len(agreement.node_names), agreement.labels.size
     decided = agreement.labels != UNDECIDED
-    alone = agreement.voted & (agreement.support < min(nodes, 2))
     holding = agreement.holds_if_one_lies.sum()
     holds = (
         f"; {holding:,} {'answer holds' if holding == 1 else 'answers hold'} if any one node lies"
     )
     yield (
         f"{nodes} {'node agrees' if nodes == 1 else 'nodes agree'} on "
-        f"{decided.sum() - alone.sum():,} of {total:,} "
+        f"{decided.sum() - agreement.rests_on_one.sum():,} of {total:,} "
         f"{'samples' if agreement.labels.ndim == 1 else 'places'}"
         f"{holds if agreement.known is None else ''}."
     )
@@ -132,7 +131,7 @@ def rule_of(evidence: Evidence) -> str:
 def doubts_of(agreement: VoteFindings) -> Iterator[str]:
     """Yield sentences that count the answers without a clear majority, and say why."""
     decided, is_empty = agreement.labels != UNDECIDED, agreement.cast == 0
-    alone = agreement.voted & (agreement.support < min(len(agreement.node_names), 2))
+    alone = agreement.rests_on_one
     evidence, without_f = agreement.evidence, setting("faults", 0)
     why = "" if evidence is None else ", as no answer has enough votes"
     if evidence is not None and evidence.gate.min_support <= (agreement.faults or 1):
@@ -157,7 +156,7 @@ def doubts_of(agreement: VoteFindings) -> Iterator[str]:
     ):
         if count:
             yield f"{count:,} {singular if count == 1 else plural}."
-    if evidence is not None and agreement.faults is None and not alone.any():
+    if agreement.is_crowd and not alone.any():
         yield "None has the answer of only one node."
 
 

@@ -161,3 +161,5 @@ def test_a_sample_that_a_lie_leaves_undecided_is_not_certified() -> None:
     result = poqi.certify(votes | {"eve": ["dog", None]}, ["dog", "cat"])
     assert (result.certified.tolist(), result.breakable.tolist()) == ([True, False], [False] * 2)
     assert "50.0% of 2 samples get the right label" in repr(result)
+    seven = poqi.certify([["dog", "cat"]] * 7, ["dog", "cat"])
+    assert repr(seven).endswith("That is in a vote with faults=1; by default, f is 2.")

@@ -114,3 +114,13 @@ def test_a_voter_of_a_crowd_is_measured_on_the_samples_that_it_answers(truth) ->
 def test_the_profile_of_the_experiments_assumes_that_a_minority_lies(capsys) -> None:
     assert main(["evaluate", "--samples", "5", "--profile", "experiments", "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["configuration"]["assumed_faults"] == 3
+
+
+def test_the_report_says_whether_the_voters_are_a_crowd(tmp_path: Path, capsys) -> None:
+    rows = [f"t{vote // 3},w{vote % 10},{'cat' if vote % 2 else 'dog'}" for vote in range(61)]
+    (tmp_path / "crowd.csv").write_text("\n".join(["task,worker,label", *rows]), encoding="utf-8")
+    command = ["evaluate", "--outputs", str(tmp_path / "crowd.csv"), "--json"]
+    for options, wanted in ([], (True, 1)), (["--assumed-faults", "1"], (False, 0)):
+        assert main([*command, *options]) == 0
+        report = json.loads(capsys.readouterr().out)
+        assert (report["is_crowd"], report["single_voter"]) == wanted
