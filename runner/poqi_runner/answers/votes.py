@@ -7,7 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.errors import DataError
+from poqi_runner.arrays import TooLargeError
 
 MOST_DENSE_VOTES = 1 << 27
 """Limit on models times samples for an array with a place for every vote, which amounts to 1 GB."""
@@ -19,6 +19,19 @@ Probabilities: TypeAlias = Callable[
 
 A model that abstains has equal probabilities, and one that gives only a label has 1 for it.
 """
+
+
+def check_table(models: int, samples: int) -> None:
+    """Check that a table with a place for every vote is within :data:`MOST_DENSE_VOTES`.
+
+    Raises:
+        TooLargeError: the table is too large.
+    """
+    if models * samples > MOST_DENSE_VOTES:
+        raise TooLargeError(
+            f"{models:,} models and {samples:,} samples are too large for this: the limit is "
+            f"{MOST_DENSE_VOTES:,} for their product; take fewer samples at a time"
+        )
 
 
 class SparseVotes(NamedTuple):
@@ -79,12 +92,7 @@ class NodeAnswers(NamedTuple):
         """
         if not isinstance(self.votes, SparseVotes):
             return self.votes
-        models, samples = self.votes.shape
-        if models * samples > MOST_DENSE_VOTES:
-            raise DataError(
-                f"{models:,} models and {samples:,} samples are too large for this: the limit is "
-                f"{MOST_DENSE_VOTES:,} for their product; take fewer samples at a time"
-            )
+        check_table(*self.votes.shape)
         labels = np.full(self.votes.shape, ABSTAINS)
         labels[self.votes.model, self.votes.sample] = self.votes.label
         return labels

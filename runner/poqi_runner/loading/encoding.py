@@ -23,7 +23,7 @@ from poqi_runner.answers.scores import (
     with_classes_last,
 )
 from poqi_runner.answers.tags import tag_votes
-from poqi_runner.answers.votes import NodeAnswers, SparseVotes
+from poqi_runner.answers.votes import NodeAnswers, SparseVotes, check_table
 from poqi_runner.arrays import AnyArray, check_size, rows_in_order, zeros
 from poqi_runner.errors import AmbiguousKindError, DataError, setting
 from poqi_runner.formats.coded import Coded, Indices, objects_of, text_of
@@ -91,6 +91,7 @@ def encoded(job: Encoding) -> Encoded:
     complaints = job.complaints
     models = _with_usual_role(job)
     if models[0].role == "tags":
+        _check_gaps(job)
         marks, tags = tag_votes(models, job.classes, complaints)
         votes = _stacked(job, marks)
         # Arrays with more axes are masks, and their tags need no names.
@@ -131,6 +132,16 @@ def _check_number_of_scores(models: Sequence[ModelAnswers], samples: int) -> Non
     """
     shapes = sorted(((min(one.rows, samples), *one.array.shape[1:]) for one in models), key=prod)
     check_size("the array of all scores", (len(models), *shapes[(len(models) - 1) // 2]))
+
+
+def _check_gaps(job: Encoding) -> None:
+    """Refuse a large crowd of tags, numbers or texts, whose table has a place for each gap too.
+
+    Raises:
+        DataError: the table exceeds the limit, and is mostly empty.
+    """
+    if 2 * sum(model.rows for model in job.models) < len(job.models) * job.axis.size:
+        check_table(len(job.models), job.axis.size)
 
 
 def _answers(
@@ -371,6 +382,7 @@ def matched(job: Encoding) -> MatchedAnswers:
         DataError: half of the models are unusable.
     """
     models = _with_usual_role(job)
+    _check_gaps(job)
     are_numbers = models[0].role == "number"
     shape = usual(one.array.shape[1:] for one in models) if are_numbers else ()
     for one in models:
