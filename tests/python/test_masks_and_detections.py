@@ -166,3 +166,20 @@ def test_255_is_ignored_unless_it_is_the_foreground() -> None:
     assert agreed(binary, binary, binary) == binary.tolist()
     with pytest.warns(UserWarning, match="the foreground is 1 for some models and 255 for others"):
         agreed(binary, binary, binary // 255)
+
+
+def test_two_piles_of_boxes_are_thinned_to_the_best() -> None:
+    random = np.random.default_rng(0)
+    edges = np.tile([1.0, 1, 11, 11], (3000, 1)) + random.random((3000, 4)) / 10
+    pile = [{"boxes": edges, "labels": ["car"] * 3000, "scores": np.linspace(0, 1, 3000)}]
+    honest = [{"boxes": [[1, 1, 11, 11]], "labels": ["car"], "scores": [0.9]}]
+    with pytest.warns(UserWarning, match="more than 100 boxes .* 2,900 with the lowest scores"):
+        result = agreed_boxes(*[honest] * 5, pile, pile)
+    (found,) = result.answers
+    assert (found["support"], found["scores"], len(result.vote.labels)) == ([7], [0.9], 100)
+
+
+@pytest.mark.parametrize(("shift", "holds"), [(30, True), (10, False), (6, False)])
+def test_a_box_holds_unless_a_liar_could_join_it_to_its_neighbour(shift: int, holds: bool) -> None:
+    pair = [{"boxes": [[0, 0, 10, 10], [shift, 0, shift + 10, 10]], "labels": ["car", "van"]}]
+    assert agreed_boxes(*[pair] * 4).answers[0]["holds_if_one_lies"] == [holds] * 2
