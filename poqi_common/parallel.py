@@ -4,9 +4,12 @@ import multiprocessing
 import os
 import signal
 import threading
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import as_completed
+from concurrent.futures import Future, as_completed
+from concurrent.futures import wait as wait_for_futures
 from contextlib import contextmanager
+from itertools import islice
 from multiprocessing import parent_process
 from multiprocessing.connection import wait
 from multiprocessing.context import BaseContext
@@ -95,6 +98,44 @@ def in_processes(
         asked = {pool.submit(_do, item): item for item in items}
         for future in as_completed(asked):
             yield asked[future], cast("Result", future.result())
+
+
+def in_order(
+    work: Callable[[Item], Result],
+    items: Iterable[Item],
+    workers: int,
+    *,
+    is_fresh: bool = False,
+    meanwhile: Callable[[], object] = lambda: None,
+) -> Iterator[Result]:
+    """Apply ``work`` to each item in a process pool, and yield the results in order.
+
+    Args:
+        work: the function, which the workers inherit.
+        items: its arguments, which may be endless.
+        workers: the number of processes.
+        is_fresh: whether each item gets a new process, so that no item can affect another.
+        meanwhile: called ten times a second while the next result is awaited.
+    """
+    left, asked = iter(items), deque[Future[object]]()
+    inherited = cast("Callable[[object], object]", work)
+    with worker_pool(workers, _begin, inherited) as pool:
+        if pool is None:
+            yield from map(work, left)
+            return
+        while True:
+            for item in islice(left, (workers if is_fresh else 16 * workers) - len(asked)):
+                if is_fresh:
+                    single = type(pool)(1, fork_context(), _begin, (inherited,))
+                    asked.append(single.submit(_do, item))
+                    single.shutdown(wait=False)
+                else:
+                    asked.append(pool.submit(_do, item))
+            if not asked:
+                return
+            while wait_for_futures([asked[0]], 0.1).not_done:
+                meanwhile()
+            yield cast("Result", asked.popleft().result())
 
 
 _work: list[Callable[[object], object]] = []

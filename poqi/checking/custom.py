@@ -1,4 +1,4 @@
-"""Check, simulate, replay and shrink a custom protocol, and print the result as text or JSON."""
+"""Check or simulate a custom protocol, and print the result as text or JSON."""
 
 import argparse
 import atexit
@@ -10,14 +10,13 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from contextlib import contextmanager, nullcontext, redirect_stdout
+from contextlib import nullcontext, redirect_stdout
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from poqi.checking.loading import load_protocol, run_as_json, this_command
 from poqi.checking.members import changes_of, protocol_name
-from poqi.checking.recorded import protocol_of
 from poqi.command_line.options import readings_of
 from poqi_checker.actors.scheduler import advice_on_speed
 from poqi_checker.actors.user_files import noting_files
@@ -38,7 +37,6 @@ from poqi_common.progress import StepProgress, progress_times
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes
 from poqi_common.terminal import fitted
 from poqi_core.readings import HARDENED
-from poqi_core.runs.possible_events import DepartureError
 from poqi_core.version import format_fields
 from poqi_traces import OwnTrace, ToldRun, write_own
 from poqi_traces.text.words import counted
@@ -333,67 +331,6 @@ def simulate_protocol(arguments: argparse.Namespace, runs: int) -> int:
     if trace is not None:
         write_result(trace, write_own(recorded))
     return Exit.VIOLATED
-
-
-def shrink_own(name: str, trace: OwnTrace, chosen: str | None) -> OwnTrace:
-    """Shrink a counterexample to the steps that its violation needs.
-
-    ``name`` is the trace file of the run, and ``chosen`` the value of ``--protocol``.
-
-    Raises:
-        CommandError: the trace shows no violation, the protocol's file cannot be used, or the
-            protocol no longer reproduces the run.
-    """
-    if trace.violated is None:
-        raise CommandError(f"{name} cannot be shrunk: it shows no violation")
-    own, file = protocol_of(name, trace, chosen)
-    with explained_departures(name, replace(trace, protocol=file)), redirect_stdout(sys.stderr):
-        run = own.shrink(trace.run, trace.violated)
-    return replace(trace, run=run, protocol=chosen or trace.protocol)
-
-
-def replay_own(name: str, trace: OwnTrace, chosen: str | None) -> DepartureError | None:
-    """Replay a recorded run with the current code of its protocol.
-
-    ``name`` is the trace file of the run, and ``chosen`` the value of ``--protocol``.
-
-    Returns:
-        None if the replay matches; otherwise an error that describes the first difference.
-
-    Raises:
-        CommandError: the protocol's file cannot be used, or has a mistake.
-    """
-    own, file = protocol_of(name, trace, chosen)
-    try:
-        with redirect_stdout(sys.stderr):
-            own.replay(trace.run, trace.violated or "")
-    except ModelError as error:
-        raise CommandError(f"{file}: {error}") from None
-    except DepartureError as error:
-        return error
-    return None
-
-
-@contextmanager
-def explained_departures(name: str, trace: OwnTrace) -> Iterator[None]:
-    """Turn replay errors into :class:`CommandError`.
-
-    Use this context manager around the replay of a run.  ``name`` is the trace file of the run.
-
-    Raises:
-        CommandError: the protocol no longer reproduces the run, or has a mistake.
-    """
-    try:
-        yield
-    except ModelError as error:
-        raise CommandError(f"{trace.protocol}: {error}") from None
-    except DepartureError as error:
-        where = f"at step {error.step}" if error.step else "from the beginning"
-        raise CommandError(
-            f"{name} differs from {trace.protocol} {where}: {error.reason}; one of them has "
-            f"changed; to record it again: {trace.command}",
-            Exit.VIOLATED,
-        ) from None
 
 
 _KNOWN = CHECK_OPTIONS | {

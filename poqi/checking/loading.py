@@ -14,7 +14,7 @@ from typing import BinaryIO, TypeAlias
 import poqi_traces
 from poqi_checker.actors.protocol import Protocol
 from poqi_checker.model import Model, ModelError
-from poqi_common.errors import CommandError, Exit
+from poqi_common.errors import CommandError
 from poqi_common.fileio import cache_folder
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.progress import TaskProgress
@@ -122,25 +122,6 @@ def departure(trace: poqi_traces.Trace) -> dict[str, int | str] | None:
     except DepartureError as error:
         return {"step": error.step, "reason": error.reason}
     return None
-
-
-def departure_error(name: str, trace: poqi_traces.Trace, error: DepartureError) -> CommandError:
-    """Return the error to report if the protocol no longer behaves as in a recorded run.
-
-    ``name`` is the trace file of the run.
-    """
-    return CommandError(
-        f"{name} differs from the protocol at step {error.step}: {error.reason}; "
-        f"{reason_for_departure(trace)}",
-        Exit.VIOLATED,
-    )
-
-
-def reason_for_departure(trace: poqi_traces.Trace) -> str:
-    """Explain why a recorded run no longer replays, and which command records it again."""
-    command = trace.origin.command
-    why = "it was edited, or the protocol has changed since it was recorded"
-    return f"{why}; to record it again: {command}" if command else why
 
 
 def this_command() -> str:

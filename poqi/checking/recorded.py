@@ -1,4 +1,4 @@
-"""Find the protocol that a trace was recorded with, without running anything else.
+"""A recorded run of any protocol: replay it, shorten it, and find the code that it needs.
 
 A trace can come from a stranger, and names a Python file.  That file is run only if it lies in the
 working folder or beside the trace, or the user has run it before, and if its source shows that it
@@ -9,12 +9,19 @@ import argparse
 import ast
 import re
 import sys
+from abc import ABC, abstractmethod
 from collections.abc import Iterator
+from contextlib import contextmanager, redirect_stdout
+from dataclasses import replace
+from functools import cached_property
 from pathlib import Path
 
-from poqi.checking.loading import Own, load_protocol, mark_of_trust
+import poqi_traces
+from poqi.checking.loading import Own, load_any, load_protocol, mark_of_trust
 from poqi.checking.members import CHANGE_OF_MEMBERS, model_of_trace
-from poqi_common.errors import CommandError
+from poqi_checker.model import ModelError
+from poqi_common.errors import CommandError, Exit
+from poqi_core.runs.possible_events import DepartureError
 from poqi_traces import OwnTrace
 
 _MAKER = re.compile(r"(poqi|poqi_checker|checker)(\.\w+)*\.(Protocol|Model|examples\.\w+\.model)")
@@ -40,19 +47,132 @@ def refuse_protocol_file(arguments: argparse.Namespace) -> None:
         raise CommandError("--protocol applies only to a trace of a custom protocol; leave it out")
 
 
-def protocol_of(name: str, trace: OwnTrace, chosen: str | None) -> tuple[Own, str]:
-    """Load the protocol of a run from the trace file ``name``; return it and where it is from.
+class RecordedRun(ABC):
+    """A run from a trace file, with the current code of its protocol.
 
-    ``chosen`` is the file that the user has named instead; None if there is none.
+    Attributes:
+        name: the trace file.
+        protocol: what a sentence calls the protocol, such as the name of its file.
+        command: the command that has recorded the run; may be empty.
+        violated: the property that the run violates; None if it shows no violation.
+    """
+
+    name: str
+    protocol: str
+    command: str
+    steps: int
+    violated: str | None
+
+    @abstractmethod
+    def replay(self) -> None:
+        """Take the same steps again, inside :meth:`explained`.
+
+        Raises:
+            DepartureError: the protocol no longer reproduces the run.
+        """
+
+    @abstractmethod
+    def shortened(self) -> tuple[int, int, str]:
+        """Return ``(steps before, steps left, trace file)``, without the needless steps.
+
+        Call this inside :meth:`explained`, and only if the run violates a property.
+        """
+
+    def violation(self) -> str:
+        """Say which property the run violates."""
+        return f"{self.violated} is violated"
+
+    def difference(self, error: DepartureError) -> tuple[str, str]:
+        """Return two sentences: where the protocol departs from the run, and what to do."""
+        where = f"at step {error.step}" if error.step else "from the beginning"
+        again = f"; to record it again: {self.command}" if self.command else ""
+        return (
+            f"{self.name} differs from {self.protocol} {where}: {error.reason}",
+            f"it was edited, or the protocol has changed since it was recorded{again}",
+        )
+
+    @contextmanager
+    def explained(self) -> Iterator[None]:
+        """Run the protocol's code with its output kept from the answer, and its errors explained.
+
+        Raises:
+            CommandError: the protocol no longer reproduces the run, or has a mistake.
+        """
+        try:
+            with redirect_stdout(sys.stderr):
+                yield
+        except ModelError as error:
+            raise CommandError(f"{self.protocol}: {error}") from None
+        except DepartureError as error:
+            raise CommandError("; ".join(self.difference(error)), Exit.VIOLATED) from None
+
+
+class RecordedPoqiRun(RecordedRun):
+    """A recorded run of PoQI's own protocol."""
+
+    def __init__(self, name: str, trace: poqi_traces.Trace) -> None:
+        self.name, self.trace, self.protocol = name, trace, "the protocol"
+        self.command, self.steps = trace.origin.command, trace.steps
+        self.violated = None if trace.breach is None else trace.breach.property
+
+    def replay(self) -> None:
+        """Take the same steps again, and compare every state."""
+        poqi_traces.replay(self.trace)
+
+    def shortened(self) -> tuple[int, int, str]:
+        """Return ``(steps before, steps left, trace file)``."""
+        shrunk = poqi_traces.shrink(self.trace)
+        return self.steps, shrunk.steps, poqi_traces.write(shrunk)
+
+    def violation(self) -> str:
+        """Say which property the run violates, and why."""
+        return f"{super().violation()}: {poqi_traces.reason(self.trace)}"
+
+
+class RecordedOwnRun(RecordedRun):
+    """A recorded run of a custom protocol; ``chosen`` is the value of ``--protocol``."""
+
+    def __init__(self, name: str, trace: OwnTrace, chosen: str | None) -> None:
+        self.name, self.trace, self._chosen = name, trace, chosen
+        self.protocol = chosen or trace.protocol
+        self.command, self.violated = trace.command, trace.violated
+        self.steps = len(trace.run.every)
+
+    @cached_property
+    def own(self) -> Own:
+        """The protocol, whose file is run when this is first read.
+
+        Raises:
+            CommandError: there is no such protocol, or its file may not be run without being named.
+        """
+        if self._chosen is None and self.protocol.startswith(CHANGE_OF_MEMBERS):
+            return model_of_trace(self.name, self.trace)
+        self.protocol = self._chosen or _named_by(self.name, self.trace)
+        print(f"running the protocol in {self.protocol}", file=sys.stderr)
+        return load_protocol(self.protocol)
+
+    def replay(self) -> None:
+        """Take the same steps again, and compare their texts."""
+        self.own.replay(self.trace.run, self.violated or "")
+
+    def shortened(self) -> tuple[int, int, str]:
+        """Return ``(steps before, steps left, trace file)``; a cycle at the end is not counted."""
+        run = self.own.shrink(self.trace.run, self.violated or "")
+        shrunk = replace(self.trace, run=run, protocol=self._chosen or self.trace.protocol)
+        return len(self.trace.run.steps), len(run.steps), poqi_traces.write_own(shrunk)
+
+
+def recorded_run(arguments: argparse.Namespace) -> RecordedPoqiRun | RecordedOwnRun:
+    """Read the trace file that a command was given.
 
     Raises:
-        CommandError: there is no such protocol, or its file may not be run without being named.
+        CommandError: the file is not a trace, or ``--protocol`` does not apply to it.
     """
-    if chosen is None and trace.protocol.startswith(CHANGE_OF_MEMBERS):
-        return model_of_trace(name, trace), trace.protocol
-    protocol = chosen or _named_by(name, trace)
-    print(f"running the protocol in {protocol}", file=sys.stderr)
-    return load_protocol(protocol), protocol
+    trace = load_any(arguments.file)
+    if isinstance(trace, OwnTrace):
+        return RecordedOwnRun(arguments.file, trace, arguments.protocol)
+    refuse_protocol_file(arguments)
+    return RecordedPoqiRun(arguments.file, trace)
 
 
 def _named_by(name: str, trace: OwnTrace) -> str:

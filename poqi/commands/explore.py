@@ -15,12 +15,15 @@ have run before.
 
 import argparse
 import re
-from dataclasses import replace
 
-from poqi.checking.custom import explained_departures
-from poqi.checking.loading import departure_error, load_any, load_protocol
+from poqi.checking.loading import load_protocol
 from poqi.checking.options import add_instance_options, add_protocol_options, question_of
-from poqi.checking.recorded import add_protocol_file_option, protocol_of, refuse_protocol_file
+from poqi.checking.recorded import (
+    RecordedOwnRun,
+    add_protocol_file_option,
+    recorded_run,
+    refuse_protocol_file,
+)
 from poqi.explorer.custom import own_pages, pages_from
 from poqi.explorer.pages import Pages
 from poqi.explorer.poqi_protocol import Scenario, scenario_of_question, scenario_of_trace
@@ -29,8 +32,6 @@ from poqi_checker.instance import QuestionError
 from poqi_checker.model import ModelError
 from poqi_common.errors import CommandError, Exit
 from poqi_common.progress import TaskProgress
-from poqi_core.runs.possible_events import DepartureError
-from poqi_traces import OwnTrace, replay
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -100,17 +101,12 @@ def _pages(arguments: argparse.Namespace) -> Pages:
             return own_pages(load_protocol(name), name)
         except ModelError as error:
             raise CommandError(f"{name}: {error}") from None
-    trace = load_any(name)
-    if isinstance(trace, OwnTrace):
-        own, file = protocol_of(name, trace, arguments.protocol)
-        with explained_departures(name, replace(trace, protocol=file)):
-            return pages_from(trace, own, file)
-    refuse_protocol_file(arguments)
+    recorded = recorded_run(arguments)
+    with recorded.explained():
+        if isinstance(recorded, RecordedOwnRun):
+            return pages_from(recorded.trace, recorded.own, recorded.protocol)
+        recorded.replay()
     try:
-        replay(trace)
-    except DepartureError as error:
-        raise departure_error(name, trace, error) from None
-    try:
-        return _pages_for(scenario_of_trace(trace))
+        return _pages_for(scenario_of_trace(recorded.trace))
     except QuestionError as error:
         raise CommandError(f"{name} cannot be explored: {error}") from None

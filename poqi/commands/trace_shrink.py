@@ -16,14 +16,11 @@ Exit status: 0 done, 1 the run no longer replays as recorded, 2 it breaks no pro
 import argparse
 from pathlib import Path
 
-import poqi_traces
-from poqi.checking.custom import shrink_own
-from poqi.checking.loading import departure_error, load_any
-from poqi.checking.recorded import add_protocol_file_option, refuse_protocol_file
+from poqi.checking.recorded import add_protocol_file_option, recorded_run
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM, check_writable, print_answer, write_result
 from poqi_common.progress import TaskProgress
-from poqi_core.runs.possible_events import DepartureError
+from poqi_traces import TraceError
 from poqi_traces.text.words import counted
 
 
@@ -43,34 +40,18 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Shorten the run, write it, and print how many steps are left."""
-    name: str = arguments.file
     output: Path = arguments.output
     check_writable(output)
-    trace = load_any(name)
-    if isinstance(trace, poqi_traces.OwnTrace):
-        with TaskProgress("looking for a shorter run"):
-            less = shrink_own(name, trace, arguments.protocol)
-        _say(name, less.violated, len(less.run.steps), len(trace.run.steps), output)
-        write_result(output, poqi_traces.write_own(less))
-        return Exit.OK
-    refuse_protocol_file(arguments)
+    recorded = recorded_run(arguments)
     try:
-        with TaskProgress("looking for a shorter run"):
-            shrunk = poqi_traces.shrink(trace)
-        text = poqi_traces.write(shrunk)
-    except DepartureError as error:
-        raise departure_error(name, trace, error) from None
-    except poqi_traces.TraceError as error:
-        raise CommandError(f"{name} cannot be shrunk: {error}") from None
-    _say(name, trace.violation.property, shrunk.steps, trace.steps, output)
+        if recorded.violated is None:
+            raise TraceError("the trace shows no violation")
+        with TaskProgress("looking for a shorter run"), recorded.explained():
+            before, left, text = recorded.shortened()
+    except TraceError as error:
+        raise CommandError(f"{recorded.name} cannot be shrunk: {error}") from None
+    gain = f" instead of {before}" if left < before else "; none can be left out"
+    steps = counted(left, "step")
+    print_answer(f"{recorded.name}: {recorded.violated} is violated in {steps}{gain}", output)
     write_result(output, text)
     return Exit.OK
-
-
-def _say(name: str, violated: str | None, left: int, before: int, output: Path) -> None:
-    """Print how many steps the shortened run has."""
-    steps = counted(left, "step")
-    less = (
-        f"in {steps} instead of {before}" if left < before else f"in {steps}; none can be left out"
-    )
-    print_answer(f"{name}: {violated} is violated {less}", output)

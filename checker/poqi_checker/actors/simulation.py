@@ -8,13 +8,11 @@ only on the seed and the group's number, so the result does not depend on the nu
 """
 
 import multiprocessing
-import signal
 import time
-from collections import Counter, deque
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from itertools import count
-from multiprocessing.pool import AsyncResult
 from multiprocessing.sharedctypes import Synchronized
 from random import Random
 from typing import Generic, NamedTuple
@@ -36,7 +34,7 @@ from poqi_checker.system import (
     State,
     ViolatingRun,
 )
-from poqi_common.parallel import fork_context
+from poqi_common.parallel import fork_context, in_order
 from poqi_traces.custom.trace import ToldRun
 
 STEPS = 200
@@ -230,9 +228,6 @@ The first group has 50 runs, the second 500, and so on; the last size repeats.  
 before any worker is started, because a few runs often suffice to find a violation.
 """
 
-_REPORT_EVERY = 0.1
-"""Seconds between two progress reports."""
-
 
 class RandomRunResults(NamedTuple):
     """The result of a series of random runs, which stops at the first violation.
@@ -360,53 +355,24 @@ def _results_in_order(
     for number, size in groups:
         yield settings.make_group(number, size, report)
         break
-    context = fork_context() if workers > 1 else None
-    if context is None:
+    if workers == 1 or fork_context() is None:
         for number, size in groups:
             yield settings.make_group(number, size, report)
         return
     drawn: Synchronized[int] = multiprocessing.Value("q", 0)
-    # Fork a fresh worker per group, so that each group starts from this process's state.
-    with context.Pool(workers, _begin_worker, (settings, drawn), maxtasksperchild=1) as pool:
-        waiting = deque[AsyncResult[RandomRunResults]]()
-        finished = 0
-        while True:
-            for group in groups:
-                waiting.append(pool.apply_async(_make_group_in_worker, group))
-                if len(waiting) > workers:
-                    break
-            if not waiting:
-                return
-            while not waiting[0].ready():
-                waiting[0].wait(_REPORT_EVERY)
-                report(max(0, drawn.value - finished))
-            found = waiting.popleft().get()
-            finished += found.runs
-            yield found
-
-
-_of_worker: "list[tuple[RandomRunSettings, Synchronized[int]]]" = []  # type: ignore[type-arg]
-"""Global of a worker process: ``(settings, shared counter of the runs of all workers)``."""
-
-
-def _begin_worker(settings: RandomRunSettings, drawn: "Synchronized[int]") -> None:  # type: ignore[type-arg]
-    _of_worker.append((settings, drawn))
-    # Drop any inherited alarm handler, so that the parent's timeout does not apply here.
-    if hasattr(signal, "SIGALRM"):
-        signal.signal(signal.SIGALRM, signal.SIG_DFL)
-
-
-def _make_group_in_worker(number: int, size: int) -> RandomRunResults:
-    settings, drawn = _of_worker[-1]
-    noted = 0
+    finished = 0
 
     def note(runs: int) -> None:
-        nonlocal noted
-        if runs - noted >= 100:
-            with drawn.get_lock():
-                drawn.value += runs - noted
-            noted = runs
+        with drawn.get_lock():
+            drawn.value += 1
 
-    with suppress(KeyboardInterrupt):
-        return settings.make_group(number, size, note)
-    return RandomRunResults(0, None, None, Counter())
+    def make(group: tuple[int, int]) -> RandomRunResults:
+        return settings.make_group(*group, note)
+
+    def report_unfinished() -> None:
+        report(max(0, drawn.value - finished))
+
+    # A fresh worker for each group begins with what this process has learnt, and nothing more.
+    for results in in_order(make, groups, workers, is_fresh=True, meanwhile=report_unfinished):
+        finished += results.runs
+        yield results

@@ -10,7 +10,7 @@ A run depends only on the seed and its number, so results do not depend on the n
 
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -28,7 +28,7 @@ from poqi_checker.poqi_protocol.simulation.adversary import (
 )
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
-from poqi_common.parallel import serve_as_worker, worker_pool
+from poqi_common.parallel import in_order
 from poqi_core.history import Record
 from poqi_core.messages.events import Crash, Event, Received, RoundEnded, Sample
 from poqi_core.node.state import NodeState, awaited_sample
@@ -461,7 +461,7 @@ def simulate(campaign: Campaign, report: Callable[[int], None] | None = None) ->
     runs = steps = decided = 0
     with suppress(KeyboardInterrupt):
         drawing = partial(_draw, question, campaign.seed, deadline)
-        for drawn in _in_order(drawing, numbers, campaign.workers):
+        for drawn in in_order(drawing, numbers, campaign.workers):
             if drawn is None:
                 break
             for name, result in found.items():
@@ -486,20 +486,6 @@ def _draw(question: Question, seed: int, deadline: float | None, number: int) ->
         return random_run(question, seed, number, deadline)
     except OutOfTimeError:
         return None
-
-
-def _in_order(
-    draw: Callable[[int], RandomRun | None], numbers: Iterator[int], workers: int
-) -> Iterator[RandomRun | None]:
-    """Call ``draw`` for each run number in ``workers`` processes; yield the results in order."""
-    with worker_pool(workers, serve_as_worker) as pool:
-        if pool is None:
-            yield from map(draw, numbers)
-            return
-        while batch := list(islice(numbers, 16 * workers)):
-            # Not pool.map: it cancels pending runs on an early exit, which breaks the pool.
-            for drawn in [pool.submit(draw, number) for number in batch]:
-                yield drawn.result()
 
 
 def _cut_off(result: SimulatedProperty, entry: Property) -> SimulatedProperty:
