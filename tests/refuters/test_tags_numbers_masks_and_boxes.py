@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable
+from io import StringIO
 
 import numpy as np
 import pandas as pd
@@ -9,6 +10,7 @@ import pytest
 from numpy.random import Generator
 
 import poqi
+from poqi.main import main
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 
@@ -248,3 +250,25 @@ def test_stray_boxes_raise_no_figure(trials) -> None:
         after = poqi.agree(models, kind="boxes")
         assert shares_in(after) == shares_in(before)
         assert repr(after).split(".")[0] == repr(before).split(".")[0]
+
+
+def rows_of(pictures: dict[object, list[list[float]]], label: object = "car") -> str:
+    rows = [[name, label, *box] for name, boxes in pictures.items() for box in boxes]
+    return pd.DataFrame(rows, columns=["image", "label", "xmin", "ymin", "xmax", "ymax"]).to_csv(
+        index=False
+    )
+
+
+def test_one_file_changes_no_box_that_all_other_detectors_find(trials, tmp_path, capsys) -> None:
+    car = [0, 0, 10, 10]
+    for random in trials(3):
+        for name in "bcd":
+            (tmp_path / f"{name}.csv").write_text(rows_of({5: [car], 6: [car], 7: [car]}))
+        names = random.choice([0, 1, 5, 6, 7, "05", "5.png", "x"], random.integers(5))
+        pictures = {name: [near(random, np.array(car), 3)] * 2 for name in names}
+        lie = rows_of(pictures, one_of(random, "car", "Car", "bus", 1, ""))
+        lie = one_of(random, lie, lie, lie.replace("max", "center"), lie.replace(",", ";", 3), "")
+        (tmp_path / "a.csv").write_text(lie)
+        assert main(f"evaluate --outputs {tmp_path} --samples 2 --save-labels -".split()) == 0
+        agreed = pd.read_csv(StringIO(capsys.readouterr().out)).to_numpy().tolist()
+        assert [row[:6] for row in agreed] == [[5, "car", *car], [6, "car", *car]]
