@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 from poqi.command_line.options import whole_number_from
-from poqi.evaluating.inputs import request_of
+from poqi.evaluating.inputs import ONLY_FOR_EVALUATE, request_of
 from poqi_common.errors import CommandError, Exit, install_hint
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_warnings, printable
@@ -15,7 +15,9 @@ from poqi_runner.models.names import CACHE
 _ABOUT_THE_TABLE = ("index_col", "label_col", "usecols", "header", "sep", "decimal", "encoding")
 """Options that describe the table of ``--inputs`` if there is a ``--model``."""
 
-_ABOUT_OUTPUTS = ("outputs", "data_set", "schema", "models_in", "sample_names")
+_ABOUT_OUTPUTS = ("outputs", "data_set", "models_in", "sample_names")
+
+_ABOUT_MODELS = ("cache", "batch_size", "fresh", "device", "prepare", "prompt")
 
 
 def add_model_options(parser: argparse.ArgumentParser) -> None:
@@ -30,12 +32,30 @@ def add_model_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--model",
         action="append",
-        help="module:function, hf:NAME, FILE.onnx, FILE.joblib or a URL; repeat it",
+        help="module:function, hf:NAME, torchvision:NAME, chat:NAME@URL, a file or URL",
     )
-    parser.add_argument(
+    parser.set_defaults(asked=None)
+    models = parser.add_argument_group("running models")
+    models.add_argument(
+        "--prompt", metavar="TEXT", help="question with {input} for chat models, or its file"
+    )
+    models.add_argument(
+        "--prepare",
+        metavar="KEY",
+        nargs="+",
+        action="extend",
+        help="pictures for torch, such as resize=32 crop=none mean=0.5 std=0.25",
+    )
+    models.add_argument(
+        "--device", metavar="NAME", help="cpu, cuda, cuda:1 or mps (a GPU, if torch finds one)"
+    )
+    models.add_argument(
+        "--fresh", action="store_true", default=None, help="ask anew, whatever the cache has"
+    )
+    models.add_argument(
         "--cache", metavar="DIR", type=Path, help=f"folder for the models' outputs ({CACHE})"
     )
-    parser.add_argument(
+    models.add_argument(
         "--batch-size",
         metavar="K",
         type=whole_number_from(1),
@@ -46,7 +66,8 @@ def add_model_options(parser: argparse.ArgumentParser) -> None:
 def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool = False) -> None:
     """Run each ``--model``, and change ``arguments`` as if ``--outputs`` named their files.
 
-    The inputs become ``arguments.previews``, also beside ``--outputs``.
+    The answers become ``arguments.asked``.  The inputs become ``arguments.previews``, also beside
+    ``--outputs``.
 
     Raises:
         CommandError: options contradict each other, or a model or the inputs cannot be used.
@@ -55,10 +76,23 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
     if arguments.inputs is None:
         return
     # Lazy imports, so that commands without models start faster.
-    from poqi_runner.models.ask import ask_in_turn
+    from poqi_runner.models.ask import Job, ModelProgress, ask_in_turn
     from poqi_runner.models.inputs import InputColumns, read_input_set
+    from poqi_runner.models.model import RunOptions
 
-    request, files, has_answers = request_of(arguments), [], False
+    request, said = request_of(arguments), list[str]()
+    if arguments.model and (request.parts[0].role or request.schemas[1:]) and arguments.schema:
+        raise CommandError("with --model, --schema takes only keys such as extract; leave it out")
+
+    def tell(progress: ModelProgress) -> None:
+        if progress.change:
+            _say(f"{progress.name} was asked anew: {progress.change}")
+        if progress.preparation and progress.preparation not in said[-1:]:
+            said.append(progress.preparation)
+            hint = " (--prepare changes that)" * ("pictures" in progress.preparation)
+            _say(f"from {progress.name} on, torch gets {progress.preparation}{hint}")
+        print_warnings(command, progress.warnings)
+
     try:
         if not arguments.model:
             arguments.previews = read_input_set(arguments.inputs)
@@ -79,16 +113,23 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
                 f"{command} needs true labels; put the inputs into a subfolder for each class, or "
                 "name a column with --label-col or a file with --labels"
             )
-        classes, cache = [*map(str, request.classes)], arguments.cache or Path(CACHE)
-        for one in ask_in_turn(arguments.model, inputs, classes, cache, arguments.batch_size):
-            _say(
-                f"{one.file}: {one.reused:,} answers from the cache"
-                if one.reused
-                else str(one.file)
-            )
-            print_warnings(command, [one.warning] if one.warning else [])
-            files.append(one.file)
-            has_answers |= one.unanswered < len(inputs)
+        prepare = dict(
+            word.partition("=")[::2] for word in " ".join(arguments.prepare or ()).split()
+        )
+        options = RunOptions(
+            [*map(str, request.classes)], arguments.device, prepare, arguments.prompt or ""
+        )
+        is_other = request.kind in ONLY_FOR_EVALUATE or request.parts[0].has_replies
+        cache = arguments.cache or Path(CACHE)
+        job = Job(
+            options,
+            cache,
+            arguments.batch_size,
+            bool(arguments.fresh),
+            not is_other,
+            not arguments.labels,
+        )
+        asked = ask_in_turn(arguments.model, inputs, job, tell)
     except DataError as error:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
@@ -99,9 +140,19 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
         if error.name != "PIL":
             raise
         raise CommandError(f"pictures need Pillow; {install_hint('models')}") from None
-    if not has_answers:
+    cached, total = sum(asked.cached.values()), len(inputs) * len(asked.files)
+    _say(
+        f"{cached:,} of {total:,} answers from the cache in {cache}"
+        + "; --fresh asks anew" * bool(cached)
+    )
+    if min(asked.unanswered.values()) == len(inputs):
         raise CommandError("no model has answered any input")
-    vars(arguments).update(dict.fromkeys(_ABOUT_THE_TABLE), outputs=files, previews=inputs)
+    vars(arguments).update(
+        dict.fromkeys(_ABOUT_THE_TABLE),
+        outputs=[*asked.files.values()],
+        previews=inputs,
+        asked=asked,
+    )
     arguments.profile = arguments.profile or "hardened"
 
 
@@ -120,8 +171,9 @@ def _check(arguments: argparse.Namespace) -> None:
                 raise CommandError(f"{option} is for saved outputs; with --model, leave it out")
     elif arguments.inputs is not None and arguments.outputs is None:
         raise CommandError("--inputs needs a --model for each model, or their saved --outputs")
-    elif arguments.cache is not None or arguments.batch_size is not None:
-        raise CommandError("--cache and --batch-size are for --model; saved ones follow --outputs")
+    elif given := [name for name in _ABOUT_MODELS if getattr(arguments, name) is not None]:
+        option = f"--{given[0].replace('_', '-')}"
+        raise CommandError(f"{option} is for --model; saved answers follow --outputs")
 
 
 def _say(line: str) -> None:

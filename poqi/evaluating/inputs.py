@@ -213,7 +213,12 @@ def reading_of(arguments: argparse.Namespace) -> LoadedAnswers:
         CommandError: options contradict each other.
         poqi_runner.errors.DataError: a file is missing or damaged, or does not fit the others.
     """
-    paths, request = paths_of(arguments), request_of(arguments)
+    request, inputs = request_of(arguments), arguments.previews
+    if arguments.asked is not None:
+        return read(arguments.asked, request)
+    if inputs is not None:
+        request = request._replace(hashes=lambda: dict(zip(inputs, inputs.hashes, strict=True)))
+    paths = paths_of(arguments)
     try:
         with StepProgress(None, "files read") as progress:
             return read(paths, request, progress.of)
@@ -237,4 +242,4 @@ def classes_of(arguments: argparse.Namespace) -> LoadedAnswers:
 
 def how_it_was_read(arguments: argparse.Namespace, reading: LoadedAnswers) -> str:
     """Return the end of a report, which shows how the user's own files were understood."""
-    return "" if arguments.outputs is None else f"\n\n{understood(reading)}"
+    return "" if arguments.outputs is None or arguments.asked else f"\n\n{understood(reading)}"

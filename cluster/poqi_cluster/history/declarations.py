@@ -22,7 +22,7 @@ from poqi_cluster.network.wire import (
     WireError,
 )
 from poqi_runner.models.load import digest_of
-from poqi_runner.models.names import public_name
+from poqi_runner.models.names import without_passwords
 
 
 class DeclaredModel(NamedTuple):
@@ -34,7 +34,7 @@ class DeclaredModel(NamedTuple):
     @classmethod
     def of(cls, model: str) -> "DeclaredModel":
         """Identify a model, given as in ``node.toml``.  A password in an address is left out."""
-        return cls(public_name(model)[:LONGEST_MODEL], digest_of(model))
+        return cls(without_passwords(model)[:LONGEST_MODEL], digest_of(model))
 
 
 def _signed(identity: bytes, declared: Declaration) -> bytes:

@@ -27,15 +27,17 @@ from msgspec import UNSET, UnsetType
 from poqi_cluster.config import ClusterDescription
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import Inputs, values_of
-from poqi_cluster.language_model import MODEL_SECONDS
 from poqi_cluster.models.labels import Labels as Labels
 from poqi_cluster.models.labels import ModelAnswer, labels_from_numbers, read_answer
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.answers.spelling import classes_of_labels
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import (
+    MODEL_SECONDS,
     LoadedModel,
     ModelLoadError,
+    Replies,
+    RunOptions,
     are_unnamed,
     in_halves,
     listed,
@@ -353,14 +355,27 @@ def _classifier(
     ``seconds`` is the timeout for one call.
     """
     os.environ[MODEL_SECONDS] = str(seconds)
-    function = load_model(model, classes, waits=True)
+    function = load_model(model, RunOptions(classes), waits=True)
+    if function.kind == "texts" and not classes:
+        raise ClusterError("a chat model chooses among classes; create the cluster with --classes")
+    if function.kind in ("numbers", "multilabel") and function.classes:
+        raise ClusterError(
+            f"the model {model} gives several numbers or tags, but a node has one vote"
+        )
     own = _labels_of_scores(model, function, classes) if function.classes else ()
 
     def classify(inputs: Inputs) -> ModelAnswer:
         answer = function(values_of(inputs))
         if decimals is not UNSET:
             return ModelAnswer(*labels_from_numbers(answer, len(inputs), decimals))
+        if isinstance(answer, Replies) and function.kind == "texts":
+            answer = answer.among(classes)
+        elif function.kind == "classes" and isinstance(answer, np.ndarray) and answer.ndim == 1:
+            if answer.dtype.kind == "f":  # The probability of the second of two classes
+                answer = np.column_stack([1 - answer, answer])
         labels, problem = read_answer(answer, len(inputs), function.classes or classes)
+        if isinstance(answer, Replies):
+            problem = next(iter(answer.failures.values()), problem)
         if not problem and ABSTAINS in labels and np.asarray(answer).dtype.kind == "f":
             problem = (
                 "it gave NaN, infinity or the same score for all classes for "

@@ -114,6 +114,7 @@ class LoadedAnswers:
         other_files: the names of files without data, such as ``README.md``.
         layouts: how the tables seem to be arranged; empty if the user has said it.
         is_guess: True if the schemas were inferred.
+        versions: name of each model that PoQI has asked -> which model that was.
     """
 
     answers: NodeAnswers
@@ -127,6 +128,7 @@ class LoadedAnswers:
     other_files: tuple[str, ...] = ()
     layouts: tuple[str, ...] = ()
     is_guess: bool = False
+    versions: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def names(self) -> tuple[str, ...]:

@@ -36,7 +36,7 @@ from poqi_runner.loading.proposal import propose
 from poqi_runner.loading.questions import asked, with_other_kinds
 from poqi_runner.loading.request import ReadProgress, ReadRequest, unwatched
 from poqi_runner.models.result import AskedModels
-from poqi_runner.models.schemas import schemas_of_answers
+from poqi_runner.models.tables import described, files_of
 
 
 def paths_in(source: object) -> tuple[Path, ...]:
@@ -83,13 +83,15 @@ def read(
     root = root_of(paths)
     if isinstance(source, AskedModels):
         request = request._replace(classes=request.classes or source.classes)
-    if not request.schemas and (root / SCHEMA_FILE).is_file():
+    elif not request.schemas and (root / SCHEMA_FILE).is_file():
         request = request._replace(schemas=schemas_of(root / SCHEMA_FILE))
     if len(names := request.parts[0].classes) == 1 and not request.classes:
         request = request._replace(classes=tuple(lines_in(root / names[0])))
-    files = files_in(paths, request, progress)
-    if not request.schemas and (schemas := schemas_of_answers(files.tables, request.kind)):
-        request = request._replace(schemas=schemas)
+    if isinstance(source, AskedModels) and source.arrays:
+        files = files_of(source, request)
+    else:
+        files = files_in(paths, request, progress)
+    request, versions = described(files, request, source)
     columns = {tuple(column.name for column in table.columns) for table in files.tables}
     own = _OWN_TABLES.get(columns.pop()) if len(columns) == 1 else None
     if own and not request.schemas and request.kind in (None, "numbers" if own.number else "votes"):
@@ -100,7 +102,7 @@ def read(
             with suppress(DataError):
                 return _read_tables(files, request, unread.pop())
         files = files_in(paths, request._replace(first=None, at_most=None), progress)
-    return _read_tables(files, request)
+    return replace(_read_tables(files, request), versions=versions)
 
 
 def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:

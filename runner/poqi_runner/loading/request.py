@@ -40,6 +40,7 @@ class ReadRequest(NamedTuple):
         options: the possible answers to look for in free text.
         match: finds the option in a text.
         text_type: what free texts state, if the user says so.
+        hashes: gives the hash of each input by its name, if the user gives the inputs.
     """
 
     schemas: tuple[Schema, ...] = ()
@@ -57,6 +58,7 @@ class ReadRequest(NamedTuple):
     options: Options = ()
     match: Match = match_option
     text_type: TextType | None = None
+    hashes: Callable[[], Mapping[str, bytes]] | None = None
 
     @property
     def parts(self) -> tuple[Schema, ...]:

@@ -6,8 +6,7 @@ that a later run lacks move to a hidden file of the same form, so that nobody pa
 """
 
 import json
-from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple, TypeAlias
 from zipfile import BadZipFile
@@ -20,9 +19,10 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting, writing
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.inputs import HASH_BYTES, InputSet
-from poqi_runner.provenance import FORMAT, Json, Note, check_format
+from poqi_runner.models.reads import Dependencies
+from poqi_runner.provenance import FORMAT, Note, check_format
 
-_UNANSWERED = bytes(HASH_BYTES)
+UNANSWERED = bytes(HASH_BYTES)
 """Hash that the file has for an input about which the model must still be asked."""
 
 
@@ -42,10 +42,14 @@ class CachedAnswers:
 
     Attributes:
         answers: hash of an input -> the model's answer.
-        files: the files on which the model depends, apart from the one of its digest.
+        dependencies: what the model has read, apart from the file of its digest.
+        about: the model's ``kind`` of answers, its ``preparation`` and so on.
+        change: why the answers in the file do not count; "" if they do, or if there are none.
     """
 
-    def __init__(self, path: Path, identity: Note | None, classes: Sequence[str]) -> None:
+    def __init__(
+        self, path: Path, identity: Note | None, classes: Sequence[str], dependencies: Dependencies
+    ) -> None:
         """Read the answers that the model ``identity`` gave before; for None there are none.
 
         ``classes`` name the scores of a model that does not name them itself.
@@ -56,83 +60,88 @@ class CachedAnswers:
         self.path, self._identity, self._classes = path, identity, [*classes]
         self._earlier = path.with_name(f".{path.stem}.earlier")
         self.answers: dict[bytes, Said] = {}
-        self.files: dict[str, Json] = {}
-        self._written: object = None
-        """Names, true labels and hashes in the file."""
-        self._moved: set[bytes] = set()
-        """Hashes in the hidden file."""
+        self.dependencies, self.change = dependencies, ""
+        self.about: Note = {}
+        self._saved: Mapping[str, AnyArray] | None = None
+        """Arrays in the file, if it has the answers as they are now."""
+        self._moved: set[bytes] | None = None
+        """Hashes in the hidden file; None if it does not count."""
         for file in filter(Path.exists, (self._earlier, path)):
             note, arrays = _read(file)
-            files = note.get("files")
-            if identity is None or note["model"] != identity or not isinstance(files, dict):
+            if identity is None:
                 continue
-            if any(_stamp(Path(name)) != stamp for name, stamp in files.items()):
+            change = dependencies.change_since(note) if note["model"] == identity else "the model"
+            self.change = change and f"{change} has changed"
+            if change:
                 continue
+            saved = {**arrays}
             if note.get("has_given_classes"):  # They may be given otherwise this time.
                 is_current = arrays.pop("classes").tolist() == self._classes
             else:
                 is_current = not self._lacks_classes(arrays)
             self.answers |= _answers_in(arrays)
-            self.files |= files
+            self.about |= about if isinstance(about := note.get("about"), dict) else {}
             if file == path:
-                self._written = _keys_in(arrays) if is_current else None
+                self._saved = saved if is_current else None
             else:
                 self._moved = {*self.answers}
 
     def forget(self) -> None:
-        """Drop all answers, because the model has changed."""
+        """Drop all answers; the files keep them until new ones are saved."""
         self.answers.clear()
-        self._moved, self._written = set(), None
-        with writing(self._earlier):
-            self._earlier.unlink(missing_ok=True)
+        self.about, self.change = {}, ""
+        self.dependencies.files.clear()
+        self.dependencies.variables.clear()
+        self._moved = self._saved = None
 
-    def depends_on(self, files: Iterable[Path]) -> None:
-        """Note files of the model.  If one changes, the answers are not used again."""
-        # In a copy of the user's folder, the copied files must count and not the originals.
-        here = Path.cwd()
-        paths = [file.relative_to(here) if file.is_relative_to(here) else file for file in files]
-        self.files = {str(path): _stamp(path) for path in paths} | self.files
-
-    def save(self, inputs: InputSet) -> None:
-        """Write a row for each input, unless the file is up to date.
+    def save(self, inputs: InputSet) -> Mapping[str, AnyArray]:
+        """Write a row for each input, unless the file is up to date, and return its arrays.
 
         Raises:
             DataError: the file cannot be written, or the answers do not fit together.
         """
-        if (others := self.answers.keys() - {*inputs.hashes}) - self._moved:
-            self._write(self._earlier, [*others], {})
+        if (others := self.answers.keys() - {*inputs.hashes}) - (self._moved or set()):
+            self._write(self._earlier, self._arrays([*others], {}))
             self._moved = others
-        hashes = [one if one in self.answers else _UNANSWERED for one in inputs.hashes]
+        hashes = [one if one in self.answers else UNANSWERED for one in inputs.hashes]
+        wanted = [*inputs.names], [*inputs.truth], b"".join(hashes), self.about
+        if self._saved and _keys_in(self._saved) == wanted:
+            return self._saved
         keys = {"samples": np.array(inputs.names), "truth": np.array(inputs.truth)}
-        written = [*inputs.names], [*inputs.truth], b"".join(hashes)
-        if written != self._written:
-            self._write(self.path, hashes, {name: one for name, one in keys.items() if one.size})
-            self._written = written
+        arrays = self._arrays(hashes, {name: one for name, one in keys.items() if one.size})
+        # A server that is down must not cost the answers that it gave before.
+        if self.answers or self.change or self._identity is None or not self.path.exists():
+            if self._moved is None:
+                with writing(self._earlier):
+                    self._earlier.unlink(missing_ok=True)
+            self._write(self.path, arrays)
+            self._saved = arrays
+        return arrays
 
     def _lacks_classes(self, arrays: Mapping[str, AnyArray]) -> bool:
         """Return whether the arrays have scores without names, which the given classes fit."""
         is_unnamed = "scores" in arrays and "classes" not in arrays
         return is_unnamed and arrays["scores"].shape[1:] == (len(self._classes),)
 
-    def _write(self, path: Path, hashes: Sequence[bytes], keys: Mapping[str, AnyArray]) -> None:
+    def _arrays(self, hashes: Sequence[bytes], keys: Mapping[str, AnyArray]) -> dict[str, AnyArray]:
         arrays = {**keys, **_arrays_of([self.answers.get(one) for one in hashes], self.path.stem)}
-        note = {**format_fields(FORMAT), "model": self._identity, "files": self.files}
+        note = {
+            **format_fields(FORMAT),
+            "model": self._identity,
+            "about": self.about,
+            "files": self.dependencies.files,
+            "variables": self.dependencies.variables,
+        }
         if self._lacks_classes(arrays):
             arrays["classes"], note["has_given_classes"] = np.array(self._classes), True
         arrays["hashes"] = np.frombuffer(b"".join(hashes), np.uint8)
-        arrays["note"] = np.array(json.dumps(note))
+        return arrays | {"note": np.array(json.dumps(note))}
+
+    def _write(self, path: Path, arrays: Mapping[str, AnyArray]) -> None:
         with writing(path):
             path.parent.mkdir(parents=True, exist_ok=True)
             with replacing(path) as file:
                 np.savez(file, **arrays)  # type: ignore[arg-type]
-
-
-def _stamp(file: Path) -> Json:
-    """Return a file's size and time of change; None if it is gone."""
-    with suppress(OSError):
-        status = file.stat()
-        return [status.st_size, status.st_mtime_ns]
-    return None
 
 
 def _read(path: Path) -> tuple[Note, dict[str, AnyArray]]:
@@ -159,7 +168,8 @@ def _read(path: Path) -> tuple[Note, dict[str, AnyArray]]:
 
 def _keys_in(arrays: Mapping[str, AnyArray]) -> object:
     truth = arrays["truth"].tolist() if "truth" in arrays else []
-    return arrays["samples"].tolist(), truth, arrays["hashes"].tobytes()
+    about = json.loads(str(arrays["note"])).get("about", {})
+    return arrays["samples"].tolist(), truth, arrays["hashes"].tobytes(), about
 
 
 def _answers_in(arrays: Mapping[str, AnyArray]) -> dict[bytes, Said]:
@@ -169,9 +179,14 @@ def _answers_in(arrays: Mapping[str, AnyArray]) -> dict[bytes, Said]:
         said = rows_of(values, tuple(arrays["classes"].tolist() if "classes" in arrays else ()))
     else:
         said = [None if one == "" or one != one else one for one in values.tolist()]
+    pairs = zip(hashes_in(arrays), said, strict=True)
+    return {one: answer for one, answer in pairs if one != UNANSWERED}
+
+
+def hashes_in(arrays: Mapping[str, AnyArray]) -> list[bytes]:
+    """Return the hash of each row's input."""
     data = arrays["hashes"].tobytes()
-    hashes = (data[first : first + HASH_BYTES] for first in range(0, len(data), HASH_BYTES))
-    return {one: answer for one, answer in zip(hashes, said, strict=True) if one != _UNANSWERED}
+    return [data[first : first + HASH_BYTES] for first in range(0, len(data), HASH_BYTES)]
 
 
 def rows_of(scores: AnyArray, classes: tuple[str, ...]) -> list[Said]:

@@ -42,7 +42,7 @@ def _array(path: Path) -> object:
     return np.load(path, allow_pickle=False)
 
 
-def lines_of(path: Path) -> list[str]:
+def lines_of(path: Path, *, keeps_indents: bool = False) -> list[str]:
     """Read the lines of a text file in UTF-8 or UTF-16."""
     data = path.read_bytes()
     encoding = "utf-16" if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig"
@@ -53,7 +53,7 @@ def lines_of(path: Path) -> list[str]:
     lines = text.replace("\r\n", "\n").replace("\r", "\n").rstrip().split("\n")
     if lines == [""]:
         raise ValueError("it is empty")
-    return [line.strip() for line in lines]
+    return lines if keeps_indents else [line.strip() for line in lines]
 
 
 def _values(path: Path) -> list[object]:

@@ -1,64 +1,89 @@
 """Models given as ``module:function``: import them, note which files they read, and free them."""
 
 import os
-import site
+import re
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
-from functools import cache
+from contextlib import suppress
 from importlib import import_module, invalidate_caches
 from importlib.machinery import PathFinder
-from importlib.util import source_from_cache
 from pathlib import Path
-from re import findall
 
 from poqi_runner.models.estimator import model_of_estimator
-from poqi_runner.models.model import LoadedModel, ModelLoadError
+from poqi_runner.models.model import LoadedModel, ModelLoadError, RunOptions
+from poqi_runner.models.names import ModelAddress, weights_of
+from poqi_runner.models.onnx import companions_of
+from poqi_runner.models.reads import Reads, is_installed, is_users
+from poqi_runner.models.torch import is_network, model_of_network, network_with, torch_device
 
-_WEIGHTS = (
-    ".bin",
-    ".cbm",
-    ".gguf",
-    ".h5",
-    ".keras",
-    ".onnx",
-    ".pt",
-    ".safetensors",
-    ".tflite",
-    ".ubj",
-)
-"""Extensions of weights that libraries open without Python seeing it."""
+_LONGEST_PATH = 4096
+
+_MOST_NAMED = 1000
+"""Number of values in a list, a dict or an object up to which they are searched for paths."""
+
+_left_behind: dict[str, Reads] = {}
+"""Name of a module that a model has imported and that stays -> what that model has read."""
 
 
-def load_function(model: str) -> LoadedModel:
+def load_function(model: str, options: RunOptions) -> LoadedModel:
     """Import ``module:function`` from the current folder or an installed package.
 
     Raises:
         ModelLoadError: there is no such function.
     """
-    module, _, name = model.partition(":")
+    address = ModelAddress.of(model)
+    module, _, name = address.place.partition("@")[0].partition(":")
     if "" not in sys.path:
         sys.path.insert(0, "")
     try:
-        found = getattr(import_module(module), name)
+        given = getattr(import_module(module), name)
     except (ImportError, AttributeError, ValueError) as error:
-        raise ModelLoadError(
-            f"there is no model {model!r}: {error}; name it as module:function"
-        ) from None
-    return model_of_object(model, found)
+        raise no_function(model, error) from None
+    if weights := weights_of(model):
+        given = network_with(given, weights)
+    if is_network(given):
+        return model_of_network(given.to(torch_device(options.device)), address, options)
+    return model_of_object(model, given, options)
 
 
-def model_of_object(name: str, given: object) -> LoadedModel:
-    """Take a function, or an estimator of scikit-learn, as a model.
+def no_function(model: str, reason: object) -> ModelLoadError:
+    """Return the error for a ``module:function`` that does not exist."""
+    is_chat = model.startswith("chat:") and file_of(model) is None
+    form = "chat:NAME@http://HOST/v1" if is_chat else "module:function"
+    return ModelLoadError(f"there is no model {model!r}: {reason}; name it as {form}")
+
+
+def model_of_object(name: str, given: object, options: RunOptions) -> LoadedModel:
+    """Take a function, a network of torch, or an estimator of scikit-learn as a model.
 
     Raises:
-        ModelLoadError: the object is neither.
+        ModelLoadError: the object is none of them.
     """
+    if is_network(given):
+        return model_of_network(given, ModelAddress(name), options)
+    if isinstance(given, type) and any(map(_is_module_class, given.__mro__)):
+        raise ModelLoadError(
+            f"the model {name} is a class without weights; give a network, or module:Class@FILE"
+        )
     if callable(given):
         return LoadedModel(given)
     if hasattr(given, "predict"):
         return model_of_estimator(given)
     raise ModelLoadError(f"the model {name} is not a function, but a {type(given).__name__}")
+
+
+def _is_module_class(kind: type) -> bool:
+    return kind.__module__ == "torch.nn.modules.module"
+
+
+def is_surely_missing(model: str, file: Path) -> bool:
+    """Return whether a module cannot have the function, which its source does not even mention."""
+    name = re.split("[@?]", model.partition(":")[2])[0]
+    with suppress(OSError):
+        source = file.read_text(errors="replace") if file.suffix == ".py" else name
+        invents_names = r"import \*|__getattr__|__dict__|\b(globals|locals|vars|setattr|exec)\("
+        return not re.search(rf"\b{re.escape(name)}\b|{invents_names}", source)
+    return False
 
 
 def file_of(model: str) -> Path | None:
@@ -88,13 +113,13 @@ class FreshImport:
         file = file_of(module)
         # A library such as NumPy cannot be imported twice.
         is_library = (
-            file is None
-            or file.suffix != ".py"
-            or (file.stem == "__init__" and not _is_users(file))
+            file is None or file.suffix != ".py" or (file.stem == "__init__" and is_installed(file))
         )
+        self._module = module
         self._modules = set() if is_library or module == "__main__" else {module}
-        self._opened: dict[str, bool] = {}
-        """Path of each file that the model has opened -> whether it has written to it."""
+        self._searched: set[str] = set()
+        """Files in which the names of other files have been looked for."""
+        self.reads = Reads()
 
     def __enter__(self) -> "FreshImport":
         self._before = {**sys.modules}
@@ -112,91 +137,101 @@ class FreshImport:
                 del inside[attribute]
             if name in self._before:
                 sys.modules[name] = inside[attribute] = self._before[name]
+        for name in _users_modules(anywhere=True).keys() - self._before.keys():
+            _left_behind[name] = self.reads
 
-    @contextmanager
-    def watching(self) -> Iterator[None]:
-        """Note the files that are opened in a ``with`` block."""
-        _install_hook()
-        _watchers.append(self._opened)
-        try:
-            yield
-        finally:
-            _watchers.pop()
+    def all_reads(self) -> Reads:
+        """Return what the model has read, with the files that libraries open unseen by Python.
 
-    def files(self) -> set[Path]:
-        """Return the user's files on which the model depends, as far as they can be known."""
-        found = {*filter(_is_users, map(_source_of, [*self._opened])), *_users_modules().values()}
-        for source in [one for one in found if one.suffix == ".py"]:
-            with suppress(OSError):
-                for text in findall(
-                    r"""["']([^"'\n\0]+)["']""", source.read_text(errors="replace")
-                ):
-                    found |= {*_weights_at(Path(text)), *_weights_at(source.parent / text)}
-        written = {Path(name) for name, is_written in self._opened.items() if is_written}
-        return {one.absolute() for one in found if _is_users(one)} - written
+        These are the files that the user's modules name, in their text or in their variables.
+        """
+        reads, modules = self.reads, _users_modules()
+        for name in _left_behind.keys() & sys.modules.keys():  # It is not imported a second time.
+            reads.update(_left_behind[name])
+        imported = _users_modules(anywhere=True).items()
+        modules |= {name: file for name, file in imported if str(file) in reads.files}
+        if file := getattr(sys.modules.get(self._module), "__file__", None):
+            modules[self._module] = Path(file).absolute()
+        named = [os.environ.get(name, "") for name in [*reads.variables]]
+        for name, source in modules.items():
+            reads.add_file(source)
+            named += _texts_in(vars(sys.modules[name]), 3)
+            if str(source) not in self._searched:
+                self._searched.add(str(source))
+                named += _named_in(source)
+        for text in {*named}:
+            for path in _files_at(Path(text)) if 0 < len(text) < _LONGEST_PATH else ():
+                reads.add_file(path)
+        for path in map(Path, reads.files.keys() - self._searched):
+            self._searched.add(str(path))
+            folder = _files_at(path.parent) if path.name == "config.json" else []
+            for companion in companions_of(path) if path.suffix == ".onnx" else folder:
+                reads.add_file(companion)
+        return self._without_library_code()
+
+    def _without_library_code(self) -> Reads:
+        """Let the first file of a library stand for its thousands, as an upgrade replaces all."""
+        own, kept = f"{os.sep}{self._module.partition('.')[0]}{os.sep}", Reads()
+        kept.update(self.reads)
+        for path in [*filter(is_installed, kept.files)]:
+            parts = Path(path.rpartition("-packages")[2]).parts[1:]
+            is_first = parts[1:] in ((), ("__init__.py",))
+            is_code = path.endswith(".py") or ".dist-info" in path or ".egg-info" in path
+            if is_code and not (is_first or own in path):
+                del kept.files[path]
+        return kept
 
 
-def _source_of(file: str) -> Path:
-    """Return the source of a compiled module; other files stay as they are."""
-    with suppress(ValueError):
-        return Path(source_from_cache(file) if file.endswith(".pyc") else file)
-    return Path(file)
+def _named_in(source: Path) -> Iterator[str]:
+    """Yield the texts in a module's source as paths, and the files of what it imports."""
+    with suppress(OSError):
+        code = source.read_text(errors="replace") if source.suffix == ".py" else ""
+        for text in re.findall(r"""["']([^"'\n\0]+)["']""", code):
+            yield from (text, str(source.parent / text))
+        for name in re.findall(r"^\s*(?:from|import) (\w+)", code, re.M):
+            if not name.startswith("poqi"):
+                yield getattr(sys.modules.get(name), "__dict__", {}).get("__file__") or ""
 
 
-def _weights_at(path: Path) -> list[Path]:
-    """Return a file of weights, or the files in a folder that ``save_pretrained`` has written."""
-    with suppress(OSError):  # A text can be too long for a path.
-        if path.suffix in _WEIGHTS and path.is_file():
+def _texts_in(value: object, depth: int) -> Iterator[str]:
+    """Yield the texts and paths that a value holds, down to some depth."""
+    kind = type(value)  # isinstance would wake up lazy objects.
+    if issubclass(kind, str | Path):
+        yield str(value)
+    elif depth and not issubclass(kind, type | type(sys)):
+        inner: object = value
+        if not issubclass(kind, dict | list | tuple):
+            inner = ()
+            with suppress(AttributeError):
+                inner = object.__getattribute__(value, "__dict__")
+        values = [*inner.values()] if isinstance(inner, dict) else inner
+        if isinstance(values, list | tuple) and len(values) <= _MOST_NAMED:
+            for part in values:
+                yield from _texts_in(part, depth - 1)
+
+
+def _files_at(path: Path) -> list[Path]:
+    """Return a file, or the files in a folder that a library has saved a model to."""
+    with suppress(OSError, ValueError):  # Most texts are not paths.
+        if path.is_file():
             return [path]
-        if (path / "config.json").is_file():
-            return [one for one in path.iterdir() if one.suffix in _WEIGHTS]
+        is_saved = any((path / name).is_file() for name in ("config.json", "saved_model.pb"))
+        if is_saved and not Path.cwd().is_relative_to(path.resolve()):
+            return [file for file in [*path.iterdir(), *path.glob("variables/*")] if file.is_file()]
     return []
 
 
-def _users_modules() -> dict[str, Path]:
-    """Return the source of each imported module of the user's, in the current folder."""
-    here = f"{Path.cwd()}{os.sep}"
+def _users_modules(*, anywhere: bool = False) -> dict[str, Path]:
+    """Return the source of each imported module of the user's, by default in the current folder."""
+    here = "" if anywhere else f"{Path.cwd()}{os.sep}"
     files = {
-        name: getattr(one, "__dict__", {}).get("__file__") for name, one in [*sys.modules.items()]
+        name: getattr(module, "__dict__", {}).get("__file__")
+        for name, module in [*sys.modules.items()]
     }
     return {
         name: Path(file)
         for name, file in files.items()
         if isinstance(file, str) and file.startswith(here) and file.endswith(".py")
         if name.partition(".")[0].partition("_")[0] != "poqi" and not name.startswith("__")
-        if _is_users(Path(file))
+        if is_users(file)
     }
-
-
-def _is_users(path: Path) -> bool:
-    """Return whether a file belongs neither to the system nor to an installed package."""
-    others = (
-        str(Path(os.__file__).parent),
-        *site.getsitepackages(),
-        "/dev",
-        "/etc",
-        "/proc",
-        "/sys",
-    )
-    is_installed = "site-packages" in path.parts or any(map(path.is_relative_to, others))
-    return not is_installed and path.is_file()
-
-
-_watchers: list[dict[str, bool]] = []
-
-
-@cache
-def _install_hook() -> None:
-    """Let Python report every opened file; once, because a hook cannot be removed."""
-
-    def note(event: str, arguments: tuple[object, ...]) -> None:
-        if event == "open" and _watchers:
-            file, _, flags = arguments
-            if isinstance(file, str | os.PathLike) and isinstance(flags, int):
-                name, writes = (
-                    str(Path(os.fsdecode(file)).absolute()),
-                    bool(flags & (os.O_WRONLY | os.O_RDWR)),
-                )
-                _watchers[-1][name] = writes or _watchers[-1].get(name, False)
-
-    sys.addaudithook(note)

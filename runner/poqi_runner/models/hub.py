@@ -2,18 +2,40 @@
 
 import hashlib
 import json
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence, Sized
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple, Protocol, Self, cast
 
 import numpy as np
 
-from poqi_runner.models.model import InputBatch, LoadedModel, ModelLoadError, listed
+from poqi_runner.answers.scores import softmax
+from poqi_runner.arrays import AnyArray
+from poqi_runner.models.model import (
+    AnswerKind,
+    InputBatch,
+    LoadedModel,
+    ModelLoadError,
+    RunOptions,
+    distinct_classes,
+    listed,
+)
 from poqi_runner.models.pictures import picture_of
+from poqi_runner.models.torch import torch_device
 from poqi_runner.provenance import digest
 
 _CONFIGURATION = "config.json"
+
+_VOCABULARIES = ("tokenizer.json", "*vocab*", "*.model")
+"""Patterns for the files from which a tokenizer knows its words."""
+
+_ADVICE = {
+    "GatedRepoError": "it is gated: accept its terms on the hub, and log in with hf auth login",
+    "RevisionNotFoundError": "it has no such revision",
+    "RepositoryNotFoundError": "check its name; if it is private, log in with hf auth login",
+    "LocalEntryNotFoundError": "the hub cannot be reached, and the model was not downloaded before",
+}
+"""Exception of the hub's library -> what it means for the user."""
 
 Encoder = Callable[[InputBatch], Mapping[str, object]]
 """Function from pictures or texts to the tensors that a network takes."""
@@ -55,11 +77,7 @@ class HubModel(NamedTuple):
                     hf_hub_download(name, _CONFIGURATION, revision=revision or None)
                 ).parent
             except Exception as error:  # Each version of the library has other exceptions.
-                reason = str(error).strip().partition("\n")[0]
-                raise ModelLoadError(
-                    f"there is no folder {name}, and Hugging Face does not give a model of that "
-                    f"name: {reason}"
-                ) from None
+                raise ModelLoadError(_refusal(model, error)) from None
         return cls(name, revision or None, folder, configuration_in(folder))
 
     @property
@@ -89,56 +107,149 @@ class HubModel(NamedTuple):
             "function, and name that as module:function"
         )
 
+    @property
+    def has_one_output(self) -> bool:
+        """True if the model gives a single number."""
+        return _has_one_output(self.configuration)
+
     def chooses_among(self, classes: Sequence[str]) -> bool:
         """Return whether the model judges entailment, and so can choose among other ``classes``."""
         own = {name.casefold() for name in classes_in(self.configuration)}
         is_entailment = any(name.startswith("entail") for name in own)
         return is_entailment and bool(classes) and own.isdisjoint(map(str.casefold, classes))
 
-    def load(self, classes: Sequence[str]) -> LoadedModel:
-        """Load the model.  Code that comes with it is never run."""
-        task = "zero-shot-classification" if self.chooses_among(classes) else self.task
+    def check_preprocessor(self) -> None:
+        """Check that the model can prepare its inputs, without loading its weights.
+
+        Raises:
+            ModelLoadError: it has no tokenizer.
+        """
+        if self.task == "text-classification":
+            if not any(any(self.folder.glob(pattern)) for pattern in _VOCABULARIES):
+                tokenizer_of(self.name, self.revision)
+        elif "num_classes" not in self.configuration and not any(self.folder.glob("*processor*")):
+            self._processor()
+
+    def _processor(self) -> _Preprocessor:
+        from transformers import AutoImageProcessor
+
+        options = {"revision": self.revision, "trust_remote_code": False}
+        return cast("_Preprocessor", AutoImageProcessor.from_pretrained(self.name, **options))
+
+    def load(self, options: RunOptions) -> LoadedModel:
+        """Load the model.  Code that comes with it is never run.
+
+        Raises:
+            ModelLoadError: its tokenizer, or some of its weights, are missing.
+        """
+        takes_pictures = self.task == "image-classification"
         import torch
         import transformers
 
+        device = torch_device(options.device)
+        preprocessor = (
+            self._processor() if takes_pictures else tokenizer_of(self.name, self.revision)
+        )
+        builder = (
+            transformers.AutoModelForImageClassification
+            if takes_pictures
+            else transformers.AutoModelForSequenceClassification
+        )
         with _quietly():
-            pipeline = transformers.pipeline(
-                task, self.name, revision=self.revision, trust_remote_code=False
+            network, about = builder.from_pretrained(
+                self.name, revision=self.revision, trust_remote_code=False, output_loading_info=True
             )
-        if task == "zero-shot-classification":
+        if missing := sorted(about["missing_keys"]):
+            raise ModelLoadError(
+                f"hf:{self.name} lacks the weights {listed(missing)}, so it would answer at random"
+            )
+        network.to(device)
+        if self.chooses_among(classes := options.classes):
+            pipeline = transformers.pipeline(
+                "zero-shot-classification", network, tokenizer=preprocessor, device=device
+            )
 
             def choose(texts: InputBatch) -> object:
-                said = pipeline(_texts(texts), [*classes])
+                said = pipeline(texts_in(texts), [*classes])
                 scores = [dict(zip(one["labels"], one["scores"], strict=True)) for one in said]
                 return np.array([[one[name] for name in classes] for one in scores])
 
-            return LoadedModel(choose, tuple(classes))
-        network, takes_pictures = pipeline.model, task == "image-classification"
+            return LoadedModel(choose, tuple(classes), kind="classes")
         if takes_pictures:
-            encode = picture_encoder(pipeline.image_processor, "pt")
+            encode = picture_encoder(preprocessor, "pt")
         else:
-            encode = text_encoder(pipeline.tokenizer, "pt", self.configuration)
+            encode = text_encoder(preprocessor, "pt", self.configuration)
+        kind = kind_in(self.configuration)
 
-        # The pipeline itself would sort the scores, and call them by names that need not differ.
+        # A pipeline would sort the scores, and call them by names that need not differ.
         def classify(inputs: InputBatch) -> object:
             tensors = {name: torch.as_tensor(one) for name, one in encode(inputs).items()}
             with torch.inference_mode():
                 logits = network(
                     **{
-                        name: one.to(
-                            network.device, network.dtype if one.is_floating_point() else None
-                        )
+                        name: one.to(device, network.dtype if one.is_floating_point() else None)
                         for name, one in tensors.items()
                     }
-                ).logits.float()
-            if logits.shape[1] == 1:
-                return logits[:, 0].cpu().numpy()
-            has_tags = self.configuration.get("problem_type") == "multi_label_classification"
-            return (logits.sigmoid() if has_tags else logits.softmax(1)).cpu().numpy()
+                ).logits
+            return through_head(logits.float().cpu().numpy(), kind)
 
-        return LoadedModel(
-            classify, classes_in({"id2label": network.config.id2label}), takes_pictures
-        )
+        names = classes_in({"id2label": network.config.id2label})
+        return LoadedModel(classify, names, takes_pictures, kind)
+
+
+def _refusal(model: str, error: Exception) -> str:
+    """Say why the hub does not give a model, with its own words."""
+    kinds = [kind.__name__ for kind in type(error).__mro__]
+    advice = next((f"; {_ADVICE[kind]}" for kind in kinds if kind in _ADVICE), "")
+    said = f"{error} {error.__cause__ or ''}" if "LocalEntryNotFoundError" in kinds else str(error)
+    return (
+        f"there is no folder {model.removeprefix('hf:')}, and Hugging Face does not give that "
+        f"model{advice}.  The reason: {' '.join(said.split())[:600]}"
+    )
+
+
+def tokenizer_of(name: str | Path, revision: str | None = None) -> _Preprocessor:
+    """Load a model's tokenizer.
+
+    Raises:
+        ModelLoadError: it is missing; transformers would make one to which every word is unknown.
+    """
+    from transformers import AutoTokenizer
+
+    advice = "save it beside the model with tokenizer.save_pretrained"
+    try:
+        tokenizer = AutoTokenizer.from_pretrained(name, revision=revision, trust_remote_code=False)
+    except (OSError, ValueError, TypeError) as error:
+        reason = " ".join(str(error).split())[:300]
+        raise ModelLoadError(f"{name} has no usable tokenizer; {advice}: {reason}") from None
+    if tokenizer.vocab_size <= 2 * len(tokenizer.all_special_tokens) and not any(
+        any(Path(name).glob(pattern)) for pattern in _VOCABULARIES
+    ):
+        raise ModelLoadError(f"{name} has no tokenizer; {advice}")
+    return cast("_Preprocessor", tokenizer)
+
+
+def kind_in(configuration: Mapping[str, object]) -> AnswerKind:
+    """Return what a model's head gives, by its configuration."""
+    problem = configuration.get("problem_type")
+    if problem == "regression":
+        return "numbers"
+    has_tags = problem == "multi_label_classification" and not _has_one_output(configuration)
+    return "multilabel" if has_tags else "classes"
+
+
+def _has_one_output(configuration: Mapping[str, object]) -> bool:
+    return len(cast("Sized", configuration.get("id2label") or ())) == 1
+
+
+def through_head(logits: AnyArray, kind: AnswerKind) -> AnyArray:
+    """Convert a model's outputs as its pipeline does; a single one has no axis of classes."""
+    values = logits.astype(np.float64)
+    if kind == "classes" and values.shape[1] > 1:
+        values = softmax(values)
+    elif kind != "numbers":
+        values = np.exp(-np.logaddexp(0, -values))
+    return (values if values.shape[1] > 1 else values[:, 0]).astype(np.float32)
 
 
 def configuration_in(folder: Path) -> Mapping[str, object]:
@@ -156,15 +267,9 @@ def configuration_in(folder: Path) -> Mapping[str, object]:
 
 
 def classes_in(configuration: Mapping[str, object]) -> tuple[str, ...]:
-    """Return the names in ``id2label`` by their numbers, each different from the others.
-
-    ImageNet calls both a bird and a machine "crane".  The second becomes "crane (517)".
-    """
+    """Return the names in ``id2label`` by their numbers; none for a single output."""
     given = cast("Mapping[str, object]", configuration.get("id2label") or {})
-    names: dict[str, None] = {}
-    for number, name in sorted((int(number), str(name)) for number, name in given.items()):
-        names[f"{name} ({number})" if name in names else name] = None
-    return tuple(names) if len(names) > 1 else ()
+    return distinct_classes(given[key] for key in sorted(given, key=int)) if len(given) > 1 else ()
 
 
 def picture_encoder(processor: _Preprocessor, tensors: str) -> Encoder:
@@ -182,7 +287,7 @@ def text_encoder(
         longest = positions - 2  # RoBERTa keeps two positions for itself.
     pads = getattr(tokenizer, "pad_token", None) is not None
     return lambda inputs: tokenizer(
-        _texts(inputs),
+        texts_in(inputs),
         padding=pads,
         truncation=True,
         max_length=longest if longest < 1 << 30 else None,
@@ -190,7 +295,7 @@ def text_encoder(
     )
 
 
-def _texts(inputs: InputBatch) -> list[str]:
+def texts_in(inputs: InputBatch) -> list[str]:
     """Return the inputs if they are texts.
 
     Raises:

@@ -13,21 +13,23 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
+from io import BytesIO
 from pathlib import Path
 from typing import TypeAlias, cast
 
 import numpy as np
 
 from poqi_runner.errors import DataError, setting
+from poqi_runner.formats.arrow import SOURCES
 from poqi_runner.formats.cells import as_text, to_numbers
 from poqi_runner.formats.numpy import read_arrays
 from poqi_runner.formats.registry import READ, ending_of, read_tables
-from poqi_runner.formats.table import TableOptions
+from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.layouts.columns import ColumnRole, role_by_name
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.files import READERS, lines_of, naming_file, values_in
 from poqi_runner.models.model import Inputs, TableRow, listed
-from poqi_runner.models.pictures import ENDINGS, pixels_in, thumbnail_of, with_pixels
+from poqi_runner.models.pictures import ENDINGS, is_picture, pixels_in, thumbnail_of, with_pixels
 
 GivenInputs: TypeAlias = str | os.PathLike[str] | Iterable[object]
 """A folder or a file; or a list, an array, a data frame, or a dict of inputs by their names."""
@@ -35,6 +37,9 @@ GivenInputs: TypeAlias = str | os.PathLike[str] | Iterable[object]
 HASH_BYTES = 16
 
 _TEXT = ".txt"
+
+_STORED = {"bytes", "path"}
+"""Fields of a cell in which Hugging Face stores a file."""
 
 _WITHOUT_REFERENCES = 2
 """Version of ``marshal`` in which equal values give equal bytes."""
@@ -54,20 +59,23 @@ class InputSet(Mapping[str, str | bytes]):
     """Inputs, and a mapping from the name of each to its preview: a text, or a small JPEG.
 
     Attributes:
-        cells: each input, or the path of its picture or text.
+        cells: each input, or the path of its picture or text, or the bytes of its picture.
         names: a different name for each input.
         truth: the true label of each input; empty unless all are known.
         meaning: how the user's files were understood, such as "pictures; true labels: subfolders".
+        classes: the names of the classes in their order, if a data set of pictures has them.
     """
 
     cells: Sequence[object] | Inputs
     names: Sequence[str]
     truth: Sequence[str] = ()
     meaning: str = ""
+    classes: tuple[str, ...] = ()
 
     def first(self, count: int | None) -> "InputSet":
         """Return the first ``count`` inputs; all for None."""
-        return InputSet(self.cells[:count], self.names[:count], self.truth[:count], self.meaning)
+        cells, names, truth = self.cells[:count], self.names[:count], self.truth[:count]
+        return replace(self, cells=cells, names=names, truth=truth)
 
     def value(self, position: int) -> object:
         """Return an input as a model gets it.
@@ -76,6 +84,9 @@ class InputSet(Mapping[str, str | bytes]):
             DataError: its file cannot be read.
         """
         cell = self.cells[position]
+        if isinstance(cell, bytes):
+            with naming_file(Path(self.names[position])):
+                return pixels_in(BytesIO(cell))
         if not isinstance(cell, Path):
             return cell
         with naming_file(cell):
@@ -116,6 +127,8 @@ def _bytes_of(cell: object) -> bytes:
         return b"text " + cell.encode(errors="surrogatepass")
     if isinstance(cell, np.ndarray | np.generic) and not cell.dtype.hasobject:
         return f"{cell.dtype.str}{cell.shape}".encode() + cell.tobytes()
+    if isinstance(cell, bytes):
+        return b"file " + cell
     if isinstance(cell, Path):
         with suppress(OSError):
             return b"file " + cell.read_bytes()
@@ -182,12 +195,51 @@ def _at(path: Path, columns: InputColumns, dialect: TableOptions) -> InputSet:
         dialect = dialect._replace(header=dialect.header or 0)
         table = max(read_tables(path, dialect), key=lambda one: one.rows)
         cells = {one.name: _cells_in(one.cells) for one in table.columns}
+        if table.skipped and ending in SOURCES:
+            return _with_binary_columns(table, cells, columns)
         return _of_records(_rows_of(cells), columns, path)
     with naming_file(path):
         values = values_in(path)
     if not isinstance(values, list) and not np.ndim(cast("Inputs", values)):
         raise DataError(f"{path} has a single value, not a list of inputs")
     return _of_object(cast("Iterable[object]", values), columns, path)
+
+
+def _with_binary_columns(
+    table: Table, cells: Mapping[str, Sequence[object]], columns: InputColumns
+) -> InputSet:
+    """Read a table that may have pictures, and names of classes, as Hugging Face has it."""
+    source = SOURCES[ending_of(table.path)](table.path)
+    binary = {
+        name: [cell for part in source.parts(name, source.rows) for cell in part.to_pylist()]
+        for name in table.skipped
+    }
+    used = columns.used or [name for name, own in binary.items() if _are_pictures(own)]
+    if not used:
+        others = f"name the inputs with {setting('usecols')}"
+        if not any(isinstance(own[0], str) for own in cells.values()):
+            raise DataError(
+                f"{table.path} has {listed([*binary])}, which are not pictures; {others}"
+            )
+        binary = {}
+    elif used[1:] and binary.keys() & {*used}:
+        raise DataError(
+            f"{table.path} has pictures in {listed([*binary])}; choose one column with "
+            f"{setting('usecols', used[0])}"
+        )
+    truth = columns.truth or _column_of_truth([*cells], table.path)
+    classes: tuple[str, ...] = ()
+    with suppress(KeyError, TypeError, ValueError):
+        if truth in cells and binary.keys() & {*used}:
+            features = json.loads(source.schema.metadata[b"huggingface"])["info"]["features"]
+            classes = tuple(map(str, features[truth]["names"]))
+            # A test set has -1 for labels that are kept secret.
+            cells = {
+                **cells,
+                truth: [*map(dict[object, str](enumerate(classes)).get, cells[truth])],
+            }
+    read = _of_records(_rows_of({**cells, **binary}), replace(columns, used=used), table.path)
+    return replace(read, classes=classes)
 
 
 def _joined(parts: Mapping[Path, InputSet]) -> InputSet:
@@ -199,8 +251,15 @@ def _joined(parts: Mapping[Path, InputSet]) -> InputSet:
     ]
     truth = [label for one in parts.values() for label in one.truth or [""] * len(one)]
     cells = [cell for one in parts.values() for cell in one.cells]
+    classes = {one.classes for one in parts.values()}
     meanings = dict.fromkeys(one.meaning for one in parts.values())
-    return InputSet(cells, names, truth if any(truth) else (), " and ".join(meanings))
+    return InputSet(
+        cells,
+        names,
+        truth if any(truth) else (),
+        " and ".join(meanings),
+        classes.pop() if len(classes) == 1 else (),
+    )
 
 
 def _in_folder(folder: Path) -> InputSet:
@@ -332,7 +391,11 @@ def _of_records(
     truth = columns.truth or _column_of_truth(free if fields[1:] else [], path)
     free = [one for one in free if one != truth]
     folder = path.parent if path else Path()
-    pictures = [one for one in (*columns.used, *free) if _are_pictures(records, one)]
+    pictures = [
+        one
+        for one in (*columns.used, *free)
+        if _are_pictures(record.get(one) for record in records)
+    ]
     sample = columns.sample or next(
         (
             one
@@ -346,9 +409,10 @@ def _of_records(
     names = _distinct(texts(sample), path or "the table") if sample else _counted(len(records))
     cells: list[object]
     if len(used) == 1 and used[0] in pictures:
-        cells = [folder / name for name in texts(used[0])]
-        if not sample and len({*cells}) == len(cells):
-            names = texts(used[0])
+        cells = [_picture_in(record.get(used[0]), folder) for record in records]
+        files = [_name_in(record.get(used[0])) for record in records]
+        if not sample and len({*files} - {""}) == len(files):
+            names = files
     elif len(used) == 1 and any(isinstance(one.get(used[0]), str) for one in records):
         cells = [*texts(used[0])]
     else:
@@ -362,10 +426,32 @@ def _with_fields(record: dict[str, object], fields: Sequence[str]) -> dict[str, 
     return type(record)({field: record[field] for field in fields if field in record})
 
 
-def _are_pictures(records: Sequence[dict[str, object]], field: str) -> bool:
-    """Return whether a field has the file name of a picture in every record."""
-    cells = (one.get(field) for one in records)
-    return all(isinstance(cell, str) and Path(cell).suffix.lower() in ENDINGS for cell in cells)
+def _are_pictures(cells: Iterable[object]) -> bool:
+    """Return whether all cells name picture files, or the first that is not empty is a picture."""
+    for cell in (cells := iter(cells)):
+        if isinstance(cell, str):
+            names = (cell, *cells)
+            return all(isinstance(n, str) and Path(n).suffix.lower() in ENDINGS for n in names)
+        data = cell.get("bytes") if isinstance(cell, dict) and cell.keys() == _STORED else cell
+        if data is not None or _name_in(cell):
+            return is_picture(data) or Path(_name_in(cell)).suffix.lower() in ENDINGS
+    return False
+
+
+def _name_in(cell: object) -> str:
+    name = cell.get("path") if isinstance(cell, dict) and cell.keys() == _STORED else cell
+    return name if isinstance(name, str) else ""
+
+
+def _picture_in(cell: object, folder: Path) -> object:
+    """Return the path, the bytes or the pixels of the picture in a cell; b"" if it has none."""
+    data = cell.get("bytes") if isinstance(cell, dict) else cell
+    if isinstance(data, str | None):
+        return folder / _name_in(cell) if _name_in(cell) else b""
+    try:
+        return cast("list[object]", with_pixels([data]))[0]
+    except ValueError as error:
+        raise DataError(str(error)) from None
 
 
 def _column_of_truth(names: Sequence[str], path: Path | None) -> str | None:

@@ -1,11 +1,13 @@
 """Load a model by its name, and identify it by a digest.
 
-A model is a Python function, a classifier on Hugging Face (:mod:`.hub`), an ONNX file
-(:mod:`.onnx`), an estimator of scikit-learn (:mod:`.estimator`), or a server (:mod:`.remote`).
+A model is a Python function, a network of torch (:mod:`.torch`), a classifier on Hugging Face
+(:mod:`.hub`), an ONNX file (:mod:`.onnx`), an estimator of scikit-learn (:mod:`.estimator`), a chat
+model (:mod:`.chat`), or a server (:mod:`.remote`).
 """
 
+import hashlib
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -13,9 +15,17 @@ from poqi_common.errors import install_hint
 from poqi_runner.models.estimator import model_of_estimator
 from poqi_runner.models.functions import file_of, load_function
 from poqi_runner.models.hub import HubModel
-from poqi_runner.models.model import LoadedModel, ModelLoadError, reason_of
-from poqi_runner.models.names import FORMS, ModelAddress, form_of, public_name
+from poqi_runner.models.model import LoadedModel, ModelLoadError, RunOptions, reason_of
+from poqi_runner.models.names import (
+    ModelAddress,
+    form_of,
+    weights_of,
+    why_not_a_model,
+    without_passwords,
+)
 from poqi_runner.models.onnx import load_onnx
+from poqi_runner.models.prompts import prompt_of
+from poqi_runner.models.torch import load_torchvision
 from poqi_runner.provenance import digest
 
 _COMMIT = 40
@@ -23,15 +33,17 @@ _COMMIT = 40
 
 _EXTRAS = {
     **dict.fromkeys(("huggingface_hub", "timm", "torch", "torchvision", "transformers"), "hf"),
-    **dict.fromkeys(("joblib", "msgspec", "onnxruntime", "PIL"), "models"),
+    **dict.fromkeys(("joblib", "msgspec", "onnxruntime", "PIL", "tenacity"), "models"),
 }
 """Package -> the extra that installs it."""
 
+_NO_OPTIONS = RunOptions()
 
-def load_model(model: str, classes: Sequence[str] = (), *, waits: bool = False) -> LoadedModel:
-    """Load a model.  ``classes`` are those among which a zero-shot classifier chooses.
 
-    With ``waits``, a server may start later, for example after a power cut.
+def load_model(
+    model: str, options: RunOptions = _NO_OPTIONS, *, waits: bool = False
+) -> LoadedModel:
+    """Load a model.  With ``waits``, a server may start later, for example after a power cut.
 
     Raises:
         ModelLoadError: there is no such model, or it cannot be loaded.
@@ -40,14 +52,22 @@ def load_model(model: str, classes: Sequence[str] = (), *, waits: bool = False) 
     form, address = form_of(model), ModelAddress.of(model)
     with naming_model(model):
         if form == "hf":
-            return HubModel.of(model).load(classes)
+            return HubModel.of(model).load(options)
+        if form == "torchvision":
+            return load_torchvision(model, options)
         if form == "onnx":
-            return load_onnx(address)
+            return load_onnx(address, options.device)
         if form == "joblib":
             import joblib
 
             return model_of_estimator(joblib.load(address.place), address)
-        return _load_served(model, waits=waits) if form == "server" else load_function(model)
+        if form == "chat":
+            from poqi_runner.models.chat import load_chat  # Only servers need msgspec.
+
+            return load_chat(model, options)
+        if form == "server":
+            return _load_served(model, waits=waits)
+        return load_function(model, options)
 
 
 def check_model(model: str) -> None:
@@ -56,17 +76,21 @@ def check_model(model: str) -> None:
     Raises:
         ModelLoadError: the name has no known form, or its file is missing.
     """
-    form, place = form_of(model), ModelAddress.of(model).place
+    form = form_of(model)
     if form is None:
-        raise ModelLoadError(f"{model!r} is not a model; write {FORMS}")
-    if form in ("onnx", "joblib") and not Path(place).is_file():
+        raise ModelLoadError(why_not_a_model(model))
+    place = ModelAddress.of(model).place if form in ("onnx", "joblib") else ""
+    if form == "function":
+        place = weights_of(model)
+    if place and not Path(place).is_file():
         raise ModelLoadError(f"there is no file {place}")
 
 
-def digest_of(model: str) -> str:
+def digest_of(model: str, options: RunOptions = _NO_OPTIONS) -> str:
     """Identify a model without loading it; return "" for a server, or if the model is not found.
 
-    The digest is the commit of a model on the hub, and else the SHA-256 of its file, in hex.
+    The digest is the commit of a model on the hub, and else the SHA-256, in hex, of its weights,
+    its module or its prompt.
     """
     form = form_of(model)
     with suppress(OSError, ValueError, ImportError):
@@ -74,6 +98,11 @@ def digest_of(model: str) -> str:
             return HubModel.of(model).digest
         if form in ("onnx", "joblib"):
             return digest(Path(ModelAddress.of(model).place))
+        if form == "chat":
+            prompt = prompt_of(ModelAddress.of_chat(model)[1], options)
+            return hashlib.sha256(prompt.encode(errors="surrogatepass")).hexdigest()
+        if weights := weights_of(model):
+            return digest(Path(weights))
         if form == "function" and (file := file_of(model)):
             return digest(file)
     return ""
@@ -87,7 +116,7 @@ def kind_of_digest(digest: str) -> str:
 @contextmanager
 def naming_model(model: str) -> Iterator[None]:
     """Convert a failure to load a model in a ``with`` block to a :class:`.ModelLoadError`."""
-    name = public_name(model)
+    name = without_passwords(model)
     try:
         yield
     except (ModelLoadError, MemoryError):
@@ -102,7 +131,7 @@ def naming_model(model: str) -> Iterator[None]:
 
 
 def _load_served(model: str, *, waits: bool) -> LoadedModel:
-    from poqi_runner.models.remote import ServedModel  # Only servers need msgspec.
+    from poqi_runner.models.remote import ServedModel
 
     served = ServedModel(model)
     try:

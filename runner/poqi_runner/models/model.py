@@ -1,14 +1,19 @@
 """A loaded model, its errors, and how to find the inputs on which it fails."""
 
-from collections.abc import Callable, Iterator, Sequence
+import gc
+import sys
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from math import inf
 from time import monotonic
-from typing import TypeAlias, TypeVar
+from traceback import clear_frames
+from typing import Literal, NamedTuple, TypeAlias, TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_runner.answers.options import match_option
 from poqi_runner.errors import DataError
 
 Inputs: TypeAlias = (
@@ -28,6 +33,24 @@ Part: TypeAlias = "slice[int, int, None]"
 """Positions of some inputs in a batch."""
 
 Returned = TypeVar("Returned")
+
+AnswerKind: TypeAlias = Literal["", "classes", "multilabel", "numbers", "texts"]
+"""What the answers of a model are, by its own configuration; "" if it does not say."""
+
+GivenPreparation: TypeAlias = Mapping[str, object] | Callable[[object], object]
+"""Settings such as ``{"resize": 32}``, or a function from a Pillow image to a tensor."""
+
+MODEL_SECONDS = "POQI_MODEL_SECONDS"
+"""Environment variable through which a node passes its model's timeout per call, in seconds."""
+
+
+class RunOptions(NamedTuple):
+    """What the user says for all models; see :func:`poqi.ask`."""
+
+    classes: Sequence[str] = ()
+    device: str | None = None
+    prepare: GivenPreparation | None = None
+    prompt: str = ""
 
 
 class ModelLoadError(DataError):
@@ -52,15 +75,53 @@ class LoadedModel:
     Attributes:
         classes: the class of each score, by the model's own configuration; empty if it has none.
         resizes: True if the model also takes a list of pictures that differ in size.
+        preparation: says how the model has prepared its inputs, if PoQI does that.
     """
 
     function: Callable[[InputBatch], object]
     classes: tuple[str, ...] = ()
     resizes: bool = False
+    kind: AnswerKind = ""
+    preparation: Callable[[], str] = str
 
     def __call__(self, inputs: InputBatch) -> object:
         """Return what the model answers."""
         return self.function(inputs)
+
+
+class Replies(list[str | None]):
+    """Answers of a chat model.
+
+    Attributes:
+        failures: position of a None -> why the model has not answered; it may another time.
+        version: what the server calls the model.
+    """
+
+    def __init__(
+        self, answers: Iterable[str | None], failures: Mapping[int, str], version: str
+    ) -> None:
+        super().__init__(answers)
+        self.failures, self.version = failures, version
+        for reasons in [*_listeners.values()]:
+            reasons += failures.values()
+
+    def among(self, classes: Sequence[str]) -> "Replies":
+        """Return the class that each reply names; None if it names none or several."""
+        named = (match_option(text, classes) if text else None for text in self)
+        return Replies(named, self.failures, self.version)
+
+
+_listeners: dict[object, list[str]] = {}
+
+
+@contextmanager
+def failures_of_replies() -> Iterator[list[str]]:
+    """Collect the failures in a ``with`` block, whatever a user's function makes of its replies."""
+    key = object()
+    try:
+        yield _listeners.setdefault(key, [])
+    finally:
+        del _listeners[key]
 
 
 def in_halves(
@@ -84,10 +145,42 @@ def in_halves(
             raise
         except Exception as error:
             found = error
+        if isinstance(found, Exception):
+            _free(found)
         yield part, found
         if isinstance(found, Exception) and part.stop - part.start > 1 and monotonic() < ends:
             middle = (part.start + part.stop) // 2
             parts += [slice(middle, part.stop), slice(part.start, middle)]
+
+
+def _free(error: BaseException) -> None:
+    """Free what a failed call has allocated, which the frames of its exception still hold."""
+    causes, seen = [error], set[int]()
+    while causes:
+        if id(cause := causes.pop()) not in seen:
+            seen.add(id(cause))
+            clear_frames(cause.__traceback__)
+            causes += filter(None, (cause.__cause__, cause.__context__))
+    if is_out_of_memory(error):
+        gc.collect()
+        if "torch.cuda" in sys.modules:
+            sys.modules["torch.cuda"].empty_cache()
+
+
+def is_out_of_memory(error: BaseException) -> bool:
+    """Return whether an exception says that memory ran out; each library has its own for that."""
+    return any(word in reason_of(error).lower() for word in ("memory", "alloc", "exhausted"))
+
+
+def distinct_classes(names: Iterable[object]) -> tuple[str, ...]:
+    """Make the names of a model's classes differ.
+
+    ImageNet calls both a bird and a machine "crane".  The second becomes "crane (517)".
+    """
+    distinct: dict[str, None] = {}
+    for number, name in enumerate(map(str, names)):
+        distinct[f"{name} ({number})" if name in distinct else name] = None
+    return tuple(distinct)
 
 
 def are_unnamed(classes: Sequence[str]) -> bool:

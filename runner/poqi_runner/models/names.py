@@ -1,17 +1,32 @@
 """The forms in which a user names a model, such as ``hf:NAME``."""
 
-from collections.abc import Iterable
+import re
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
+from types import MappingProxyType
 from typing import Literal, NamedTuple, Self, TypeAlias
 from urllib.parse import parse_qs, urlsplit
 
-ModelForm: TypeAlias = Literal["function", "server", "hf", "onnx", "joblib"]
+ModelForm: TypeAlias = Literal["function", "server", "chat", "hf", "torchvision", "onnx", "joblib"]
 
 CACHE = "poqi-outputs"
 """Default folder for the answers of models."""
 
-FORMS = "module:function, hf:NAME, FILE.onnx, FILE.joblib, or the http:// address of a server"
+FORMS = (
+    "module:function, hf:NAME, torchvision:NAME, chat:NAME@ADDRESS, FILE.onnx, FILE.joblib, or the "
+    "http:// address of a server"
+)
+
+NO_PROGRAMS = (
+    "TorchScript is deprecated, and loading a .pt2 file can run code.  Export the network to ONNX; "
+    "or save its state_dict, and name that as torchvision:NAME@FILE or module:Class@FILE; or, if "
+    "you trust the file, load it in a module of your own, and name that as module:network"
+)
+
+_OF_TORCH = (".bin", ".ckpt", ".pt", ".pt2", ".pth", ".safetensors", ".torchscript", ".ts")
+
+_CHAT = re.compile(r"chat:(.+?)@(https?://.+)", re.S)
 
 
 def form_of(model: str) -> ModelForm | None:
@@ -19,30 +34,48 @@ def form_of(model: str) -> ModelForm | None:
     module, _, function = model.partition(":")
     if model.startswith(("http://", "https://")):
         return "server"
+    if _CHAT.fullmatch(model):
+        return "chat"
     if module == "hf" and function and not (function.isidentifier() and Path("hf.py").exists()):
         return "hf"
+    if module == "torchvision" and function:
+        return "torchvision"
     ending = Path(ModelAddress.of(model).place).suffix.lower()
     if ending in (".onnx", ".joblib"):
         return "onnx" if ending == ".onnx" else "joblib"
     return "function" if module and function else None
 
 
-def public_name(model: str) -> str:
-    """Return a model's name without the password that an address can contain."""
-    if form_of(model) != "server":
-        return model
-    address = urlsplit(model)
-    return address._replace(netloc=address.netloc.rpartition("@")[2]).geturl()
+def why_not_a_model(model: str) -> str:
+    """Say what to write instead of a name that has none of :data:`FORMS`."""
+    if Path(model).suffix.lower() in _OF_TORCH:
+        return f"{model} alone is not a model: a state_dict lacks its architecture, {NO_PROGRAMS}"
+    return f"{model!r} is not a model; write {FORMS}"
+
+
+def without_passwords(text: str) -> str:
+    """Return a model's name, or another text, without the passwords in its addresses."""
+    return re.sub(r"(https?://)[^/\s]*@", r"\1", text)
+
+
+def weights_of(model: str) -> str:
+    """Return what follows the ``@`` of ``module:network@FILE`` or ``torchvision:NAME@WEIGHTS``."""
+    has_weights = form_of(model) in ("function", "torchvision")
+    return ModelAddress.of(model).place.partition("@")[2] if has_weights else ""
 
 
 def short_name(model: str) -> str:
     """Return the name by which a report calls a model, such as ``resnet-50``."""
-    form, (module, _, function) = form_of(model), model.partition(":")
-    if form == "function":
-        return ".".join(dict.fromkeys([module.rpartition(".")[2], function]))
+    form, place = form_of(model), ModelAddress.of(model).place
+    if form in ("function", "torchvision"):
+        module, _, function = place.partition("@")[0].partition(":")
+        parts = [module.rpartition(".")[2], function] if form == "function" else [function]
+        weights = Path(weights_of(model)).stem
+        return ".".join(dict.fromkeys(parts)) + f"@{weights}" * bool(weights)
     if form == "hf":
-        return Path(function).name
-    place = ModelAddress.of(model).place
+        return Path(model.removeprefix("hf:")).name
+    if form == "chat":
+        return ModelAddress.of_chat(model)[0].rstrip("/").rpartition("/")[2]
     if form == "server":
         return urlsplit(place).path.rpartition("/models/")[2].strip("/") or "server"
     return Path(place).stem
@@ -54,11 +87,13 @@ class ModelAddress(NamedTuple):
     Attributes:
         fields: the fields of a record that form a row of the model's one input tensor.
         output: the name of the output with the answers, if the model has several.
+        options: the other settings after the question mark.
     """
 
     place: str
     fields: tuple[str, ...] = ()
     output: str = ""
+    options: Mapping[str, str] = MappingProxyType({})
 
     @classmethod
     def of(cls, text: str) -> Self:
@@ -68,13 +103,19 @@ class ModelAddress(NamedTuple):
                 return cls(text)
         rest, _, output = text.partition("#")
         place, _, query = rest.partition("?")
-        named = parse_qs(query).get("fields", ())
-        fields = tuple(name for names in named for name in names.split(","))
-        return cls(place.rstrip("/"), fields, output)
+        options = {key: ",".join(values) for key, values in parse_qs(query).items()}
+        fields = tuple(options.pop("fields").split(",")) if "fields" in options else ()
+        return cls(place.rstrip("/"), fields, output, options)
+
+    @classmethod
+    def of_chat(cls, model: str) -> tuple[str, Self]:
+        """Split ``chat:NAME@ADDRESS``."""
+        name, address = _CHAT.findall(model)[0]
+        return name, cls.of(address.replace("#", "%23"))
 
     def hint(self, fields: Iterable[str]) -> str:
         """Say how to name the fields of records."""
         return (
             "list its columns, in the order of its training data, after its address, as in "
-            f"{self.place}?fields={','.join(fields)}"
+            f"{without_passwords(self.place)}?fields={','.join(fields)}"
         )

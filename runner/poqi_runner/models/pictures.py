@@ -5,6 +5,7 @@ A picture with transparent parts is refused, because its colours depend on the b
 
 import sys
 import warnings
+from contextlib import suppress
 from io import BytesIO
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -57,7 +58,7 @@ class NoPictureError(ValueError):
     """Error for a file that is not a picture."""
 
 
-def pixels_in(path: Path, most_pixels: int = MOST_PIXELS) -> Inputs:
+def pixels_in(path: Path | BytesIO, most_pixels: int = MOST_PIXELS) -> Inputs:
     """Read the pixels of a picture.
 
     Raises:
@@ -82,6 +83,17 @@ def pixels_in(path: Path, most_pixels: int = MOST_PIXELS) -> Inputs:
             f"the picture is too large; it may have up to {most_pixels:,} pixels, so make it "
             "smaller, for instance 2,000 pixels wide"
         ) from None
+
+
+def is_picture(given: object) -> bool:
+    """Return whether an object is a Pillow image, or bytes that begin as a picture's file does."""
+    if not isinstance(given, bytes):
+        return "PIL.Image" in sys.modules and isinstance(given, sys.modules["PIL.Image"].Image)
+    from PIL import Image
+
+    with suppress(OSError, ValueError, Image.DecompressionBombError), Image.open(BytesIO(given)):
+        return True
+    return False
 
 
 def with_pixels(inputs: object) -> object:

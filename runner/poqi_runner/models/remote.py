@@ -7,27 +7,22 @@ floats, and takes five times as long.
 
 import json
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
-from http.client import HTTPException
+from time import monotonic
 from typing import TypeVar, cast
-from urllib.error import HTTPError, URLError
-from urllib.request import Request, urlopen
 
 import numpy as np
 from msgspec import Struct, convert
 
+from poqi_runner.models.http import exchange, in_threads, seconds_for
 from poqi_runner.models.model import InputBatch, UnansweredError
-from poqi_runner.models.names import ModelAddress
+from poqi_runner.models.names import ModelAddress, without_passwords
 from poqi_runner.models.tensors import NUMPY_TYPES, Feed, Tensor, TensorModel, TensorValues, feed_of
 
 _JSON_LENGTH = "Inference-Header-Content-Length"
 """HTTP header that gives the length of a body's JSON part when binary data follows it."""
 
-_BUSY = (429, 502, 503, 504)
-"""HTTP statuses of a server that is still starting or is overloaded."""
-
-_PARALLEL_REQUESTS = 8
+_METADATA_SECONDS = 30.0
 
 Metadata = TypeVar("Metadata")
 
@@ -77,6 +72,7 @@ class ServedModel(TensorModel):
 
     def __init__(self, address: str) -> None:
         super().__init__(ModelAddress.of(address))
+        self._seconds = seconds_for(self._address)
         self._model: _Model | None = None
         self._sends_bytes = False
         self._batch_limit = 0
@@ -89,7 +85,14 @@ class ServedModel(TensorModel):
             ValueError: the server does not describe the model; the message says why.
         """
         address = self._address.place
-        model = convert(self._send(address)[0], _Model, strict=False)
+        if "/v2/" not in address and "/v1" in address:
+            chat = f"; for OpenAI's API, write chat:NAME@{without_passwords(address)}"
+        else:
+            chat = ""
+        try:
+            model = convert(self._send(address)[0], _Model, strict=False)
+        except ValueError as error:
+            raise type(error)(f"{error}{chat}") from None
         server = self._optional(f"{address.partition('/v2/')[0]}/v2", _Server)
         self._sends_bytes = "binary_tensor_data" in server.extensions
         self._batch_limit = self._optional(f"{address}/config", _Settings).max_batch_size
@@ -113,8 +116,7 @@ class ServedModel(TensorModel):
         assert self._model is not None
         feed = feed_of(inputs, self._model.inputs, self._address)
         try:
-            with ThreadPoolExecutor(_PARALLEL_REQUESTS) as pool:
-                return self._answers(feed, self._batch_limit, pool.map)
+            return self._answers(feed, self._batch_limit, in_threads)
         except ValueError:
             self._model = None  # The server may have replaced the model, so ask again.
             raise
@@ -173,32 +175,17 @@ class ServedModel(TensorModel):
         self, address: str, body: Mapping[str, object] | None = None, data: bytes = b""
     ) -> tuple[object, bytes]:
         """Send a request to the server, and return the JSON and the binary data of its response."""
-        head = None if body is None else json.dumps(body).encode()
-        kind = {"Content-Type": "application/json"}
-        if data and head is not None:
-            kind = {"Content-Type": "application/octet-stream", _JSON_LENGTH: str(len(head))}
+        if body is None:
+            reply = exchange(address, monotonic() + min(self._seconds, _METADATA_SECONDS))
+        else:
+            head = json.dumps(body).encode()
+            binary = {"Content-Type": "application/octet-stream", _JSON_LENGTH: str(len(head))}
+            ends = monotonic() + self._seconds
+            reply = exchange(address, ends, head + data, binary if data else {})
         try:
-            with urlopen(Request(address, None if head is None else head + data, kind)) as answer:
-                said = answer.read()
-                length = int(answer.headers.get(_JSON_LENGTH) or len(said))
-        except HTTPError as refusal:
-            said = refusal.read().decode(errors="replace")
-            reason = f"{address} refuses: {_reason(said) or refusal.reason}"
-            raise (UnansweredError if refusal.code in _BUSY else ValueError)(reason) from None
-        except (OSError, HTTPException) as error:
-            # A closed connection may be temporary too: Docker opens a container's port before
-            # the server listens.
-            cause = error.reason if isinstance(error, URLError) else error
-            raise UnansweredError(f"{address} does not answer: {cause}") from None
-        try:
-            return json.loads(said[:length]), said[length:]
+            length = int(reply.headers.get(_JSON_LENGTH.lower()) or len(reply.body))
+            return json.loads(reply.body[:length]), reply.body[length:]
         except ValueError:
-            raise ValueError(f"{address} does not return JSON; is it a model server?") from None
-
-
-def _reason(said: str) -> str:
-    """Extract the reason from an error response: its ``error`` field, or else its last line."""
-    try:
-        return str(json.loads(said)["error"])
-    except (ValueError, KeyError, TypeError):
-        return said.strip().rpartition("\n")[2]
+            raise ValueError(
+                f"{without_passwords(address)} does not return JSON; is it a model server?"
+            ) from None

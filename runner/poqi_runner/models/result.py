@@ -1,9 +1,10 @@
-"""Result of :func:`poqi.ask`: where the answers of the models are."""
+"""Result of :func:`poqi.ask`: the answers of the models."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
+from poqi_runner.arrays import AnyArray
 from poqi_runner.models.inputs import InputSet
 
 
@@ -11,17 +12,29 @@ from poqi_runner.models.inputs import InputSet
 class AskedModels:
     """Result of :func:`poqi.ask`, for :func:`poqi.agree`, ``certify`` and ``robustness``.
 
+    It holds its own answers, whatever happens to the files later.
+
     Attributes:
-        files: the name of each model -> the file with its answers.
+        files: the name of each model -> the file to which its answers were written.
         unanswered: the name of each model -> the number of inputs for which it has no answer.
         inputs: the inputs, with their ``names``.
         classes: the class names that were given.
+        cached: the name of each model -> the number of its answers that came from the cache.
+        preparation: the name of each network of torch -> how its inputs were prepared.
+        arrays: the name of each model -> the arrays of its file, such as ``scores``.
     """
 
     files: Mapping[str, Path]
     unanswered: Mapping[str, int]
     inputs: InputSet
     classes: tuple[str, ...] = ()
+    cached: Mapping[str, int] = field(default_factory=dict)
+    preparation: Mapping[str, str] = field(default_factory=dict)
+    arrays: Mapping[str, Mapping[str, AnyArray]] = field(default_factory=dict)
+
+    def __setstate__(self, state: dict[str, object]) -> None:
+        # A result that release 0.4.0 has stored knows only its files.
+        vars(self).update({"cached": {}, "preparation": {}, "arrays": {}}, **state)
 
     @property
     def truth(self) -> list[str] | None:
@@ -31,6 +44,7 @@ class AskedModels:
     def __repr__(self) -> str:
         return "\n".join(
             f"{name}: {len(self.inputs) - self.unanswered[name]:,} of {len(self.inputs):,} inputs "
-            f"answered, in {file}"
+            f"answered, {self.cached.get(name, 0):,} from the cache, in {file}"
+            + (f"\n  {self.preparation[name]}" if name in self.preparation else "")
             for name, file in self.files.items()
         )

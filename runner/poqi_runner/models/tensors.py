@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_runner.models.model import InputBatch, Inputs, TableRow
-from poqi_runner.models.names import ModelAddress
+from poqi_runner.models.names import ModelAddress, without_passwords
 
 _TEXTS = "BYTES"
 
@@ -87,8 +87,11 @@ class TensorModel(ABC):
         feed: Feed,
         most: int = 0,
         each: Callable[[Callable[[int], TensorValues], range], Iterable[TensorValues]] = map,
+        run: Callable[[Feed], Mapping[str, TensorValues]] | None = None,
     ) -> TensorValues:
         """Run the model on batches of up to ``most`` inputs, and return its labels or scores.
+
+        ``run`` takes the place of :meth:`_run`.
 
         Raises:
             ValueError: the values do not fit the model, or it has several possible outputs.
@@ -100,7 +103,9 @@ class TensorModel(ABC):
             count = min(size, total - first)
             # A batch of fixed size is filled up with its last input.
             rows = np.minimum(np.arange(size if is_fixed else count), count - 1) + first
-            found = self._chosen(self._run([_fitted(part[rows], one) for part, one in feed]))
+            found = self._chosen(
+                (run or self._run)([_fitted(part[rows], one) for part, one in feed])
+            )
             if count == 1 and len(found) != len(rows):
                 found = found[None]  # This model returns a single answer without a batch axis.
             return found[:count]
@@ -112,7 +117,7 @@ class TensorModel(ABC):
         rows = [one for one in outputs.values() if one.ndim == 2 and one.shape[1] > 1]
         found = rows if len(rows) == 1 else list(outputs.values())
         if len(found) != 1:
-            example = f"{self._address.place}#{next(iter(outputs), 'scores')}"
+            example = f"{without_passwords(self._address.place)}#{next(iter(outputs), 'scores')}"
             raise ValueError(
                 f"the model has the outputs {', '.join(outputs)}; write the one with the labels or "
                 f"scores after its address, as in {example}"

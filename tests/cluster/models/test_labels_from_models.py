@@ -157,7 +157,8 @@ def test_the_classes_of_a_model_are_matched_by_name(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     (tmp_path / "pets.py").write_text(
-        f"class Pets:\n    classes_ = {own}\n    def predict(self, rows): ...\n"
+        f"class Pets:\n    classes_ = {own}\n"
+        "    def predict(self, rows): return [self.classes_[n] for n in rows.argmax(1)]\n"
         "    def predict_proba(self, rows): return rows\npets = Pets()\n"
     )
     monkeypatch.syspath_prepend(str(tmp_path))

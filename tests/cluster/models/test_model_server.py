@@ -85,9 +85,9 @@ def test_scores_are_found_beside_labels_and_of_two_rows_one_is_named() -> None:
 def test_an_error_of_the_model_server_is_passed_on(said: str) -> None:
     with serving({}) as server:
         server.refusal = said
-        with pytest.raises(ValueError, match=r"refuses: no memory$"):
+        with pytest.raises(ValueError, match=r"refuses: 500 no memory$"):
             load_model(address(server))(ROWS)
-        with pytest.raises(ValueError, match=r"refuses: there is no such model$"):
+        with pytest.raises(ValueError, match=r"refuses: 404 there is no such model$"):
             ServedModel(address(server, "other")).load_metadata()
 
 

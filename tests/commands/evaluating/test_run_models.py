@@ -61,7 +61,7 @@ def test_the_poisoned_model_is_named_and_the_outputs_can_be_read_again(capsys: C
     assert "colours.poisoned lies, was poisoned or is broken" in printed.out
     assert main(["evaluate", *INPUTS, *MODELS, "--json"]) == 0
     printed = capsys.readouterr()
-    assert printed.err.count("30 answers from the cache") == 4
+    assert "120 of 120 answers from the cache" in printed.err
     saved = [
         "--outputs",
         "poqi-outputs",
@@ -90,7 +90,7 @@ def test_robustness_and_certify_take_models(capsys: Capture) -> None:
     assert (report["samples"], report["nodes"][3]) == (12, "colours.poisoned")
     assert main(["certify", "-f", "1", *INPUTS, *MODELS, "--workers", "1", "--json"]) == 0
     printed = capsys.readouterr()
-    assert "12 answers from the cache" in printed.err
+    assert "48 of 120 answers from the cache" in printed.err
     assert json.loads(printed.out)["methods"][0]["method"] == "PoQI, hardened"
 
 

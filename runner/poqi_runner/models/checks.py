@@ -1,0 +1,161 @@
+"""What is known before any model runs: whether each can work, and whether it has changed."""
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from poqi_runner.answers.spelling import classes_of_labels
+from poqi_runner.errors import DataError, setting
+from poqi_runner.models.functions import (
+    FreshImport,
+    file_of,
+    is_surely_missing,
+    model_of_object,
+    no_function,
+)
+from poqi_runner.models.hub import HubModel, classes_in, kind_in, texts_in
+from poqi_runner.models.inputs import InputSet
+from poqi_runner.models.load import check_model, digest_of, load_model, naming_model
+from poqi_runner.models.model import ModelLoadError, RunOptions, are_unnamed, listed
+from poqi_runner.models.names import ModelAddress, form_of, without_passwords
+from poqi_runner.models.pictures import picture_of
+from poqi_runner.models.preparation import Preparation
+from poqi_runner.models.prompts import filled, prompt_of
+from poqi_runner.models.torch import torch_device
+from poqi_runner.provenance import Note
+
+_OWN_DECISION = 2
+"""Version of how estimators and ONNX files answer; release 0.4.0 took the highest score."""
+
+
+class Outlook(NamedTuple):
+    """What a model will answer, as far as that is known."""
+
+    kind: str = ""
+    classes: tuple[str, ...] = ()
+
+
+def module_of(model: object) -> str:
+    """Return the module of ``module:function``; "" for other models."""
+    is_function = isinstance(model, str) and form_of(model) == "function"
+    return str(model).partition(":")[0] if is_function else ""
+
+
+def identity_of(model: object, options: RunOptions) -> Note | None:
+    """Describe a model, so that a change shows; return None if it cannot show.
+
+    Raises:
+        ModelLoadError: there is no such model.
+    """
+    if not isinstance(model, str):
+        return None
+    check_model(model)
+    form, identity = form_of(model), Note(name=without_passwords(model))
+    with naming_model(model):
+        if form == "hf":
+            hub = HubModel.of(model)
+            choices = [*options.classes] if hub.chooses_among(options.classes) else []
+            identity |= {"digest": hub.digest, "task": hub.task, "classes": [*choices]}
+            hub.check_preprocessor()
+            kind = kind_in(hub.configuration)
+            is_plain = kind == "classes" and not hub.has_one_output
+            return identity if is_plain else identity | {"head": kind}
+        if form == "chat" and "{classes}" in prompt_of(ModelAddress.of_chat(model)[1], options):
+            identity["classes"] = [*options.classes]
+    if form in ("onnx", "joblib"):
+        identity["rules"] = _OWN_DECISION
+    if form in ("function", "torchvision") and options.prepare:
+        if callable(options.prepare):
+            return None
+        identity["prepare"] = f"{sorted(options.prepare)} {Preparation().changed(options.prepare)}"
+    if module := module_of(model):
+        if module == "__main__" or (file := file_of(model)) is None:
+            load_model(model, options)
+            return None
+        if is_surely_missing(model, file):
+            raise no_function(model, f"{file.name} does not have it")
+    return identity | {"digest": digest_of(model, options)}
+
+
+def outlook_of(name: str, model: object, inputs: InputSet, options: RunOptions) -> Outlook:
+    """Check that a model can work, without asking it.  A user's module is not imported yet.
+
+    Raises:
+        ModelLoadError: it cannot.
+    """
+    if not isinstance(model, str):
+        loaded = model_of_object(name, model, options)
+        return Outlook(loaded.kind, loaded.classes)
+    if module_of(model):
+        return Outlook()
+    if form_of(model) == "hf":
+        with naming_model(model):
+            hub = HubModel.of(model)
+            if options.device is not None:
+                torch_device(options.device)
+        _check_input(model, inputs, options, takes_texts=hub.task == "text-classification")
+        if hub.chooses_among(options.classes):
+            return Outlook("classes", (*options.classes,))
+        return Outlook(kind_in(hub.configuration), classes_in(hub.configuration))
+    if form_of(model) == "chat":
+        _check_input(model, inputs, options, takes_texts=True)
+    with FreshImport(""):  # The modules that a pickle needs must be seen when it is loaded again.
+        loaded = load_model(model, options)
+    return Outlook(loaded.kind, loaded.classes)
+
+
+def _check_input(model: str, inputs: InputSet, options: RunOptions, *, takes_texts: bool) -> None:
+    """Check that a model takes inputs like the first.
+
+    Raises:
+        ModelLoadError: it does not.
+    """
+    value = None
+    with suppress(DataError):  # A damaged file is only this input's problem.
+        value = inputs.value(0)
+    try:
+        if value is not None and form_of(model) == "chat":
+            filled(prompt_of(ModelAddress.of_chat(model)[1], options), value, options.classes)
+        elif value is not None:
+            _ = texts_in([value]) if takes_texts else picture_of(value)
+    except ValueError as error:
+        raise ModelLoadError(f"{without_passwords(model)}: {error}") from None
+
+
+def check_classes(
+    outlooks: Mapping[str, Outlook], truth: Sequence[str], given: Sequence[str]
+) -> None:
+    """Check that the answers of the models can meet each other, and the true labels.
+
+    Raises:
+        DataError: they cannot.
+    """
+    kinds = {own.kind: name for name, own in outlooks.items()}
+    if {"texts", "classes"} <= kinds.keys() and not given:
+        raise DataError(
+            f"{kinds['texts']} answers in texts, and {kinds['classes']} gives classes; name these "
+            f"with {setting('classes')}"
+        )
+    named = [own.classes for own in outlooks.values() if not are_unnamed(own.classes)]
+    are_known = len(named) == len(outlooks)
+    classes = [*given] or [*dict.fromkeys(name for own in named for name in own)]
+    labels = [*dict.fromkeys(truth)]
+    if not classes or not labels or kinds.keys() & {"numbers", "multilabel"}:
+        return
+    # Numbers and truth values can stand for any classes.
+    if any(
+        label.lstrip("-")[:1].isdigit() or label.lower() in ("true", "false") for label in labels
+    ):
+        return
+    if any(classes_of_labels(labels, own) for own in (classes, *named)):
+        return
+    foreign = [
+        label
+        for label in labels
+        if not any(classes_of_labels([label], own) for own in [given, *named])
+    ]
+    if foreign and (foreign == labels or are_known):
+        raise DataError(
+            f"the true labels {listed(foreign)} fit none of the classes {listed(classes)}; rename "
+            f"the labels, or name all classes in the models' order with {setting('classes')}"
+        )

@@ -1,0 +1,221 @@
+"""The outputs files of :mod:`.cache` as input of the reader, which need not guess about them."""
+
+import hashlib
+import json
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+from typing import NamedTuple, cast
+from zipfile import BadZipFile
+
+import numpy as np
+
+from poqi_runner.answers.options import match_option
+from poqi_runner.answers.schema import Schema
+from poqi_runner.arrays import AnyArray
+from poqi_runner.errors import setting
+from poqi_runner.formats.coded import text_of
+from poqi_runner.formats.numpy import table_of_arrays
+from poqi_runner.formats.registry import table_in
+from poqi_runner.formats.table import Table
+from poqi_runner.loading.discovery import GivenFiles, in_natural_order
+from poqi_runner.loading.request import ReadRequest
+from poqi_runner.models.cache import UNANSWERED, hashes_in
+from poqi_runner.models.load import kind_of_digest
+from poqi_runner.models.result import AskedModels
+from poqi_runner.provenance import Note
+
+_OF_ROWS = {"samples", "scores", "answers", "truth"}
+
+_ARRAYS = {*_OF_ROWS, "classes", "hashes"}
+
+_ROLES = {"scores": "scores", "answers": "answer", "numbers": "number", "multilabel": "tags"}
+"""Name of an array, or kind of answers -> its key in a schema."""
+
+_DIGITS = 12
+"""Number of digits of a digest that a report shows."""
+
+
+class _Saved(NamedTuple):
+    """Outputs file of one model."""
+
+    table: Table
+    arrays: dict[str, AnyArray]
+    note: Note
+
+    def about(self, key: str) -> object:
+        """Return what the note says about the model; "" if it says nothing."""
+        about = self.note.get("about")
+        return about.get(key, "") if isinstance(about, dict) else ""
+
+
+def files_of(asked: AskedModels, request: ReadRequest) -> GivenFiles:
+    """Return the answers that a result holds, as if they were read from its files."""
+    files = GivenFiles(next(iter(asked.files.values())).parent)
+    for name, path in asked.files.items():
+        files.models[name] = [table_of_arrays(path, asked.arrays[name])._replace(place=path.name)]
+    if isinstance(request.truth, Path):
+        dialect = request.parts[0].dialect._replace(header=None)
+        files.truth = table_in(request.truth, dialect, {len(asked.inputs)})
+    return files
+
+
+def described(
+    files: GivenFiles, request: ReadRequest, source: object
+) -> tuple[ReadRequest, dict[str, str]]:
+    """Bring the outputs files among ``files`` to the same inputs, and to one kind of answers.
+
+    Returns:
+        The request, with schemas if there are no other files; and the version of each model.
+    """
+    saved = {}
+    for name, (table, *others) in files.models.items():
+        names = {*table.other_arrays, *(column.name for column in table.columns)}
+        if {"samples", "hashes"} <= names <= _ARRAYS and table.is_file and not others:
+            arrays = {**table.other_arrays, **{own.name: own.cells for own in table.columns}}
+            saved[name] = _Saved(table, arrays, _note_of(name, table.path, source))
+    if not saved:
+        return request, {}
+    versions = {name: version_in(own.note) for name, own in saved.items()}
+    are_all = len(saved) == sum(bool(tables[0].columns) for tables in files.models.values())
+    left_out = _match_inputs(saved, request, files.warnings)
+    kinds = {name: _kind_of(own, request) for name, own in saved.items() if name not in left_out}
+    if are_all and request.kind is None and (said := Counter(filter(None, kinds.values()))):
+        kind = max(said, key=lambda kind: (said[kind], kind == "classes"))
+        left_out |= {
+            name: f"it gives {own}, and other models {kind}; choose with {setting('kind')}"
+            for name, own in kinds.items()
+            if own not in ("", kind)
+        }
+        if kind != "classes":
+            request = request._replace(settings=request.settings._replace(kind=kind))
+    for name, own in [*saved.items()]:
+        files.models[name] = [
+            table_of_arrays(own.table.path, own.arrays)._replace(place=own.table.place)
+        ]
+        if name in left_out:
+            files.leave_out(own.table.path, left_out[name])
+            del files.models[name], saved[name]
+    if are_all and not request.parts[0].role and not request.schemas[1:]:
+        given = next(iter(request.schemas), Schema())
+        schemas = _schemas_of([*saved.values()], request.kind)
+        request = request._replace(schemas=tuple(map(given.over, schemas)))
+    return request, versions
+
+
+def _note_of(name: str, path: Path, source: object) -> Note:
+    with suppress(OSError, ValueError, KeyError, TypeError, EOFError, BadZipFile):
+        if isinstance(source, AskedModels) and source.arrays:
+            return {**json.loads(str(source.arrays[name]["note"]))}
+        with np.load(path) as file:
+            return {**json.loads(str(file["note"]))}
+    return {}
+
+
+def _match_inputs(
+    saved: Mapping[str, _Saved], request: ReadRequest, warnings: list[str]
+) -> dict[str, str]:
+    """Move each answer to the sample with its input, and return the models that have none, and why.
+
+    The input of a sample is the one that the user gives, or else the one that most files have.
+    """
+    keys = {
+        (own.arrays["samples"].tobytes(), own.arrays["hashes"].tobytes()) for own in saved.values()
+    }
+    if len(keys) == 1 and request.hashes is None:
+        return {}
+    rows = {
+        name: [
+            (sample, content, row)
+            for row, (sample, content) in enumerate(
+                zip(own.arrays["samples"].tolist(), hashes_in(own.arrays), strict=False)
+            )
+            if content != UNANSWERED
+        ]
+        for name, own in saved.items()
+    }
+    # Of two equally large groups of files, one must win as a whole.
+    counts = Counter((sample, content) for own in rows.values() for sample, content, _ in own)
+    inputs = {sample: content for (sample, content), _ in reversed(counts.most_common())}
+    if request.hashes is not None:
+        given = request.hashes()
+        if {*given.values()}.isdisjoint(content for _, content in counts):
+            warnings.append(
+                "no file answers exactly these inputs; unless the models got only some of their "
+                "columns, a page shows other inputs than those that were answered"
+            )
+        else:
+            inputs |= given
+    left_out = {}
+    for name, own in rows.items():
+        if all(inputs[sample] == content for sample, content, _ in own):
+            continue
+        row_of = {content: row for _, content, row in own}
+        in_place = {(sample, content): row for sample, content, row in own}
+        kept = {
+            sample: in_place.get((sample, content), row_of[content])
+            for sample, content in inputs.items()
+            if content in row_of
+        }
+        if not kept:
+            left_out[name] = "it answers other inputs"
+            continue
+        samples, arrays = sorted(kept, key=in_natural_order), saved[name].arrays
+        chosen = [kept[sample] for sample in samples]
+        arrays |= {key: arrays[key][chosen] for key in _OF_ROWS & arrays.keys()}
+        arrays["samples"] = np.array(samples)
+        if others := len(row_of.keys() - {*inputs.values()}):
+            warnings.append(
+                f"{name}: {others:,} of its answers are about other inputs, and do not count"
+            )
+    return left_out
+
+
+def _kind_of(saved: _Saved, request: ReadRequest) -> str:
+    """Return a model's kind of answers; replies in words become the classes that they name."""
+    kind, asked = str(saved.about("kind")), cast("Sequence[str]", saved.about("classes"))
+    classes = [*map(text_of, request.classes or request.parts[0].classes or asked)]
+    if kind != "texts" or not classes or request.kind == "texts" or request.parts[0].has_replies:
+        return kind
+    if saved.arrays["answers"].dtype.kind == "U":
+        named = cache(lambda text: text and match_option(text, classes))
+        saved.arrays["answers"] = np.array(
+            [named(text) or "" for text in saved.arrays["answers"].tolist()]
+        )
+    return "classes"
+
+
+def _schemas_of(saved: Sequence[_Saved], kind: str | None) -> tuple[Schema, ...]:
+    has_truth = any("truth" in own.arrays for own in saved)
+    common = Schema(sample=("samples",), truth="truth" if has_truth else None)
+    files: dict[str, list[str]] = {}
+    for own in saved:
+        files.setdefault("scores" if "scores" in own.arrays else "answers", []).append(
+            own.table.place
+        )
+    return tuple(
+        common._replace(files=(*places,)).with_values(_ROLES.get(kind or "", _ROLES[path]), (path,))
+        for path, places in files.items()
+    )
+
+
+def version_in(note: Note) -> str:
+    """Say which model has given the answers in a file, by the file's note."""
+    model, about, files = (
+        part if isinstance(part := note.get(key), dict) else {}
+        for key in ("model", "about", "files")
+    )
+    parts, digest = (
+        [model.get("name") or about.get("name"), about.get("served_as")],
+        str(model.get("digest", "")),
+    )
+    if digest:
+        what = "prompt" if about.get("kind") == "texts" else kind_of_digest(digest)
+        parts.append(f"{what} {digest[:_DIGITS]}")
+    stamps = [stamp for stamp in files.values() if isinstance(stamp, list) and stamp[3:]]
+    if others := sorted({str(stamp[3]) for stamp in stamps} - {digest}):
+        joined = hashlib.sha256("".join(others).encode()).hexdigest()
+        parts.append(f"further files {joined[:_DIGITS]}")
+    return "; ".join(map(str, filter(None, [*parts, about.get("preparation")])))
