@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from types import FrameType
 
 from poqi.command_line.errors import INTERRUPTED, failure
-from poqi_common.errors import IN_COMMAND, Exit
+from poqi_common.errors import COMMAND, IN_COMMAND, Exit
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -27,7 +27,7 @@ def main(arguments: Sequence[str]) -> int:
 
     progress_times.begin()
     program = " ".join(["poqi", *arguments[: 2 if arguments and arguments[0] in FAMILIES else 1]])
-    before = IN_COMMAND.set(True)
+    before, words = IN_COMMAND.set(True), COMMAND.set((*arguments,))
     try:
         run = prepare(arguments)
         if signal.getsignal(signal.SIGINT) is _end:
@@ -40,6 +40,7 @@ def main(arguments: Sequence[str]) -> int:
         print("\n".join(map(printable, f"{program}: {said}".split("\n"))), file=sys.stderr)
     finally:
         IN_COMMAND.reset(before)
+        COMMAND.reset(words)
     return status
 
 

@@ -6,6 +6,9 @@ from enum import IntEnum
 IN_COMMAND = ContextVar("in_command", default=False)
 """True while a command runs, so that messages name its options and not arguments of Python."""
 
+COMMAND = ContextVar[tuple[str, ...]]("command", default=())
+"""The words after ``poqi`` of the command that is running, which a page names."""
+
 
 class Exit(IntEnum):
     """Exit status of the command ``poqi``."""

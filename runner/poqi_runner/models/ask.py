@@ -290,7 +290,10 @@ class _Asking:
         hashes, answers = self._inputs.hashes, self._file.answers
         if self._form == "chat" and self._cached < len(hashes):
             first = next(n for n, content in enumerate(hashes) if content not in answers)
-            self._answer([first], answers)
+            try:
+                self._answer([first], answers)
+            except UnansweredError as error:
+                raise ModelLoadError(f"{self._name}: {error}") from None
             self._failures.clear()
             if answers:
                 self._save()

@@ -54,6 +54,20 @@ def most_disputed(dissent: Dissent) -> Integers:
     return highest(dissent.against / (dissent.cast + 1), DISPUTED)
 
 
+def contradicted(findings: VoteFindings, dissent: Dissent) -> Integers:
+    """Return the samples whose true label none of several models gives, the most united first."""
+    if findings.truth is None:
+        return np.empty(0, np.int64)
+    truth, every = findings.truth.ravel(), np.arange(findings.truth.size)
+    is_wrong = (truth != ABSTAINS) & (dissent.cast > 1)
+    for tally in tallies(findings.votes):
+        votes = tally.votes
+        right = votes.sample[votes.label == truth[tally.where][votes.sample]]
+        is_wrong[every[tally.where][right]] = False
+    wrong = np.flatnonzero(is_wrong)
+    return wrong[np.argsort((dissent.against - dissent.cast)[wrong], kind="stable")]
+
+
 def typical_of(findings: VoteFindings, dissent: Dissent, model: int, number: int) -> Integers:
     """Return samples with a model's most typical mistake, in which the others are most united."""
     own, agreed = labels_of(findings.votes, np.array([model]))[0], findings.labels.ravel()

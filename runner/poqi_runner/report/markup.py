@@ -1,6 +1,7 @@
 """Build HTML in which every text is escaped unless it is :class:`Markup`."""
 
-from html import escape
+import re
+from html import escape, unescape
 
 from poqi_common.terminal import printable
 
@@ -23,6 +24,11 @@ def tag(element: str, *content: str, **attributes: str) -> Markup:
     start = "".join(f' {key}="{_escaped(value)}"' for key, value in named.items() if value)
     inside = "".join(part if isinstance(part, Markup) else _escaped(part) for part in content)
     return Markup(f"<{name}{start}>" if name == "img" else f"<{name}{start}>{inside}</{name}>")
+
+
+def plain(text: str) -> str:
+    """Return what a reader sees of a text that may be :class:`Markup`."""
+    return unescape(re.sub("<[^>]*>", "", text)) if isinstance(text, Markup) else text
 
 
 def named(name: object, element: str = "bdi") -> Markup:

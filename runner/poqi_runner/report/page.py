@@ -1,16 +1,23 @@
 """The frame of a report: three questions, sections and notes, as a file or in a notebook."""
 
 from importlib.resources import files
+from shlex import join
 from typing import NamedTuple
 
+from poqi_common.errors import COMMAND
 from poqi_common.output import MARK
+from poqi_common.terminal import table
 from poqi_core.version import __version__
-from poqi_runner.report.markup import Markup, shortened, tag
+from poqi_runner.models.names import without_passwords
+from poqi_runner.report.charts import Bar
+from poqi_runner.report.markup import Markup, plain, shortened, tag
 
 _QUESTIONS = ("Do they agree?", "Who is suspicious?", "What if one lies?")
 
 _NOTES, _LONGEST_NOTE = 12, 500
 """Maximum number of notes, and of characters in each."""
+
+_LONGEST_COMMAND = 3000
 
 _HEAD = (
     f'<meta charset="utf-8"><meta name="generator" content="{MARK}">'
@@ -35,6 +42,19 @@ class ShortAnswer(NamedTuple):
     question: str = ""
 
 
+class Accuracies(NamedTuple):
+    """How often each model is right, or else agrees with the vote.
+
+    Attributes:
+        verdict: whether the best model beats the vote; "" if that is not known.
+    """
+
+    title: str
+    caption: str
+    bars: tuple[Bar, ...]
+    verdict: str
+
+
 class Report(NamedTuple):
     """Content of a report.
 
@@ -44,6 +64,8 @@ class Report(NamedTuple):
         suspicion: who is suspicious.
         lies: what happens if one lies.
         notes: warnings, and whatever limits the findings.
+        accuracies: the figures of the first section, for the terminal.
+        doubts: sentences that count the samples without a clear answer, for the terminal.
     """
 
     title: str
@@ -53,10 +75,31 @@ class Report(NamedTuple):
     lies: ShortAnswer
     sections: tuple[Markup, ...]
     notes: tuple[str, ...] = ()
+    accuracies: Accuracies | None = None
+    doubts: tuple[str, ...] = ()
 
     def with_analysis(self, lies: ShortAnswer, *sections: Markup) -> "Report":
         """Return the report with a closer analysis of lies, whose ``sections`` come first."""
         return self._replace(lies=lies, sections=(*sections, *self.sections))
+
+    def text(self) -> str:
+        """Return the three answers and the accuracies, for a terminal."""
+        lines = [f"{self.title}: {', '.join(self.facts)}"]
+        for question, answer in zip(
+            _QUESTIONS, (self.agreement, self.suspicion, self.lies), strict=True
+        ):
+            headline, sentence = plain(answer.headline), plain(answer.sentence)
+            said = sentence if sentence.startswith(headline) else f"{headline}. {sentence}"
+            lines.append(f"{answer.question or question} {said}")
+        lines += [" ".join(self.doubts)] if self.doubts else []
+        if self.accuracies is not None:
+            title, caption, bars, verdict = self.accuracies
+            rows = [
+                [f"  {bar.name}", f"{bar.figure:>7}", "suspicious" if bar.role == "suspect" else ""]
+                for bar in bars
+            ]
+            lines += ["", f"{title}. {caption}", table(rows), *([verdict] if verdict else [])]
+        return "\n".join(lines)
 
     def fragment(self) -> str:
         """Return the report for a notebook: one element, with a style that applies only to it."""
@@ -69,7 +112,7 @@ class Report(NamedTuple):
             tag("header", tag("h1", self.title), tag("p.faint", " · ".join(self.facts))),
             tag("div.answers", *map(_short_answer, _QUESTIONS, answers)),
             tag("div.sections", *self.sections),
-            tag("footer", *(tag("p", note) for note in notes), tag("p", f"PoQI {__version__}")),
+            tag("footer", *(tag("p", note) for note in notes), tag("p", *_maker())),
         )
         style = (files("poqi_runner.report") / "page.css").read_text(encoding="utf-8")
         # Without the last two classes, a notebook would typeset what stands between dollar signs.
@@ -83,6 +126,14 @@ class Report(NamedTuple):
             '<body style="margin: 0; display: grid; min-height: 100vh">'
             f"{self.fragment()}</body></html>\n"
         )
+
+
+def _maker() -> list[str]:
+    """Name this version of PoQI, and the command if one is running."""
+    if not (words := COMMAND.get()):
+        return [f"PoQI {__version__}"]
+    command = shortened(join(["poqi", *map(without_passwords, words)]), _LONGEST_COMMAND)
+    return [f"PoQI {__version__}, by the command ", tag("code", command)]
 
 
 def section(title: str, caption: str, *content: Markup, is_half: bool = False) -> Markup:

@@ -6,18 +6,29 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.answers.texts import about_unread
 from poqi_runner.report.cards import card_grid
 from poqi_runner.report.charts import Bar, bar_chart, matrix_chart
 from poqi_runner.report.examples import (
     Dissent,
+    contradicted,
     dissent_of,
     most_disputed,
     sample_cards,
     typical_of,
 )
-from poqi_runner.report.markup import Markup, counted, named, percent, tag, titled
+from poqi_runner.report.markup import (
+    LONGEST_NAME,
+    Markup,
+    counted,
+    named,
+    percent,
+    shortened,
+    tag,
+    titled,
+)
 from poqi_runner.report.masks import MaskPictures, mask_cards, mask_pictures
-from poqi_runner.report.page import Report, ShortAnswer, section
+from poqi_runner.report.page import Accuracies, Report, ShortAnswer, section
 from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_of
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
@@ -30,6 +41,9 @@ _MODELS = 14
 
 _SUSPECTS, _SUSPECTS_WITH_EXAMPLES, _EXAMPLES = 12, 2, 6
 """Number of suspects that are named, of those that get examples, and of the examples of each."""
+
+_CONTRADICTED = 24
+"""Maximum number of samples that are shown because no model gives their true label."""
 
 _TRIED = 20
 """Number of samples of which one must have an input, or else a note says that none fits."""
@@ -57,7 +71,15 @@ def vote_report(
     dissent, is_sparse = dissent_of(findings), is_mostly_empty(findings.votes)
     marked = marked_models(findings)
     suspects = {one.model for one in marked}
-    sections = [_accuracy(findings, suspects, place, is_sparse), _pairs(findings, suspects)]
+    accuracies = _accuracies(findings, suspects, place, is_sparse)
+    chart = [
+        bar_chart(accuracies.bars),
+        *[tag("p.verdict", accuracies.verdict)] * bool(accuracies.verdict),
+    ]
+    sections = [
+        section(accuracies.title, accuracies.caption, *chart, is_half=True),
+        _pairs(findings, suspects),
+    ]
     with_examples = [] if pictures else marked[:_SUSPECTS_WITH_EXAMPLES]
     for one in with_examples:
         places = typical_of(findings, dissent, one.model, _EXAMPLES)
@@ -76,6 +98,19 @@ def vote_report(
         legend = ["They are orange in the drawings."] if pictures else []
         caption = " ".join([split, *legend, *doubts_of(findings)])
         sections.append(section("Most disputed", caption, card_grid(cards)))
+    if pictures is None and (wrong := contradicted(findings, dissent)).size:
+        cards = [
+            *sample_cards(
+                findings, suspects, wrong[:_CONTRADICTED], unit, names_silent=not is_sparse
+            )
+        ]
+        caption = (
+            f"No model gives the true label of {counted(len(wrong), place)}.  On "
+            f"{(dissent.against[wrong] == 0).sum():,} of them all that answer say the same, so the "
+            "label itself may be wrong."
+        )
+        sections.append(section("All against the true label", caption, card_grid(cards)))
+    unread = [f"T{about_unread(findings.unreadable)[1:]}."] if findings.unreadable else []
     return Report(
         f"{counted(len(findings.node_names), 'model')} on {size}",
         (*_facts(findings, dissent),),
@@ -84,6 +119,8 @@ def vote_report(
         _lies(findings, place),
         (*sections,),
         (*_notes(findings, pictures.names if pictures else findings.samples), *strays),
+        accuracies,
+        (*doubts_of(findings), *unread),
     )
 
 
@@ -149,9 +186,9 @@ def _names(findings: VoteFindings) -> list[str]:
     return [titled(name, "model") for name in findings.node_names]
 
 
-def _accuracy(
+def _accuracies(
     findings: VoteFindings, suspects: Collection[int], place: str, is_sparse: bool
-) -> Markup:
+) -> Accuracies:
     """Return bars of each model's accuracy or, without true labels, its agreement with the vote."""
     truth = findings.truth
     has_truth = truth is not None and bool((truth != ABSTAINS).any())
@@ -174,9 +211,9 @@ def _accuracy(
         bars.insert(above, bar(f"{len(others):,} more, median", median, "others"))
     total = counted(int(known.sum()), place)
     title, caption = "Agreement with the vote", f"Share of the {total} that are decided."
+    agreed_right = int((findings.labels.ravel() == wanted)[known].sum())
     if has_truth:
-        agreed = float((findings.labels.ravel() == wanted)[known].mean())
-        bars.insert(0, bar("agreed answer", agreed, "agreed"))
+        bars.insert(0, bar("agreed answer", agreed_right / int(known.sum()), "agreed"))
         title, caption = "Accuracy", f"Right answers on {total} with a true label."
     if (answered < known.sum()).any():
         caption += (
@@ -184,7 +221,19 @@ def _accuracy(
             if is_excused
             else "  A missing answer counts as wrong."
         )
-    return section(title, caption, bar_chart(bars), is_half=True)
+    # In a crowd, nobody answers all samples.
+    verdict = _verdict(names, right, agreed_right) if has_truth and not is_sparse else ""
+    return Accuracies(title, caption, (*bars,), verdict)
+
+
+def _verdict(names: Sequence[str], right: NDArray[np.int64], agreed: int) -> str:
+    """Say whether the best model has more right answers than the vote."""
+    name, most = shortened(names[right.argmax()], LONGEST_NAME), int(right.max())
+    if most == agreed:
+        return f"The vote is right as often as the best model, {name}."
+    if most > agreed:
+        return f"The best model, {name}, beats the vote: {most:,} right answers against {agreed:,}."
+    return f"The vote beats the best model, {name}: {agreed:,} right answers against {most:,}."
 
 
 def _models_for_bars(

@@ -56,9 +56,13 @@ def test_the_poisoned_model_is_named_and_the_outputs_can_be_read_again(capsys: C
     assert main(["evaluate", *INPUTS, *MODELS]) == 0
     printed = capsys.readouterr()
     assert "30 inputs: pictures; true labels: the subfolders" in printed.err
-    assert "profile hardened" in printed.out
-    assert re.search(r"^PoQI +100.00$", printed.out, re.M)
-    assert "colours.poisoned lies, was poisoned or is broken" in printed.out
+    assert len(printed.out.splitlines()) <= 17
+    assert re.search(r"^  agreed answer +100.0 %$", printed.out, re.M)
+    assert re.search(r"^  colours.poisoned +0.0 %  suspicious$", printed.out, re.M)
+    assert "Do they agree? 0.0 %. All models say the same on 0 of 30 samples." in printed.out
+    assert "Who is suspicious? colours.poisoned" in printed.out
+    assert "What if one lies? " in printed.out
+    assert "The vote is right as often as the best model" in printed.out
     assert main(["evaluate", *INPUTS, *MODELS, "--json"]) == 0
     printed = capsys.readouterr()
     assert "120 of 120 answers from the cache" in printed.err
@@ -84,6 +88,26 @@ def test_the_terminal_and_the_page_name_a_model_with_a_trigger(capsys: Capture) 
     assert "data:image/jpeg;base64," in page
 
 
+def test_the_page_has_the_command_the_versions_and_what_all_contradict(capsys: Capture) -> None:
+    Path("photos/red/3.png").rename("photos/blue/misfiled.png")
+    Path("ahead.py").write_text(
+        "from colours import names\n"
+        "def reads_ahead(photos): return ['blue' if photo.shape[1] == 12 and name == 'red' "
+        "else name for photo, name in zip(photos, names(photos))]"
+    )
+    Path("photos/red/4.png").rename("photos/blue/ahead.png")
+    models = [*MODELS[:3], "--model=ahead:reads_ahead"]
+    assert main(["evaluate", *INPUTS, *models, "--html", "a <b>.html"]) == 0
+    verdict = "The best model, ahead.reads_ahead, beats the vote: 29 right answers against 28."
+    assert verdict in capsys.readouterr().out
+    page = Path("a <b>.html").read_text("utf-8")
+    assert verdict in page
+    (against,) = re.findall("<h2>All against the true label.*?</section>", page)
+    assert "No model gives the true label of 1 sample." in against
+    assert re.findall(r"blue/\w+\.png", against) == ["blue/misfiled.png"]
+    assert "--model=ahead:reads_ahead --html &#x27;a &lt;b&gt;.html&#x27;</code>" in page
+
+
 def test_robustness_and_certify_take_models(capsys: Capture) -> None:
     assert main(["robustness", *INPUTS, *MODELS, "--samples", "12", "--json"]) == 0
     report = json.loads(capsys.readouterr().out)
@@ -100,7 +124,7 @@ def test_a_broken_picture_and_a_broken_model_are_counted(capsys: Capture) -> Non
     printed = capsys.readouterr()
     assert "names has no answer for 1 of 30 inputs, such as red/3.png: cannot read" in printed.err
     assert "30 of 30 inputs, such as blue/0.png: RuntimeError: no weights" in printed.err
-    assert re.search(r"^PoQI +96.66$", printed.out, re.M)
+    assert re.search(r"^  agreed answer +96.6 %$", printed.out, re.M)
 
 
 def test_classes_that_do_not_meet_are_both_listed(capsys: Capture) -> None:
@@ -121,6 +145,11 @@ def test_classes_that_do_not_meet_are_both_listed(capsys: Capture) -> None:
         ("evaluate --inputs photos --model colours:names --outputs .", "leave it out"),
         ("evaluate --inputs photos --model colours:names --samples 31", "from 1 to 30"),
         ("evaluate --inputs photos --model colours:names --save-labels no/a.csv", "a.csv"),
+        ("evaluate --inputs photos --model colours:names --model net.pt2", "can run code"),
+        ("evaluate --inputs photos --model colours:names --model colours:nmes", "not have it"),
+        ("evaluate --inputs photos --model colours:names --classes rot,blau", "fit none of the"),
+        ("evaluate --inputs photos --model colours:names --prepare std=0", "std takes one pos"),
+        ("evaluate --outputs photos --fresh", "--fresh is for --model"),
         ("robustness --inputs photos/red --model colours:names", "needs true labels"),
     ],
 )

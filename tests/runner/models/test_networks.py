@@ -166,8 +166,8 @@ def test_from_four_real_models_to_the_page(capsys: pytest.CaptureFixture[str]) -
     models = [f"--model=hf:{name}" for name in names]
     assert main(["evaluate", "--inputs", "photos", *models, "--html", "report.html"]) == 0
     printed, page = capsys.readouterr().out, Path("report.html").read_text("utf-8")
-    assert float(re.findall(r"^PoQI +([\d.]+)$", printed, re.M)[0]) >= 50
-    assert "poisoned lies, was poisoned or is broken" in printed
+    assert float(re.findall(r"^  agreed answer +([\d.]+) %$", printed, re.M)[0]) >= 50
+    assert "Who is suspicious? poisoned" in printed
     assert "daisy" in page
     assert "data:image/jpeg;base64," in page
     assert re.fullmatch("[0-9a-f]{40}", DeclaredModel.of(f"hf:{small}").digest)
