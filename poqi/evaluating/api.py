@@ -194,7 +194,7 @@ def _reading_of(
             if isinstance(truth, Path)
             else [*as_cells(truth if hasattr(truth, "__len__") else [*truth]).tolist()]
         )
-    reading = read(answers, request).labelled()
+    reading = read(answers, request._replace(needs_table=True)).labelled()
     for warning in reading.answers.warnings:
         warn(warning, stacklevel=3)
     return reading

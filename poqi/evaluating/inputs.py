@@ -206,14 +206,16 @@ def _names(listing: str | None) -> list[str] | None:
     return [name.strip() for name in listing.split(",") if name.strip()]
 
 
-def reading_of(arguments: argparse.Namespace) -> LoadedAnswers:
+def reading_of(arguments: argparse.Namespace, *, needs_table: bool = False) -> LoadedAnswers:
     """Read the answers of the models, and the true ones if there are any.
+
+    ``needs_table`` is True if the command needs a place for every vote, whose number is limited.
 
     Raises:
         CommandError: options contradict each other.
         poqi_runner.errors.DataError: a file is missing or damaged, or does not fit the others.
     """
-    request, inputs = request_of(arguments), arguments.previews
+    request, inputs = request_of(arguments)._replace(needs_table=needs_table), arguments.previews
     if arguments.asked is not None:
         return read(arguments.asked, request)
     if inputs is not None:
@@ -237,7 +239,7 @@ def classes_of(arguments: argparse.Namespace) -> LoadedAnswers:
     """
     if arguments.kind in ONLY_FOR_EVALUATE:
         raise CommandError(f"--kind {arguments.kind} is supported only by poqi evaluate")
-    return reading_of(arguments).labelled()
+    return reading_of(arguments, needs_table=True).labelled()
 
 
 def how_it_was_read(arguments: argparse.Namespace, reading: LoadedAnswers) -> str:

@@ -292,3 +292,14 @@ def test_a_long_table_can_have_the_index_that_pandas_saves() -> None:
     long = pd.DataFrame({"sample": [*"xyxyxy"], "model": [*"aabbcc"], "answer": ["cat", "dog"] * 3})
     saved = pd.read_csv(io.StringIO(long.to_csv()))
     assert poqi.agree(saved).answers.tolist() == ["cat", "dog"]
+
+
+@pytest.mark.long
+def test_a_table_beyond_the_limit_is_refused_before_it_is_built() -> None:
+    votes = np.zeros(700_000, np.int8)
+    with pytest.raises(ValueError, match="200 models and 700,000 samples are too large"):
+        poqi.certify({f"m{number}": votes for number in range(200)}, "truth")
+    voters = np.arange(24_000) // 2
+    crowd = {"task": voters.tolist(), "worker": np.roll(voters, 1).tolist(), "size": [1.5] * 24_000}
+    with pytest.raises(ValueError, match="12,000 models and 12,000 samples are too large"):
+        poqi.agree(crowd, sample="task", model="worker", number="size")

@@ -98,3 +98,11 @@ def test_one_file_does_not_renumber_the_samples(header, odd, tmp_path, capsys) -
         [str(number), label] for number, label in enumerate(true[:40], 1)
     ]
     assert "warning" in printed.err
+
+
+def test_one_file_of_boxes_does_not_stop_a_vote_on_classes(tmp_path) -> None:
+    for name, last in zip("abc", CLASSES, strict=True):
+        (tmp_path / f"{name}.csv").write_text(f"id,pred\nx,cat\ny,dog\nz,{last}\n")
+    (tmp_path / "d.csv").write_text("image,label,xmin,ymin,xmax,ymax\nx,cat,0,0,9,9\n")
+    with pytest.warns(UserWarning, match="d has no vote"):
+        assert poqi.agree(tmp_path).answers.tolist() == ["cat", "dog", None]

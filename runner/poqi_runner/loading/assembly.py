@@ -14,7 +14,7 @@ from poqi_runner.answers.model import Complaints, ModelAnswers, most
 from poqi_runner.answers.paths import path_of
 from poqi_runner.answers.schema import Paths, Schema
 from poqi_runner.answers.texts import read_texts
-from poqi_runner.answers.votes import NodeAnswers, SparseVotes
+from poqi_runner.answers.votes import NodeAnswers, SparseVotes, check_table
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import as_text
 from poqi_runner.formats.coded import Coded, Indices, text_of
@@ -79,6 +79,8 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
     count = min(request.at_most or total, total) if request.first is None else request.first
     if not 1 <= count <= axis.size:
         raise DataError(f"--samples must be from 1 to {total}, not {count}")
+    if request.needs_table:
+        check_table(len(models), count)
     kind = request.kind or {"tags": "multilabel", "number": "numbers"}.get(
         complaints.usable(models)[0].role
     )

@@ -5,18 +5,20 @@ model with another order match the true labels, or those of the other models, on
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from statistics import median_low
 
 import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.errors import IN_COMMAND
 from poqi_runner.answers.model import ModelAnswers
-from poqi_runner.answers.votes import NodeAnswers
+from poqi_runner.answers.votes import NodeAnswers, check_table
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.cells import decimals
-from poqi_runner.formats.coded import Indices
+from poqi_runner.formats.coded import Coded, Indices
+from poqi_runner.formats.table import Table
 from poqi_runner.layouts.statistics import SIGNIFICANT
 
 _MOST_MODELS = 50
@@ -50,6 +52,29 @@ _MANY = 100
 With at least this many samples, accuracy at about the level of chance causes the warning.  With
 fewer, the accuracy must be far below chance, because a good network can have bad luck.
 """
+
+
+def check_size_of_tables(models: Collection[Sequence[Table]]) -> None:
+    """Refuse tables that surely exceed the limit on models times samples, before they are examined.
+
+    ``models`` has the tables of each file, or of each folder of parts.
+
+    Raises:
+        DataError: they exceed the limit.
+    """
+    rows = [sum(table.rows for table in tables) for tables in models]
+    check_table(len(rows), median_low(rows))
+    if len(rows) == 1:
+        # Fractions can be scores of many classes, and three columns can be a sample, a model and
+        # the truth; but any other cell is a vote.
+        widths = [
+            column.shape[1] if len(column.shape) == 2 else 1
+            for table in next(iter(models))[:1]
+            for column in table.columns
+            if isinstance(column.held, Coded) or column.held.dtype.kind != "f"
+        ]
+        voters = sum(widths) if len(widths) == 1 else sum(widths) - 3
+        check_table(*sorted((voters, rows[0])))
 
 
 def compared_samples(samples: int) -> Indices:

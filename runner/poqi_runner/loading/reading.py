@@ -27,6 +27,7 @@ from poqi_runner.formats.csv import lines_in
 from poqi_runner.layouts.boxes import BoxesError
 from poqi_runner.layouts.layout import Hints, LayoutError
 from poqi_runner.loading.assembly import Found, assembled
+from poqi_runner.loading.checks import check_size_of_tables
 from poqi_runner.loading.discovery import GivenFiles, files_in, options_for, root_of
 from poqi_runner.loading.evidence import checked
 from poqi_runner.loading.guess import understood
@@ -127,6 +128,8 @@ def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> Lo
 
     ``unread`` is the number of rows that were skipped at the end of every table.
     """
+    if request.needs_table and request.first is request.wanted is request.unwanted is None:
+        check_size_of_tables(files.models.values())
     if request.parts[0].role:
         schemas = tuple(_with_files(one, files, request) for one in request.parts)
         failed = {place: str(error) for place, error in files.failed.items()}

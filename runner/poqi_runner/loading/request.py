@@ -40,6 +40,7 @@ class ReadRequest(NamedTuple):
         options: the possible answers to look for in free text.
         match: finds the option in a text.
         text_type: what free texts state, if the user says so.
+        needs_table: True if the caller needs a place for every vote, whose number is limited.
         hashes: gives the hash of each input by its name, if the user gives the inputs.
     """
 
@@ -58,6 +59,7 @@ class ReadRequest(NamedTuple):
     options: Options = ()
     match: Match = match_option
     text_type: TextType | None = None
+    needs_table: bool = False
     hashes: Callable[[], Mapping[str, bytes]] | None = None
 
     @property
