@@ -3,7 +3,8 @@
     python benchmarks/texts.py PATH...
 
 A path is ``example_model_solutions.jsonl`` of GSM8K, a file of ``eval_results`` of MMLU-Pro (JSON,
-or zipped), or a folder of such files.  docs/results/voting.md says where they come from.
+or zipped), a file of ``outputs`` of JudgeBench, or a folder of such files.  docs/results/reading.md
+says where they come from.
 """
 
 import argparse
@@ -18,11 +19,18 @@ from time import process_time
 from zipfile import ZipFile
 
 from poqi import match_option
+from poqi_runner.answers.replies import extracted
 from poqi_runner.answers.statements import TextType, read_text
 
 
 def texts_in(path: Path) -> Iterator[tuple[str, str | None]]:
     """Yield each text of a file, and the answer that its authors' parser read, or None."""
+    if "judgebench" in path.name:
+        for line in path.read_text(encoding="utf-8").split("\n"):
+            for judged in filter(None, json.loads(line)["judgments"] if line else ()):
+                if isinstance(text := judged["judgment"].get("response"), str):
+                    yield text, judged["decision"]
+        return
     if path.suffix == ".jsonl":
         for line in path.read_text(encoding="utf-8").splitlines():
             for model in json.loads(line).values():
@@ -46,6 +54,11 @@ def spelling(text_type: TextType | None, text: str) -> str | None:
     return stated and stated.spelling
 
 
+def verdict(text: str) -> str | None:
+    """Return what ``extract`` finds in the text of a judge."""
+    return extracted(text, None, r"\[\[([AB<>=]+)\]\]").text
+
+
 def outcome(ours: str | None, theirs: str | None) -> str:
     """Say how PoQI's reading of a text relates to the authors'."""
     if theirs is None:
@@ -55,7 +68,8 @@ def outcome(ours: str | None, theirs: str | None) -> str:
     try:
         return "same" if Fraction(ours) == Fraction(theirs) else "other"
     except ValueError:
-        return "same" if ours == theirs else "other"
+        # JudgeBench does not tell "much better" from "better".
+        return "same" if ours.replace(">>", ">") == theirs else "other"
 
 
 def main() -> None:
@@ -68,7 +82,9 @@ def main() -> None:
         files = sorted(path.iterdir()) if path.is_dir() else [path]
         texts = [pair for file in files for pair in texts_in(file)]
         readers: dict[str, Callable[[str], str | None]] = {"no type": partial(spelling, None)}
-        if files[0].suffix == ".jsonl":
+        if "judgebench" in files[0].name:
+            readers["extract"] = verdict
+        elif files[0].suffix == ".jsonl":
             readers["number"] = partial(spelling, "number")
         else:
             readers["options A to J"] = partial(match_option, options=[*"ABCDEFGHIJ"])

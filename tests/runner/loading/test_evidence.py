@@ -75,8 +75,9 @@ def test_a_note_with_numbers_does_not_beat_the_answers_of_a_crowd(tmp_path: Path
 def test_a_mean_of_the_models_is_no_model(tmp_path: Path) -> None:
     models = dict(zip(MODELS, SHARES.round(9), strict=True))
     assert poqi.agree(file_of(tmp_path, **models, avg=SHARES.mean(axis=0).round(9))).nodes == MODELS
-    ratings = dict(zip(MODELS, VOTES + 2, strict=True))
-    question_about(file_of(tmp_path, **ratings, avg=VOTES.mean(axis=0) + 2), "avg in .* a mean")
+    close = np.where(np.arange(40) % 3, VOTES, TRUE)
+    ratings = dict(zip(MODELS, close, strict=True))
+    question_about(file_of(tmp_path, **ratings, avg=close.mean(axis=0)), "avg in .* a mean")
     blend = ([0.4, 0.3, 0.2, 0.1] @ SHARES).round(4)
     question_about(file_of(tmp_path, blend=blend, **models), "blend in .* seems to be a mean")
 
