@@ -28,7 +28,7 @@ def texts_in(path: Path) -> Iterator[tuple[str, str | None]]:
     if "judgebench" in path.name:
         for line in path.read_text(encoding="utf-8").split("\n"):
             for judged in filter(None, json.loads(line)["judgments"] if line else ()):
-                if isinstance(text := judged["judgment"].get("response"), str):
+                if text := judged["judgment"].get("response"):  # Reward models write none.
                     yield text, judged["decision"]
         return
     if path.suffix == ".jsonl":

@@ -76,7 +76,7 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
     ):
         raise DataError("all rows are needed")
     total = axis.size + found.unread
-    count = min(request.at_most or total, total) if request.first is None else request.first
+    count = total if request.first is None else request.first
     if not 1 <= count <= axis.size:
         raise DataError(f"--samples must be from 1 to {total}, not {count}")
     if request.needs_table:

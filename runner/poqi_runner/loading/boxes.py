@@ -37,7 +37,7 @@ def load_boxes(
     settings, *schemas = (
         one._replace(box=(), answer=(), scores=()) for one in (request.settings, *request.schemas)
     )
-    whole = request._replace(settings=settings, schemas=(*schemas,), first=None, at_most=None)
+    whole = request._replace(settings=settings, schemas=(*schemas,), first=None)
     files = files_in(paths, whole, progress)
     models: dict[str, Sequence[Table] | DataError] = {}
     for name, tables in files.models.items():

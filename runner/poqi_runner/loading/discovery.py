@@ -180,7 +180,6 @@ def _open(
 ) -> None:
     """Read the tables of models into ``found``; a path can be a folder of one model's parts."""
     names = default_names(map(found.place_of, paths))
-    nrows = request.at_most if request.first is None else request.first
     for index, path in enumerate(paths):
         progress(index, len(paths))
         tables = found.models.setdefault(names[found.place_of(path)], [])
@@ -190,7 +189,7 @@ def _open(
             schemas = [
                 one for one in request.parts if captured_in_place(one.files, place) is not None
             ]
-            options = options_for(schemas or request.parts)._replace(nrows=nrows)
+            options = options_for(schemas or request.parts)._replace(nrows=request.first)
             report = partial(_report, progress, index + number / len(parts), len(parts), len(paths))
             found.folders |= {place} - {found.place_of(path)}
             try:

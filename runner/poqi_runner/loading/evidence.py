@@ -68,6 +68,14 @@ def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
         raise LayoutError(doubt, table)
     if len(found.models) == 1:
         return reading.with_warning(f"{table.path} has only one model, so nothing is voted on")
+    votes_of_files = Counter(model.path for model in found.models if model.path)
+    if len(votes_of_files) > 2 and most(votes == 1 for votes in votes_of_files.values()):
+        ((path, votes),) = votes_of_files.most_common(1)
+        if votes > 1:
+            return reading.with_warning(
+                f"{path} has {votes} of the {len(found.models)} models, and most files have one; "
+                "to give each file one vote, write a schema"
+            )
     return reading
 
 

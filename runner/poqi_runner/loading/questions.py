@@ -102,7 +102,8 @@ def with_other_kinds(error: DataError, files: GivenFiles, attempt: Attempt) -> D
     if isinstance(error, AmbiguousKindError):
         advice = ", or ".join(f"{setting('kind', kind)} if {_KINDS[kind]}" for kind in error.kinds)
         has_fields = any(table.is_file or table.given_names for table in tables)
-        offers = _offers_of_kinds(error.kinds, attempt) if has_fields else ()
+        # The other kind is the one that has raised the doubt.
+        offers = _offers_of_kinds(error.kinds[:1], attempt) if has_fields else ()
         return DataError("\n".join([f"{error}; use {advice}", *offers]))
     are_masks = all(table.is_file and len(table.columns[-1].shape) > 2 for table in tables)
     kind = "masks" if are_masks else "numbers" if ONE_NUMBER in str(error) else None

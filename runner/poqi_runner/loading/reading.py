@@ -102,7 +102,7 @@ def read(
         if len({table.unread for table in files.tables}) == 1:
             with suppress(DataError):
                 return _read_tables(files, request, unread.pop())
-        files = files_in(paths, request._replace(first=None, at_most=None), progress)
+        files = files_in(paths, request._replace(first=None), progress)
     return replace(_read_tables(files, request), versions=versions)
 
 
@@ -231,6 +231,8 @@ def _inferred(
     models, used = select(proposal.schemas, proposal.files.tables, failed)
     if own:
         own |= {model.name: [model] for model in models}
+        for place in rest.keys() - own.keys():
+            own[place] = [ModelAnswers(place, fault=f"{place} has several answers for each sample")]
         models = [model for table in files.tables for model in own.get(table.place, ())]
     found = Found(models, used, proposal.files, proposal.schemas, proposal.layouts, True, unread)
     is_said = request.usecols or len(own) > len(rest)

@@ -34,7 +34,6 @@ class ReadRequest(NamedTuple):
         finds_classes: True to look for the ``classes`` inside votes that are longer texts.
         samples: the sample names in order, or a file with them; empty to take those in the data.
         first: the number of leading samples to keep; None for all.
-        at_most: like ``first``, but there may be fewer samples.
         truth: a file with the true labels, or the labels themselves; None to look for them in the
             data; False if they are not needed.
         options: the possible answers to look for in free text.
@@ -54,7 +53,6 @@ class ReadRequest(NamedTuple):
     finds_classes: bool = False
     samples: Sequence[Hashable] | Path = ()
     first: int | None = None
-    at_most: int | None = None
     truth: Path | Sequence[Hashable] | bool | None = None
     options: Options = ()
     match: Match = match_option

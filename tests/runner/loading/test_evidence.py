@@ -75,9 +75,9 @@ def test_a_note_with_numbers_does_not_beat_the_answers_of_a_crowd(tmp_path: Path
 def test_a_mean_of_the_models_is_no_model(tmp_path: Path) -> None:
     models = dict(zip(MODELS, SHARES.round(9), strict=True))
     assert poqi.agree(file_of(tmp_path, **models, avg=SHARES.mean(axis=0).round(9))).nodes == MODELS
-    close = np.where(np.arange(40) % 3, VOTES, TRUE)
-    ratings = dict(zip(MODELS, close, strict=True))
-    question_about(file_of(tmp_path, **ratings, avg=close.mean(axis=0)), "avg in .* a mean")
+    ratings = dict(zip(MODELS, VOTES, strict=True))
+    with pytest.raises(ValueError, match="avg seems to be a mean"):
+        poqi.agree(pd.DataFrame(ratings).assign(avg=VOTES.mean(axis=0)), kind="numbers")
     blend = ([0.4, 0.3, 0.2, 0.1] @ SHARES).round(4)
     question_about(file_of(tmp_path, blend=blend, **models), "blend in .* seems to be a mean")
 
@@ -101,6 +101,19 @@ def test_true_labels_are_not_offered_as_answers_in_any_order_of_rows(tmp_path: P
 def test_numbers_whose_order_never_changes_are_no_scores(tmp_path: Path) -> None:
     places = folder_of(tmp_path, lambda n: {"lat": 40 + SHARES[n], "lon": SHARES[n] - 70})
     question_about(places, "give one answer to all samples in lat, lon")
+
+
+def test_a_model_cannot_give_itself_more_votes_without_a_word(tmp_path: Path) -> None:
+    scores = np.eye(3)[TRUE] * 0.7 + 0.1
+    for name in MODELS[:3]:
+        np.savez(tmp_path / f"{name}.npz", scores=scores)
+    np.savez(tmp_path / "joe.npz", **dict.fromkeys("vwxyz", scores[::-1]))
+    with pytest.warns(UserWarning, match="joe.npz has 5 of the 8 models"):
+        poqi.agree(tmp_path)
+    table = pd.DataFrame(dict.fromkeys("xyz", PETS[TRUE[::-1]]))
+    with pytest.warns(UserWarning, match="joe has no vote"):
+        result = poqi.agree(dict.fromkeys(MODELS[:3], PETS[TRUE]) | {"joe": table})
+    assert (result.nodes, result.answers.tolist()) == (MODELS, PETS[TRUE].tolist())
 
 
 def test_one_model_is_asked_about_or_warned_of(tmp_path: Path) -> None:
