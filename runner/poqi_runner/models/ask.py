@@ -201,8 +201,11 @@ def ask_in_turn(
                 with FreshImport("") if is_pickle else nullcontext(imported) as own:
                     done[name] = waiting.pop(name).run(own)
                 tell(done[name])
-                gc.collect()  # Networks often refer to themselves.
-        gc.collect()
+                was_loaded = isinstance(model, str) and done[name].cached < len(inputs)
+                if was_loaded and (not module or done[name].preparation):
+                    gc.collect()  # Networks often refer to themselves.
+        if module:
+            gc.collect()
     return AskedModels(
         {name: job.cache / f"{name}.npz" for name in done},
         {name: own.unanswered for name, own in done.items()},

@@ -86,8 +86,9 @@ class _OnnxModel(TensorModel):
         scores = np.array([[*row.values()] for row in said]) if classes else found
         if self._label and scores.ndim == 2:
             labels = self._answers(feed, run=lambda part: self._run(part, [str(self._label)]))
-            decided = as_decided(cast("AnyArray", scores), classes, labels.ravel().tolist())
-            if decided is not scores:
+            own = [*map(class_text, labels.ravel().tolist())]
+            decided = as_decided(cast("AnyArray", scores), classes, own)
+            if decided is not scores and {*own} <= {*(classes or own)}:
                 return decided
         if classes:
             return [dict(zip(classes, row, strict=True)) for row in scores.tolist()]

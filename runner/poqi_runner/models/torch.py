@@ -102,10 +102,13 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
             f"network in a function, and name that as module:function@{chosen}"
         )
     else:
-        state = _weights_in(Path(chosen))
-        # The last weight of each architecture has a row for each class.
-        last = [*state.values()][-1]
-        network = _with_weights(models.get_model(name, num_classes=len(last)), state, chosen)
+        state, network = _weights_in(Path(chosen)), models.get_model(name)
+        # The last weight of each architecture has a number for each class.
+        last, usual_bias = network.state_dict().popitem()
+        bias = next((state[key] for key in state if _WRAPPERS.sub("", key) == last), usual_bias)
+        if bias.shape != usual_bias.shape:
+            network = models.get_model(name, num_classes=len(bias))
+        network = _with_weights(network, state, chosen)
     steps = weights.transforms()
     usual = Preparation(
         (*steps.resize_size,),
@@ -180,7 +183,10 @@ def _with_weights(network: "Module", state: Mapping[str, "torch.Tensor"], file: 
         network.load_state_dict(state)
     except RuntimeError as error:
         reason = " ".join(str(error).partition("\n")[2].split())[:300]
-        raise ModelLoadError(f"{file} does not fit {type(network).__name__}: {reason}") from None
+        raise ModelLoadError(
+            f"{file} does not fit {type(network).__name__}: {reason}  A changed architecture is "
+            f"built in a function, and named module:function@{file}"
+        ) from None
     return network
 
 

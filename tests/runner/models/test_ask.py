@@ -1,10 +1,13 @@
 """``poqi.ask`` runs each model once on each input, and again only after a change."""
 
 import gc
+import os
 import shutil
 import subprocess
 import sys
 import weakref
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -15,7 +18,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from served_models import serving
-from sklearn.linear_model import LogisticRegression
+from sklearn.linear_model import LinearRegression, LogisticRegression
+from sklearn.model_selection import FixedThresholdClassifier
 
 import poqi
 
@@ -60,9 +64,8 @@ def calls() -> list[str]:
 
 
 def arrays_of(asked: poqi.AskedModels) -> dict[str, np.ndarray]:
-    (file,) = asked.files.values()
-    with np.load(file) as arrays:
-        return dict(arrays)
+    (arrays,) = asked.arrays.values()
+    return dict(arrays)
 
 
 def test_only_new_inputs_are_asked_and_earlier_ones_are_not_lost() -> None:
@@ -98,6 +101,136 @@ def test_a_change_of_anything_that_the_model_uses_is_noticed(file: str) -> None:
     Path(file).write_bytes(Path(file).read_bytes() + b"\n")
     poqi.ask(["zoo:length"], TEXTS)
     assert calls() == TEXTS
+
+
+READERS = {
+    "a built path": "PATH = os.path.join(FAR, 'weights') + '.dat'",
+    "a path in an object": "class Net: pass\nnet = Net(); net.path = Path(FAR) / 'weights.dat'",
+    "a file that is opened in a call": "def read(): open(FAR + '/weights' + '.dat').close()",
+    "a file that appears": "def read():\n try: open(FAR + '/late.dat')\n except OSError: pass",
+    "a listing": "os.listdir(FAR)",
+    "a variable that appears": "os.getenv('NEW')",
+    "a variable in a call": "def read(): return 'NEW' in os.environ",
+    "a variable": "KEY = os.environ['KEY']",
+    "all variables": "SETTINGS = {name.lower(): value for name, value in os.environ.items()}",
+    "a module elsewhere": "import far_helper",
+}
+
+
+@pytest.mark.parametrize("what", READERS)
+def test_each_way_to_read_something_counts_for_each_model(
+    what: str, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    far = tmp_path_factory.mktemp("far")
+    monkeypatch.syspath_prepend(str(far))
+    monkeypatch.setenv("KEY", "secret-1")
+    (far / "far_helper.py").write_text("import os\nos.environ['KEY']")
+    (far / "weights.dat").write_text("1")
+    for module in "ab":
+        Path(f"{module}_net.py").write_text(
+            f"import os\nfrom pathlib import Path\nFAR = {str(far)!r}\ndef read(): pass\n"
+            f"{READERS[what]}\ndef answer(texts): read(); return texts"
+        )
+
+    def cached() -> list[int]:
+        asked = poqi.ask(["a_net:answer", "b_net:answer"], TEXTS)
+        sys.modules.pop("far_helper", None)
+        assert not any("secret" in str(arrays["note"]) for arrays in asked.arrays.values())
+        return [*asked.cached.values()]
+
+    assert (cached(), cached()) == ([0, 0], [4, 4])
+    before = (far / "weights.dat").stat()
+    (far / "weights.dat").write_text("2")
+    os.utime(far / "weights.dat", ns=(before.st_atime_ns, before.st_mtime_ns))
+    (far / "late.dat").touch()
+    monkeypatch.setenv("NEW", "")
+    monkeypatch.setenv("KEY", "secret-2")
+    assert cached() == [0, 0]
+
+
+def test_what_does_not_change_a_model_costs_nothing_unless_it_is_asked_afresh(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    poqi.ask(["zoo:length"], [*TEXTS, "earlier"])
+    poqi.ask(["zoo:length"], TEXTS)
+    calls()
+    Path("weights.npy").touch()
+    monkeypatch.setenv("UNRELATED", "1")
+    assert "4 of 4 inputs answered, 4 from the cache" in repr(poqi.ask(["zoo:length"], TEXTS))
+    assert (poqi.ask(["zoo:length"], TEXTS, fresh=True).cached, calls()) == (
+        {"zoo.length": 0},
+        TEXTS,
+    )
+    poqi.ask(["zoo:length"], ["a", "earlier"])
+    assert calls() == ["earlier"]
+
+
+def test_results_own_their_answers_also_with_runs_at_once() -> None:
+    runs = [[f"{run} {number}" for number in range(5)] for run in range(3)]
+    with ThreadPoolExecutor() as pool:
+        results = [*pool.map(partial(poqi.ask, dict.fromkeys("ab", list)), runs)]
+    shutil.rmtree("poqi-outputs")
+    assert [poqi.agree(asked).answers.tolist() for asked in results] == runs
+
+
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("seed", range(4))
+def test_a_saved_answer_votes_only_on_its_own_input(seed: int) -> None:
+    """Each model repeats its input, so any vote on another sample would be another text."""
+    random, texts = np.random.default_rng(seed), [f"text{number}" for number in range(12)]
+    poqi.ask(dict.fromkeys("abc", list), texts[:8])
+    others = {name: random.choice(texts, random.integers(1, 9)).tolist() for name in "de"}
+    for name, own in {**others, "f": texts[8:]}.items():
+        poqi.ask({name: list}, own)
+    result = poqi.agree("poqi-outputs", faults=0)
+    assert result.answers.tolist() == texts[:8]
+    assert result.support.tolist() == result.cast.tolist()
+    assert result.cast.tolist() == [3 + sum(t in own for own in others.values()) for t in texts[:8]]
+    assert "f" not in result.nodes
+
+
+def test_a_batch_that_ran_out_of_memory_frees_it() -> None:
+    class Block:
+        pass
+
+    taken = weakref.WeakSet[Block]()
+
+    def allocate(blocks: int) -> None:
+        own: list[object] = []
+        own.append(own)  # Only the garbage collector frees a cycle.
+        for _ in range(blocks):
+            if len(taken) >= 5:
+                raise MemoryError
+            own.append(block := Block())
+            taken.add(block)
+        own.clear()
+
+    def network(texts: list[str]) -> list[str]:
+        try:
+            allocate(2 * len(texts))
+        except MemoryError as error:
+            raise RuntimeError("CUDA out of memory") from error
+        return texts
+
+    assert poqi.ask([network], TEXTS).unanswered == {"network": 0}
+
+
+def test_estimators_vote_as_they_predict() -> None:
+    rows = np.random.default_rng(0).normal(size=(30, 2))
+    tuned = FixedThresholdClassifier(LogisticRegression(), threshold=0.1).fit(rows, rows[:, 0] > 0)
+    assert (tuned.predict(rows) != tuned.predict_proba(rows).argmax(axis=1)).any()
+    result = poqi.agree(poqi.ask([tuned], rows, batch_size=2))
+    assert [*map(str, result.answers)] == [*map(str, tuned.predict(rows))]
+    result = poqi.agree(poqi.ask([LinearRegression().fit(rows, rows[:, 0])], rows))
+    np.testing.assert_allclose(result.answers, rows[:, 0], atol=1e-9)
+
+
+def test_true_labels_that_fit_no_class_are_refused_before_any_model_runs() -> None:
+    joblib.dump(LogisticRegression().fit([[0], [1]], ["cat", "dog"]), "pets.joblib")
+    table = pd.DataFrame({"size": [0, 1], "label": ["Katze", "Hund"]})
+    with pytest.raises(ValueError, match="'Katze', 'Hund' fit none of the classes 'cat', 'dog'"):
+        poqi.ask(["zoo:length", "pets.joblib"], table)
+    assert calls() == []
 
 
 def test_a_copy_of_the_folder_follows_its_own_files(

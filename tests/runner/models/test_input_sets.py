@@ -7,9 +7,12 @@ from pathlib import Path
 
 import numpy as np
 import pandas as pd
+import pyarrow
 import pytest
 from PIL import Image
+from pyarrow import parquet
 
+import poqi
 from poqi_runner.errors import DataError
 from poqi_runner.models.inputs import InputColumns, read_input_set
 
@@ -112,3 +115,24 @@ def test_unclear_or_broken_inputs_are_refused(
     Path(name).write_text(content)
     with pytest.raises(DataError, match=reason):
         read_input_set(name, columns)
+
+
+def test_pictures_in_parquet_as_hugging_face_stores_them(tmp_path: Path) -> None:
+    def png(grey: int) -> bytes:
+        Image.new("RGB", (4, 4), (grey,) * 3).save(saved := BytesIO(), "PNG")
+        return saved.getvalue()
+
+    (tmp_path / "beside.png").write_bytes(png(250))
+    cells = [{"bytes": png(9), "path": None}, {"bytes": None, "path": "beside.png"}, None]
+    features = {"info": {"features": {"label": {"names": ["light", "dark"]}}}}
+    table = pyarrow.table({"img": cells, "label": [1, 0, 0]})
+    file = tmp_path / "test.parquet"
+    parquet.write_table(table.replace_schema_metadata({"huggingface": json.dumps(features)}), file)
+    models = {"dark": lambda pictures: [int(picture.mean() < 99) for picture in pictures]}
+    with pytest.warns(UserWarning, match="no answer for 1 of 3 inputs, such as 2: cannot read"):
+        asked = poqi.ask(models, file, cache=tmp_path / "cache")
+    assert asked.truth == ["dark", "light", "light"]
+    assert poqi.agree(asked).answers.tolist() == ["dark", "light", None]
+    parquet.write_table(pyarrow.table({"audio": [b"RIFF"], "label": [1]}), file)
+    with pytest.raises(ValueError, match="has 'audio', which are not pictures"):
+        poqi.ask(models, file, cache=tmp_path / "cache")

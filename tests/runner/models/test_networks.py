@@ -4,7 +4,10 @@ import asyncio
 import json
 import re
 import shutil
+from functools import partial
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from threading import Thread
 
 import numpy as np
 import pytest
@@ -40,7 +43,7 @@ def save_onnx(path: str, graph: str) -> None:
     onnx.save(onnx.parser.parse_model(head + graph), path)
 
 
-def save_bert(folder: str, *classes: str) -> None:
+def save_bert(folder: str, *classes: str, problem: str | None = None) -> None:
     """Save a tiny classifier of texts with random weights."""
     transformers = pytest.importorskip("transformers")
     sizes = {"hidden_size": 8, "num_hidden_layers": 1, "num_attention_heads": 1}
@@ -50,6 +53,7 @@ def save_bert(folder: str, *classes: str) -> None:
         initializer_range=1.0,
         id2label=dict(enumerate(classes)),
         label2id={name: number for number, name in enumerate(classes)},
+        problem_type=problem,
         **sizes,
     )
     transformers.BertForSequenceClassification(configuration).save_pretrained(folder)
@@ -171,3 +175,90 @@ def test_from_four_real_models_to_the_page(capsys: pytest.CaptureFixture[str]) -
     assert "daisy" in page
     assert "data:image/jpeg;base64," in page
     assert re.fullmatch("[0-9a-f]{40}", DeclaredModel.of(f"hf:{small}").digest)
+
+
+def test_the_head_that_a_configuration_names_counts() -> None:
+    pipeline = pytest.importorskip("transformers").pipeline
+    for folder, classes, problem in (
+        ("one", ["toxic"], None),
+        ("ratings", ["food", "price"], "regression"),
+        ("tags", ["rude", "long", "odd"], "multi_label_classification"),
+    ):
+        save_bert(folder, *classes, problem=problem)
+        said = pipeline("text-classification", folder, top_k=None)(TEXTS[:2])
+        own = np.array(
+            [[{s["label"]: s["score"] for s in row}[c] for c in classes] for row in said]
+        )
+        asked = poqi.ask({"a": f"hf:{folder}"}, TEXTS[:2])
+        np.testing.assert_allclose(asked.arrays["a"]["scores"].reshape(own.shape), own, atol=1e-4)
+        answers = poqi.agree(asked).answers
+        if problem == "regression":
+            np.testing.assert_allclose(answers, own, atol=1e-4)
+        elif problem:
+            assert answers.tolist() == [{*np.array(classes)[row > 0.5]} for row in own]
+        else:
+            assert answers.tolist() == (own[:, 0] > 0.5).tolist()
+
+
+def test_a_folder_that_lacks_a_part_is_refused_before_any_model_runs() -> None:
+    save_bert("bert", "POSITIVE", "NEGATIVE")
+    from safetensors.numpy import load_file, save_file
+
+    with pytest.raises(ValueError, match="takes texts, not pictures"):
+        poqi.ask([list, "hf:bert"], [Image.new("L", (5, 5))])
+    shutil.copytree("bert", "bare", ignore=shutil.ignore_patterns("token*", "vocab*"))
+    with pytest.raises(ValueError, match="bare has no tokenizer"):
+        poqi.ask([list, "hf:bare"], TEXTS)
+    assert not Path("poqi-outputs").exists()
+    weights = load_file("bert/model.safetensors")
+    del weights["classifier.weight"]
+    save_file(weights, "bert/model.safetensors", {"format": "pt"})
+    with pytest.raises(ValueError, match=r"lacks the weights 'classifier\.weight'"):
+        poqi.ask(["hf:bert"], TEXTS)
+
+
+@pytest.mark.parametrize(
+    ("status", "code", "reason"),
+    [
+        (401, "GatedRepo", "it is gated.*by invitation"),
+        (404, "RevisionNotFound", "no such revision"),
+    ],
+)
+def test_the_reason_of_the_hub_is_shown(
+    status: int, code: str, reason: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    hub = pytest.importorskip("huggingface_hub")
+
+    class Hub(BaseHTTPRequestHandler):
+        def do_HEAD(self) -> None:
+            self.send_response(status)
+            self.send_header("X-Error-Code", code)
+            self.send_header("X-Error-Message", "Only by invitation")
+            self.end_headers()
+
+    with HTTPServer(("127.0.0.1", 0), Hub) as server:
+        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        here = {"endpoint": f"http://127.0.0.1:{server.server_port}", "cache_dir": "hub"}
+        download = partial(hub.hf_hub_download, token=False, **here)
+        monkeypatch.setattr(hub, "hf_hub_download", download)
+        with pytest.raises(ValueError, match=reason):
+            poqi.ask(["hf:some/model@v9"], TEXTS)
+        server.shutdown()
+
+
+def test_onnx_votes_with_its_own_label_and_follows_its_external_weights() -> None:
+    save_onnx(
+        "net.onnx",
+        "net (float[N, 2] x) => (int64[N] label, float[N, 2] p) <float[2] bias = {0.0, 0.5}> "
+        "{ p = Identity(x) moved = Add(x, bias) label = ArgMax <axis = 1, keepdims = 0> (moved) }",
+    )
+    onnx = pytest.importorskip("onnx")
+    model = onnx.load("net.onnx")
+    model.graph.initializer[0].CopyFrom(onnx.numpy_helper.from_array(np.float32([0, 0.5]), "bias"))
+    onnx.save(model, "net.onnx", save_as_external_data=True, location="w.bin", size_threshold=0)
+    rows = [[0.6, 0.4], [0.9, 0.1]]
+    assert poqi.agree(poqi.ask(["net.onnx"], rows, device="cpu")).labels.tolist() == [1, 0]
+    Path("w.bin").write_bytes(np.float32([0, 0]).tobytes())
+    assert poqi.agree(poqi.ask(["net.onnx"], rows)).labels.tolist() == [0, 0]
+    with pytest.raises(ValueError, match="ONNX Runtime cannot use device='tpu'"):
+        poqi.ask(["net.onnx"], rows, device="tpu", fresh=True)
