@@ -5,10 +5,12 @@ Every node and every client has a copy.  A node's folder also has two private fi
 with its signing key and settings, and ``tls.pem``.
 """
 
+from base64 import b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
+from hashlib import sha256
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, Literal, TypeAlias
 from urllib.parse import quote
 
 from cryptography import x509
@@ -39,6 +41,15 @@ _KEY = 32
 """Length of a private or public key in bytes."""
 
 
+HISTORY_DAYS, HISTORY_GIGABYTES = 400.0, 20.0
+"""Default limits of a history."""
+
+NO_LIMIT = 1e9
+"""Number of days or gigabytes that stands for ``inf``, which JSON lacks."""
+
+_Limit: TypeAlias = Annotated[float, Meta(gt=0, le=NO_LIMIT)] | UnsetType
+
+
 def check_faults(nodes: int, faults: int) -> None:
     """Check that a cluster of ``nodes`` nodes can tolerate ``faults`` faulty nodes.
 
@@ -63,6 +74,11 @@ class Member(Struct, frozen=True):
     http: str
     key: bytes
     certificate: str
+
+    @property
+    def fingerprint(self) -> str:
+        """The SHA-256 of the public key in base64, for operators to compare."""
+        return "SHA256:" + b64encode(sha256(self.key).digest()).decode().rstrip("=")
 
     def with_keys_of(self, other: "Member") -> "Member":
         """Return a copy of this member with the key and the certificate of ``other``."""
@@ -105,6 +121,9 @@ class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members
         outcome: ``plurality`` if the class with most votes wins.  It is unset if answers are
             numbers, and in clusters that PoQI 0.3 or earlier created: they keep ``outcome=vote``.
         history: the name (origin) of the cluster's history; "" if it keeps none.
+        history_days: the age at which nodes prune votes and labels from the history.  If it is
+            unset, each node's :class:`NodeFile` counts.
+        history_gigabytes: the size beyond which nodes prune the oldest part of it; likewise.
     """
 
     name: str
@@ -116,6 +135,8 @@ class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members
     decimals: Annotated[int, Meta(ge=0, le=MOST_DECIMALS)] | UnsetType = UNSET
     outcome: Literal["plurality"] | UnsetType = UNSET
     history: Annotated[str, Meta(pattern="^(poqi/[!-*,-~]+)?$")] = ""
+    history_days: _Limit = UNSET
+    history_gigabytes: _Limit = UNSET
 
     def __post_init__(self) -> None:
         """Check that the settings fit each other.
@@ -138,6 +159,16 @@ class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members
         """Return a copy in which a history begins with this epoch."""
         name = quote(self.name, safe="", errors="replace") or "-"
         return structs.replace(self, history=f"poqi/{name}/{self.identity.hex()}")
+
+    def with_history_of(self, other: "ClusterDescription") -> "ClusterDescription":
+        """Return a copy with the history and limits of ``other``, where this cluster names none."""
+        days, gigabytes = self.history_days, self.history_gigabytes
+        return structs.replace(
+            self,
+            history=self.history or other.history,
+            history_days=other.history_days if days is UNSET else days,
+            history_gigabytes=other.history_gigabytes if gigabytes is UNSET else gigabytes,
+        )
 
     @property
     def begins_history(self) -> bool:
@@ -237,8 +268,8 @@ class NodeFile(Struct, frozen=True, omit_defaults=True):
             is not a member yet; a member's address is in ``cluster.toml``.
         http: like ``address``, but for clients.
         moves: True for pending keys (:mod:`.keys`) with which the node moves to ``address``.
-        history_days: the age at which the node prunes votes and labels from its history.
-        history_gigabytes: the size beyond which the node prunes the oldest part of its history.
+        history_days: as in :class:`ClusterDescription`, if that has none.
+        history_gigabytes: as in :class:`ClusterDescription`, if that has none.
     """
 
     number: int
@@ -251,8 +282,8 @@ class NodeFile(Struct, frozen=True, omit_defaults=True):
     address: str = ""
     http: str = ""
     moves: bool = False
-    history_days: Annotated[float, Meta(gt=0)] = 400.0
-    history_gigabytes: Annotated[float, Meta(gt=0)] = 20.0
+    history_days: Annotated[float, Meta(gt=0)] = HISTORY_DAYS
+    history_gigabytes: Annotated[float, Meta(gt=0)] = HISTORY_GIGABYTES
 
     def __post_init__(self) -> None:
         """Check the key.

@@ -33,6 +33,11 @@ groups:
         for: 5m
         annotations:
           summary: "{{ $value | humanize1024 }}B are free at {{ $labels.instance }}"
+      - alert: PoqiHistoryIsNotSigned
+        expr: poqi_history_head_age_seconds > 120
+        for: 2m
+        annotations:
+          summary: "the head of the history at {{ $labels.instance }} was last signed {{ $value | humanizeDuration }} ago"
       - alert: PoqiReleasesDiffer
         expr: count by (job) (count by (job, version) (poqi_build_info)) > 1
         for: 1d

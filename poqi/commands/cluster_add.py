@@ -10,7 +10,7 @@ If the command says that the new node must be started first, start it, and run t
 import argparse
 from pathlib import Path
 
-from poqi.command_line.options import model_name
+from poqi.command_line.options import model_name, whole_number_from
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import add
 from poqi_cluster.errors import ClusterError
@@ -21,6 +21,12 @@ def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
     parser.add_argument("cluster", type=Path, metavar="CLUSTER", help="folder of the cluster")
     parser.add_argument("--host", metavar="HOST", help="machine on which the new node runs")
+    parser.add_argument(
+        "--port",
+        type=whole_number_from(1),
+        metavar="P",
+        help="its port for nodes; the port for clients is one higher",
+    )
     parser.add_argument(
         "--model", type=model_name, metavar="MODULE:FUNCTION", help="model of the new node"
     )
@@ -36,7 +42,9 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Create the folder of the new node, and let the cluster accept the node."""
     try:
-        new = add(arguments.cluster, arguments.host, arguments.model, arguments.faulty)
+        new = add(
+            arguments.cluster, arguments.host, arguments.model, arguments.faulty, arguments.port
+        )
     except ClusterError as error:
         raise CommandError(str(error), Exit.FAILED) from None
     takes_part = "is to take part" if new.todo else "takes part"

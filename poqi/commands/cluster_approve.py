@@ -16,6 +16,7 @@ from pathlib import Path
 from poqi_cluster.admin.membership import ProposedChange
 from poqi_cluster.config import ClusterDescription
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.membership.changes import limits_in_words
 from poqi_common.errors import CommandError, Exit
 from poqi_traces.text.words import counted
 
@@ -66,8 +67,13 @@ def _told(before: ClusterDescription, after: ClusterDescription) -> Iterator[str
             yield f"node {number} at {member.address} leaves"
     for number, member in enumerate(after.members):
         if before.number_of(member.key) is None:
-            yield f"node {number} at {member.address} takes part with new keys"
+            keys = f"new keys, {member.fingerprint}"
+            yield f"node {number} at {member.address} takes part with {keys}"
+        elif member not in before.members:
+            yield f"node {number} gets another address or TLS certificate, at {member.address}"
     if after.history != before.history:
         yield "the nodes begin a history" + ", and give up the old one" * bool(before.history)
+    if limits_in_words(after) != limits_in_words(before):
+        yield f"the nodes prune their history at {limits_in_words(after)}"
     if after.faults != before.faults:
         yield f"{counted(after.faults, 'node')} may lie instead of {before.faults}"

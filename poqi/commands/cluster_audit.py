@@ -1,4 +1,4 @@
-"""Check that all nodes have one history, in which each label follows from its votes.
+"""Check that all nodes have one whole history, and that its labels follow from the votes.
 
 Examples:
   poqi cluster audit lab
@@ -8,7 +8,7 @@ Examples:
 Keep the saved checkpoint away from the nodes: a later audit then shows that nothing in it was
 changed or removed, even by all operators together.
 
-Exit status: 0 the audit passes, 1 it fails, 3 a node could not be checked, 4 no node answers.
+Exit status: 0 the audit passes, 1 it fails, 3 something could not be checked, 4 no node answers.
 """
 
 import argparse
@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from poqi.command_line.history import CLUSTER_HELP, add_file_option, opened_history, read_note
-from poqi.command_line.options import seconds
+from poqi.command_line.options import seconds, whole_number_from
 from poqi_cluster.history.audit import Audit, ReplicaAudit, audit
 from poqi_cluster.history.checkpoint import SignedHead, base64
 from poqi_cluster.history.reader import HistoryReader
@@ -49,6 +49,13 @@ def configure(parser: argparse.ArgumentParser) -> None:
         metavar="S",
         help=f"seconds to wait for nodes that lack the latest entries ({_WAIT:g})",
     )
+    parser.add_argument(
+        "--pruned",
+        type=whole_number_from(0),
+        default=0,
+        metavar="N",
+        help="accept that the entries before N are pruned, although the limits do not explain it",
+    )
     add_file_option(parser)
     parser.add_argument("--json", action="store_true", help="print one JSON object")
 
@@ -64,7 +71,7 @@ def run(arguments: argparse.Namespace) -> int:
     check_writable(arguments.save)
     with opened_history(arguments.cluster, arguments.file) as reader:
         with StepProgress(None, "entries") as progress:
-            found = audit(reader, since, arguments.wait, progress.of)
+            found = audit(reader, since, arguments.wait, progress.of, arguments.pruned)
         lines = map(printable, _lines(found, reader, since))
         report = json.dumps(_fields(found, reader)) if arguments.json else "\n".join(lines)
     print_answer(report, arguments.save)
@@ -82,6 +89,7 @@ def _fields(found: Audit, reader: HistoryReader) -> dict[str, object]:
             "entries": node.replica.extent.size,
             "first_leaf": node.replica.extent.first_leaf,
             "first_body": node.replica.extent.first_body,
+            "checked": node.checked,
             "decisions": node.decisions,
             "labels": node.labels,
         }
@@ -93,8 +101,11 @@ def _fields(found: Audit, reader: HistoryReader) -> dict[str, object]:
         "origin": reader.cluster.history,
         "entries": reader.head.size if reader.checkpoint else None,
         "root": base64(reader.head.root) if reader.checkpoint else None,
-        "violation": found.violation or None,
-        "doubt": found.doubt or None,
+        "checked": found.checked,
+        "unchecked": found.unchecked,
+        "violation": found.violation or found.stopped or None,
+        "doubt": found.doubt or found.unknown or None,
+        "left_out": reader.left_out(),
         "nodes": nodes,
     }
 
@@ -109,16 +120,22 @@ def _lines(found: Audit, reader: HistoryReader, since: Head[bytes] | None) -> It
     if since is not None:
         extends = f"the history extends the earlier head of {since.size:,} entries"
         yield found.violation or found.doubt or extends
+    yield f"entries: {found.checked:,} checked, {found.unchecked:,} not checked"
+    yield from reader.left_out()
     if found.verdict == "holds":
-        yield "audit passed: all have one history, and each label follows from its signed votes"
+        yield (
+            "audit passed: all have one history up to the last decision, and each label that was "
+            "checked follows from its signed votes"
+        )
     elif wrong := [node.replica.name for node in found.nodes if node.violation]:
         yield f"audit failed: the history of {joined(wrong)} is wrong"
-    elif found.violation:
-        yield "audit failed: the history does not extend the earlier head"
+    elif found.verdict == "violated":
+        yield f"audit failed: {found.stopped or 'the history does not extend the earlier head'}"
     else:
         unchecked = [node.replica.name for node in found.nodes if node.doubt]
-        what = joined(unchecked + ["the earlier head"] * bool(found.doubt))
-        yield f"audit undetermined: nothing wrong was found, but {what} could not be checked"
+        unchecked += ["the earlier head"] * bool(found.doubt)
+        why = f"{joined(unchecked)} could not be checked" if unchecked else found.unknown
+        yield f"audit undetermined: nothing wrong was found, but {why}"
 
 
 def _checked(node: ReplicaAudit) -> str:

@@ -17,6 +17,7 @@ from pathlib import Path
 from poqi_cluster.admin.backup import back_up
 from poqi_cluster.errors import ClusterError
 from poqi_common.errors import CommandError, Exit
+from poqi_common.terminal import print_warnings
 from poqi_traces.text.words import node_names
 
 
@@ -35,6 +36,7 @@ def run(arguments: argparse.Namespace) -> int:
     except ClusterError as error:
         raise CommandError(str(error), Exit.FAILED) from None
     print(f"{arguments.file} has {node_names(made.included)}, with tokens but no private keys")
+    print_warnings("cluster backup", made.damaged)
     if made.missing:
         print(f"it lacks {node_names(made.missing)}; one node is enough to recover the cluster")
     return Exit.OK

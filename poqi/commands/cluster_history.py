@@ -5,10 +5,12 @@ Examples:
   poqi cluster history lab --input lab/images/7.png
   poqi cluster history lab --since 2026-03-01 --until 2026-04-01 --out march.csv
   poqi evaluate --outputs march.csv
+  poqi cluster history lab --policy lab.policy
+  poqi cluster history lab --days 3650 --gigabytes 500
 
 The history has the hash of each request, so --input finds a file that was sent as one request.
-Times are those of the nodes' clocks.  Everything else is checked against a head that enough nodes
-have signed.  A cluster that PoQI 0.3 created keeps a history after --start.
+Decisions and their times are checked against a head that enough nodes have signed.  A cluster that
+PoQI 0.3 created keeps a history after --start.
 
 Exit status: 0 done, 1 a search finds nothing, 2 wrong options or no right to read, 4 no answer.
 """
@@ -20,8 +22,8 @@ import json
 import math
 import sys
 from collections import deque
-from collections.abc import Iterable
-from contextlib import nullcontext
+from collections.abc import Callable, Iterable
+from contextlib import nullcontext, suppress
 from datetime import datetime
 from pathlib import Path
 
@@ -29,10 +31,11 @@ from msgspec import UNSET
 
 from poqi.command_line.history import CLUSTER_HELP, add_file_option, opened_history
 from poqi.command_line.options import whole_number_from
-from poqi_cluster.admin.history import start_history
+from poqi_cluster.admin.history import set_limits, start_history
 from poqi_cluster.client.inputs import load_inputs
-from poqi_cluster.config import ClusterDescription
+from poqi_cluster.config import NO_LIMIT, ClusterDescription
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history.checkpoint import policy_of
 from poqi_cluster.history.listing import (
     Listed,
     ListedInput,
@@ -46,7 +49,7 @@ from poqi_cluster.history.tiles import KEYS_FILE, export_tiles
 from poqi_cluster.inputs import as_sent, inputs_of, request_of
 from poqi_common.errors import CommandError, Exit
 from poqi_common.fileio import replacing
-from poqi_common.output import STANDARD_STREAM, check_writable, print_answer
+from poqi_common.output import STANDARD_STREAM, check_writable, print_answer, write_result
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.terminal import print_warnings, printable
 from poqi_core.version import format_fields
@@ -56,6 +59,12 @@ from poqi_traces.text.words import counted, joined
 _LAST = 20
 """Default number of lines without a search."""
 
+_NOT_BY_INPUT = (
+    "; the history has only a hash of each whole request, so an input that was sent in a batch "
+    "with others is not found alone: give --input a file with all of them in their order, or "
+    "search by time"
+)
+
 
 def _time(text: str) -> float:
     try:
@@ -64,6 +73,13 @@ def _time(text: str) -> float:
         raise argparse.ArgumentTypeError(
             f"{text!r} is not a time such as 2026-03-01, 2026-03-01T14:30 or 2026-03-01T14:30Z"
         ) from None
+
+
+def _limit(text: str) -> float:
+    with suppress(ValueError):
+        if float(text) > 0:
+            return min(float(text), NO_LIMIT)
+    raise argparse.ArgumentTypeError(f"{text!r} is not a number above 0, or inf")
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -81,6 +97,9 @@ def configure(parser: argparse.ArgumentParser) -> None:
     add("--json", action="store_true", help="print one JSON object for each line")
     add("--out", type=Path, metavar="FILE", help="write all votes as a table for poqi evaluate")
     add("--tiles", type=Path, metavar="DIR", help="export it for other tools (C2SP tlog-tiles)")
+    add("--policy", type=Path, metavar="FILE", help="write a policy that demands f+1 nodes (C2SP)")
+    add("--days", type=_limit, metavar="N", help="let all nodes prune at this age from now on")
+    add("--gigabytes", type=_limit, metavar="N", help="let all nodes prune beyond this size")
     add("--start", action="store_true", help="begin a history if the cluster has none")
 
 
@@ -100,16 +119,24 @@ def run(arguments: argparse.Namespace) -> int:
     """List, export or begin the history."""
     selection, out = _selection(arguments), arguments.out
     is_search = selection != Selection() or arguments.since is not None
-    if sum(map(bool, (arguments.json, out, arguments.tiles, arguments.start))) > 1:
-        raise CommandError("give only one of --json, --out, --tiles and --start")
-    if (arguments.start or arguments.tiles) and (is_search or arguments.last):
-        raise CommandError("--start and --tiles are about the whole history; leave out the search")
+    days, gigabytes = arguments.days or UNSET, arguments.gigabytes or UNSET
+    has_limits = (days, gigabytes) != (UNSET, UNSET)
+    of_whole = arguments.tiles, arguments.policy, arguments.start, has_limits
+    if sum(map(bool, (arguments.json, out, *of_whole))) > 1:
+        raise CommandError("give only one of --json, --out, --tiles, --policy, --start and limits")
+    if any(of_whole) and (is_search or arguments.last):
+        raise CommandError("that option is about the whole history; leave out the search")
     if arguments.start:
-        return _start(arguments.cluster)
+        return _change(lambda: start_history(arguments.cluster))
+    if has_limits:
+        return _change(lambda: set_limits(arguments.cluster, (days, gigabytes)))
     if out not in (None, STANDARD_STREAM) and out.suffix.lower() != ".csv":
         raise CommandError(f"the table is written as CSV; name {out.with_suffix('.csv')}")
     check_writable(out)
     with opened_history(arguments.cluster, arguments.file) as reader:
+        if arguments.policy:
+            return _write_policy(reader.cluster, arguments.policy)
+        print_warnings("cluster history", reader.left_out())
         if arguments.tiles:
             return _export(reader, arguments.tiles)
         listing = Listing(reader)
@@ -124,15 +151,23 @@ def run(arguments: argparse.Namespace) -> int:
         if (is_search or out) and (pruned := listing.pruned_since(selection.since)):
             print_warnings("cluster history", [f"the entries before {pruned:,} are pruned"])
     if not found:
-        print("poqi cluster history: nothing was found", file=sys.stderr)
+        why = _NOT_BY_INPUT if selection.requests else ""
+        print(f"poqi cluster history: nothing was found{why}", file=sys.stderr)
     return Exit.OK if found or not is_search else Exit.VIOLATED
 
 
-def _start(folder: Path) -> int:
+def _change(change: Callable[[], str]) -> int:
     try:
-        print(start_history(folder))
+        print(change())
     except ClusterError as error:
         raise CommandError(str(error), Exit.FAILED) from None
+    return Exit.OK
+
+
+def _write_policy(cluster: ClusterDescription, out: Path) -> int:
+    write_result(out, policy_of(cluster))
+    quorum = f"{cluster.faults + 1} of the {counted(len(cluster.members), 'node')}"
+    print_answer(f"{out} demands {quorum}; write it again after a membership change", out)
     return Exit.OK
 
 
@@ -147,17 +182,21 @@ def _export(reader: HistoryReader, folder: Path) -> int:
     return Exit.OK
 
 
+def _iso(time: float) -> str:
+    return datetime.fromtimestamp(time).astimezone().isoformat(timespec="milliseconds")
+
+
 def _print(listed: Iterable[Listed], reader: HistoryReader, as_json: bool) -> int:
     lines = 0
     for one in listed:
         lines += 1
-        time = datetime.fromtimestamp(one.time).astimezone()
         if as_json:
-            where = {"entry": one.position, "time": time.isoformat(timespec="milliseconds")}
+            where = {"entry": one.position, "time": _iso(one.time)}
             print(
                 json.dumps({**format_fields(1, "schema"), **where, **_fields(one, reader.cluster)})
             )
         else:
+            time = datetime.fromtimestamp(one.time)
             print(printable(f"{time:%Y-%m-%d %H:%M:%S}  {_told(one, reader.cluster)}"))
     return lines
 
@@ -202,13 +241,16 @@ def _write(listed: Iterable[Listed], cluster: ClusterDescription, out: Path) -> 
             nullcontext(sys.stdout.buffer) if out == STANDARD_STREAM else replacing(out) as file,
         ):
             table = csv.writer(codecs.getwriter("utf-8")(file), lineterminator="\n")
-            table.writerow(("sample", "model", "label" if cluster.decimals is UNSET else "number"))
+            answer = "label" if cluster.decimals is UNSET else "number"
+            table.writerow(("sample", "model", answer, "time", "request", f"agreed_{answer}"))
             for one in listed:
                 if isinstance(one, ListedInput) and one.votes:
                     inputs += 1
+                    agreed = "" if one.label is None else cluster.class_name(one.label)
+                    decision = _iso(one.time), one.request.hex(), agreed
                     for voter, label in one.votes.items():
                         models.add(model := str(voter))
-                        table.writerow((one.sample, model, cluster.class_name(label)))
+                        table.writerow((one.sample, model, cluster.class_name(label), *decision))
     except BrokenPipeError:
         raise
     except OSError as error:

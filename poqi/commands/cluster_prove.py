@@ -20,6 +20,7 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.receipt import UnprovableError, receipt_for
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import check_writable, print_answer, write_result
+from poqi_common.terminal import print_warnings
 from poqi_traces.text.words import node_names
 
 
@@ -50,6 +51,8 @@ def run(arguments: argparse.Namespace) -> int:
     out: Path = arguments.out or path.with_suffix(".tlog-proof")
     check_writable(out)
     with opened_history(arguments.cluster, arguments.file) as reader:
+        if certificate.epoch not in reader.clusters:
+            print_warnings("cluster prove", reader.left_out())
         try:
             if certificate.epoch in reader.clusters:
                 signers(reader.clusters[certificate.epoch], certificate)

@@ -15,6 +15,7 @@ from pathlib import Path
 from poqi.command_line.options import model_name, whole_number_from
 from poqi_cluster.admin.recovery import recover
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history.pruning import Retention
 from poqi_common.errors import CommandError, Exit
 from poqi_traces.text.words import counted
 
@@ -53,6 +54,15 @@ def run(arguments: argparse.Namespace) -> int:
         "gone, so the most recent inputs can get different labels; earlier certificates stay "
         "valid"
     )
+    if made.cluster.history:
+        print(
+            "a new history begins; the nodes keep the earlier one as history.ID.sqlite, which "
+            "poqi cluster history and audit read with --file"
+        )
+        for limits in sorted({Retention.of(node) for node in made.new.values()}):
+            print(
+                f"new nodes prune at {limits}; poqi cluster history --days --gigabytes changes that"
+            )
     print("give every client the new cluster.toml and epochs.json")
     print(f"start it: poqi cluster start {folder}")
     return Exit.OK

@@ -11,7 +11,7 @@ lab/replaced.
 import argparse
 from pathlib import Path
 
-from poqi.command_line.options import model_name
+from poqi.command_line.options import model_name, whole_number_from
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import replace
 from poqi_cluster.errors import ClusterError
@@ -24,6 +24,12 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("node", metavar="NODE", help="number or folder of the node")
     parser.add_argument("--host", metavar="HOST", help="machine on which the node runs from now on")
     parser.add_argument(
+        "--port",
+        type=whole_number_from(1),
+        metavar="P",
+        help="its port for nodes; the port for clients is one higher",
+    )
+    parser.add_argument(
         "--model", type=model_name, metavar="MODULE:FUNCTION", help="another model for the node"
     )
 
@@ -31,7 +37,9 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Create the folder of the new node, and let the cluster accept it in place of the old one."""
     try:
-        new = replace(arguments.cluster, arguments.node, arguments.host, arguments.model)
+        new = replace(
+            arguments.cluster, arguments.node, arguments.host, arguments.model, arguments.port
+        )
     except ClusterError as error:
         raise CommandError(str(error), Exit.FAILED) from None
     print(f"node {new.number} {'gets' if new.todo else 'has'} new keys")

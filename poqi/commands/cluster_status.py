@@ -14,6 +14,7 @@ from pathlib import Path
 from poqi_cluster.admin.folders import node_folders
 from poqi_cluster.client.cluster import Cluster
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history.pruning import Retention
 from poqi_cluster.monitoring.metrics import HistoryStatus
 from poqi_common.errors import CommandError, Exit
 from poqi_common.progress import TaskProgress
@@ -33,6 +34,8 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def _history_line(history: HistoryStatus) -> str:
     told = f"history: {history.entries:,} entries, {history.signed:,} under a signed head"
     told += f"; votes are kept from entry {history.first_body:,} on" if history.first_body else ""
+    if history.days > 0:
+        told += f"; {history.bytes / 1e6:,.1f} MB; {Retention(history.days, history.gigabytes)}"
     return told + "; it is fetching those that it lacks" * history.has_gap
 
 

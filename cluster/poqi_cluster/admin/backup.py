@@ -5,6 +5,8 @@ contradict what it has signed since, and without its key that is impossible.  In
 and the journal, the folder of each node has a ``backup.json`` with its settings and protocol state.
 """
 
+import errno
+import os
 import shutil
 import tarfile
 from collections.abc import Mapping
@@ -22,8 +24,10 @@ from poqi_cluster.admin.provision import known_models
 from poqi_cluster.config import CLUSTER_FILE, NODE_FILE, TLS_FILE, NodeFolder, read_node
 from poqi_cluster.decision import DecidedBatch
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history.damage import checked_parts
+from poqi_cluster.history.pruning import Retention
 from poqi_cluster.history.recorder import Recorder
-from poqi_cluster.history.store import HISTORY_FILES, copy_history
+from poqi_cluster.history.store import HISTORY_FILE, HISTORY_FILES, HistoryFile
 from poqi_cluster.membership.epochs import EPOCHS_FILE, read_epochs, write_epochs
 from poqi_cluster.membership.keys import NEXT_KEYS
 from poqi_cluster.network.wire import StateFrame
@@ -55,6 +59,7 @@ class NodeBackup(Struct, frozen=True):
         state: the protocol state in which the node began its last batch.
         models: node number -> model, for all nodes whose model was known.
         model: the model of the node; this and the next three are as in :class:`.NodeFile`.
+        limits: the limits of its history; None in a backup of PoQI 0.4.
     """
 
     key: bytes
@@ -67,21 +72,25 @@ class NodeBackup(Struct, frozen=True):
     listen_http: str
     format: int = FORMAT
     poqi: str = __version__
+    limits: Retention | None = None
 
 
 class BackedUp(NamedTuple):
-    """Numbers of the nodes that a backup has and lacks."""
+    """Numbers of the nodes that a backup has and lacks, and a sentence for each damaged file."""
 
     included: list[int]
     missing: list[int]
+    damaged: list[str]
 
 
 def back_up(folder: Path, file: Path) -> BackedUp:
     """Write the ``folder`` of a cluster or node to ``file``, as a gzipped tar archive.
 
+    A damaged history is left out, and so is a node whose journal is damaged.
+
     Raises:
         CommandError: no node has run from ``folder``, or ``file`` cannot be written.
-        ClusterError: the folder of a node is damaged.
+        ClusterError: the journals or the histories of all nodes are damaged; ``file`` is unchanged.
     """
     operator = Operator(folder, is_gathered=True, may_be_node=True)
     nodes = operator.originals
@@ -91,6 +100,7 @@ def back_up(folder: Path, file: Path) -> BackedUp:
             f"node, name that node's folder: poqi cluster backup node0 {file.name}"
         )
     models, name = known_models(operator), Path(folder.resolve().name)
+    included, damaged, has_history = [], list[str](), False
     try:
         with (
             TemporaryDirectory(prefix=".backup", dir=file.parent) as temporary,
@@ -104,7 +114,13 @@ def back_up(folder: Path, file: Path) -> BackedUp:
                 _add(archive, folder, name, skipped, own)
             for number, node in nodes.items():
                 copy = Path(temporary, str(number))
-                retry(partial(_copy_node, node.path, copy, models), _COPYING)
+                try:
+                    damaged += _copy_node(node.path, copy, models)
+                except ClusterError as error:
+                    damaged.append(f"node {number} is left out: {error}")
+                    continue
+                included.append(number)
+                has_history |= (copy / HISTORY_FILE).exists() or not node.cluster.history
                 place = name if operator.is_node else name / node.path.name
                 changing = {LOCK, NEXT_KEYS, CLUSTER_FILE, EPOCHS_FILE}
                 for pattern in f"{JOURNAL}*", f"{HISTORY_FILES}*":
@@ -113,12 +129,18 @@ def back_up(folder: Path, file: Path) -> BackedUp:
                 for copied in sorted(copy.iterdir()):
                     archive.add(copied, place / copied.name)
                 shutil.rmtree(copy)
+            if damaged and not has_history:
+                raise ClusterError(
+                    f"{file} was not written, as no node is sound; {'; '.join(damaged)}"
+                )
     except OSError as error:
         is_read = error.filename and Path(error.filename).is_relative_to(folder)
         what = f"copy {error.filename} to" if is_read else "write"
         raise CommandError(f"cannot {what} {file}: {error.strerror or error}") from None
     members = range(len(operator.cluster.members))
-    return BackedUp(sorted(nodes), [number for number in members if number not in nodes])
+    return BackedUp(
+        sorted(included), [number for number in members if number not in included], damaged
+    )
 
 
 def _add(
@@ -136,37 +158,86 @@ def _add(
                 archive.add(path, place / path.name)
 
 
-def _copy_node(path: Path, copy: Path, models: Mapping[int, str]) -> None:
+def _copy_node(path: Path, copy: Path, models: Mapping[int, str]) -> list[str]:
     """Write a consistent copy of what the node in ``path`` keeps changing into the folder ``copy``.
+
+    The journal is copied first.  The copy of the history then shows the moment just after that,
+    however long it takes, and however often the node begins a new journal meanwhile.
+
+    Returns:
+        A sentence for each history that is left out, as it is damaged.
+
+    Raises:
+        ClusterError: the journal or the settings are damaged.
+        OSError: the copy cannot be written.
+    """
+    copy.mkdir()
+    with TemporaryDirectory(dir=copy.parent) as temporary:
+        replayed, damaged = Path(temporary), []
+        node = retry(partial(_copy_journals, path, replayed), _COPYING)
+        for history in sorted(path.glob(HISTORY_FILES), key=lambda file: file.name != HISTORY_FILE):
+            if damage := _copy_history(history, replayed / history.name):
+                damaged += [f"a history is left out: {damage}"]
+        # Without its file, the journal would begin a history that lacks what the node had.
+        is_kept = (replayed / HISTORY_FILE).exists()
+        if node.cluster.history and not is_kept and not (path / HISTORY_FILE).exists():
+            damaged.append(f"{path / HISTORY_FILE} is missing")
+        try:
+            state = last_state(structs.replace(node, path=replayed))
+        except ClusterError as error:
+            raise ClusterError(str(error).replace(temporary, str(path))) from None
+        for kept in (
+            *replayed.glob(HISTORY_FILES),
+            replayed / CLUSTER_FILE,
+            replayed / EPOCHS_FILE,
+        ):
+            if is_kept or kept.name != HISTORY_FILE:
+                kept.rename(copy / kept.name)
+    settings = node.model, node.token, node.listen, node.listen_http
+    backup = NodeBackup(
+        node.public, node.cluster.epoch, state, dict(models), *settings, limits=Retention.of(node)
+    )
+    (copy / BACKUP_FILE).touch(0o600)
+    (copy / BACKUP_FILE).write_bytes(json.encode(backup) + b"\n")
+    return damaged
+
+
+def _copy_journals(path: Path, copy: Path) -> NodeFolder:
+    """Copy the journals and the members of the node in ``path``, and return its settings.
 
     Raises:
         TransientError: a file is damaged, or the node has replaced one meanwhile.
     """
-    shutil.rmtree(copy, ignore_errors=True)
-    copy.mkdir()
     journals = [path / EARLIER_JOURNAL, path / JOURNAL]
     try:
-        node, before = read_node(path), _inodes(journals)
+        before, node = _inodes(journals), read_node(path)
         write_epochs(copy, read_epochs(path), node.cluster)
-        with TemporaryDirectory(dir=copy.parent) as replayed:
-            copy_history(path, Path(replayed))
-            for journal in filter(Path.exists, journals):
-                shutil.copy(journal, replayed)
-            if before != _inodes(journals) or not before[-1]:
-                raise ClusterError(f"{path / JOURNAL} is missing")
-            write_epochs(Path(replayed), read_epochs(path), node.cluster)
-            try:
-                state = last_state(structs.replace(node, path=Path(replayed)))
-            except ClusterError as error:
-                raise ClusterError(str(error).replace(replayed, str(path))) from None
-            for history in Path(replayed).glob(HISTORY_FILES):
-                history.rename(copy / history.name)
+        for journal in filter(Path.exists, journals):
+            shutil.copy(journal, copy)
+        if before != _inodes(journals) or not before[-1]:
+            raise ClusterError(f"{path / JOURNAL} is missing")
     except (ClusterError, FileNotFoundError) as error:
         raise TransientError(ClusterError(str(error)), 0.5) from None
-    settings = node.model, node.token, node.listen, node.listen_http
-    backup = NodeBackup(node.public, node.cluster.epoch, state, dict(models), *settings)
-    (copy / BACKUP_FILE).touch(0o600)
-    (copy / BACKUP_FILE).write_bytes(json.encode(backup) + b"\n")
+    return node
+
+
+def _copy_history(history: Path, copy: Path) -> str:
+    """Copy a history file and check the copy; return how it is damaged, or "" if it is sound.
+
+    Raises:
+        OSError: the disk is full.
+    """
+    try:
+        with HistoryFile(history) as file:
+            file.copy_to(copy)
+        for _ in checked_parts(copy):
+            pass
+    except ClusterError as error:
+        if "disk is full" in str(error):
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC)) from None
+        copy.unlink(missing_ok=True)
+        return str(error).replace(str(copy), str(history))
+    return ""
 
 
 def _inodes(files: list[Path]) -> list[int | None]:

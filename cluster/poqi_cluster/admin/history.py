@@ -1,14 +1,15 @@
-"""Begin a history in a cluster that has none, or has lost it.
+"""Begin a history in a cluster that has none or has lost it, or set its limits.
 
-A membership change that keeps the members fixes where the history begins.
+Each is a membership change that keeps the members, so a quorum of operators must approve it.
 """
 
 from pathlib import Path
 
 from poqi_cluster.admin.membership import Operator
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.membership.changes import cannot_keep_history
+from poqi_cluster.membership.changes import HistoryLimits, cannot_keep_history, limits_in_words
 from poqi_cluster.membership.epochs import with_known_history
+from poqi_traces.text.words import node_names
 
 
 def start_history(folder: Path) -> str:
@@ -28,3 +29,21 @@ def start_history(folder: Path) -> str:
         raise ClusterError(cannot_keep_history(unable))
     todo = operator.change(before.members, before.faults, starts_history=True)
     return todo or f"{before.name} keeps a history from epoch {operator.cluster.epoch} on"
+
+
+def set_limits(folder: Path, limits: HistoryLimits) -> str:
+    """Ask the cluster to prune by other limits; return what has happened, or what to do next.
+
+    Raises:
+        CommandError: the folder is not that of a cluster.
+        ClusterError: a node runs an earlier release, or the nodes refuse the change.
+    """
+    operator = Operator(folder)
+    before = operator.cluster
+    if not with_known_history(folder, before).history:
+        raise ClusterError(f"{before.name} keeps no history; --start begins one")
+    statuses = operator.answering.items()
+    if old := [number for number, said in statuses if not (said.history and said.history.days)]:
+        raise ClusterError(f"upgrade {node_names(old)} first, which would ignore the limits")
+    todo = operator.change(before.members, before.faults, limits=limits)
+    return todo or f"{before.name} prunes at {limits_in_words(operator.cluster)} from now on"

@@ -17,7 +17,7 @@ from functools import cached_property
 from pathlib import Path
 from time import monotonic, sleep
 
-from msgspec import json
+from msgspec import UNSET, json
 
 from poqi_cluster.admin.folders import (
     NEW,
@@ -41,6 +41,7 @@ from poqi_cluster.config import (
 )
 from poqi_cluster.errors import ClusterError, LeftError, RunsError
 from poqi_cluster.membership.changes import (
+    HistoryLimits,
     MemberChange,
     TooFewAfterwardsError,
     next_cluster,
@@ -111,7 +112,7 @@ class ProposedChange:
         with TaskProgress("asking the nodes for the current members"):
             self._client.follow()
         self.before: ClusterDescription = self._client.description
-        is_decided = wanted_cluster(self._change) == self.before
+        is_decided = wanted_cluster(self._change).with_history_of(self.before) == self.before
         self.after = None if is_decided else next_cluster(self.before, self._change)
 
     def approve(self) -> tuple[int, bool]:
@@ -265,12 +266,17 @@ class Operator:
         )
 
     def change(
-        self, members: Sequence[Member], faults: int, *, starts_history: bool = False
+        self,
+        members: Sequence[Member],
+        faults: int,
+        *,
+        starts_history: bool = False,
+        limits: HistoryLimits = (UNSET, UNSET),
     ) -> str:
         """Propose ``members`` as the new members, with approvals from all nodes on this machine.
 
         ``faults`` is the number of lying nodes that the cluster tolerates afterwards.  With
-        ``starts_history``, the cluster begins a history.
+        ``starts_history``, the cluster begins a history; ``limits`` are new ones for its history.
 
         Returns:
             What the operator must do next; "" if the cluster has accepted the change.
@@ -281,7 +287,9 @@ class Operator:
                 change, or too few would be running after the change.
         """
         try:
-            change = propose_change(self.cluster, members, faults, starts_history=starts_history)
+            change = propose_change(
+                self.cluster, members, faults, starts_history=starts_history, limits=limits
+            )
         except ClusterError as error:
             raise CommandError(str(error)) from None
         change = _approved(change, self.cluster, self.nodes())
@@ -293,16 +301,21 @@ class Operator:
             if problem := too_few_to_decide(able, self.cluster):
                 raise problem
             write_change(file, change)
+            new = [
+                member.fingerprint
+                for member in members
+                if self.cluster.number_of(member.key) is None
+            ]
             return (
                 f"{len(change.approvals)} of {quorum} operators have approved this.  Give the "
                 f"others {file}; they approve it with poqi cluster approve"
-            )
+            ) + "".join(f", which must show the key {key}" for key in new)
         try:
             with TaskProgress("waiting until the nodes have decided"):
                 is_decided = self._client.change_members(change)
         except TooFewAfterwardsError as error:
-            new = [path for path, node in self.new_nodes().items() if node.member in members]
-            starts = "".join(f"; poqi cluster start {path} starts the new node" for path in new)
+            paths = [path for path, node in self.new_nodes().items() if node.member in members]
+            starts = "".join(f"; poqi cluster start {path} starts the new node" for path in paths)
             raise ClusterError(f"{error}{starts}") from None
         return "" if is_decided else "the nodes have not decided this yet; run the command again"
 

@@ -51,7 +51,9 @@ class RemovedNode(NamedTuple):
     """New node number -> folder, for the nodes whose number has changed."""
 
 
-def add(folder: Path, host: str | None, model: str | None, faults: int | None) -> ChangedNode:
+def add(
+    folder: Path, host: str | None, model: str | None, faults: int | None, port: int | None = None
+) -> ChangedNode:
     """Create the folder of a new node, and ask the cluster to accept the node.
 
     Args:
@@ -59,6 +61,7 @@ def add(folder: Path, host: str | None, model: str | None, faults: int | None) -
         host: the machine on which the node will run; None to take that of the other nodes.
         model: the model of the node; None to derive it from the other nodes.
         faults: the number of lying nodes to tolerate; None for as many as possible.
+        port: its port for other nodes; None for the next free one.
 
     Raises:
         CommandError: an argument is wrong; or ``host`` or ``model`` is None, but cannot be derived
@@ -72,7 +75,7 @@ def add(folder: Path, host: str | None, model: str | None, faults: int | None) -
         path = operator.joined[number - 1]
         return ChangedNode(number - 1, path, cluster, cluster.faults)
     host, model = host or only_host(operator), model or model_of(operator, number)
-    path, member = create_node(operator, number, host, model)
+    path, member = create_node(operator, number, host, model, port)
     faults = most_faults(number + 1) if faults is None else faults
     todo = operator.change([*cluster.members, member], faults)
     path = path if todo else operator.finish_joining(path)
@@ -126,7 +129,9 @@ def _has_just_left(operator: Operator, number: int) -> bool:
     return members == before.members[:number] + before.members[number + 1 :]
 
 
-def replace(folder: Path, name: str, host: str | None, model: str | None) -> ChangedNode:
+def replace(
+    folder: Path, name: str, host: str | None, model: str | None, port: int | None = None
+) -> ChangedNode:
     """Create the folder of a new node, and ask the cluster to accept it in place of an old one.
 
     Args:
@@ -134,6 +139,8 @@ def replace(folder: Path, name: str, host: str | None, model: str | None) -> Cha
         name: the number of the old node, or the name of its folder.
         host: the machine on which the new node will run; None for that of the old node.
         model: the model of the new node; None for that of the old node.
+        port: its port for other nodes; None for that of the old node, or on another machine the
+            next free one.
 
     Raises:
         CommandError: an argument is wrong, or the old node still runs.
@@ -154,7 +161,7 @@ def replace(folder: Path, name: str, host: str | None, model: str | None) -> Cha
                 raise CommandError(
                     f"node {number} is still running at {before.http}: {_STOP_FIRST}"
                 )
-            path, member = create_node(operator, number, host, model)
+            path, member = create_node(operator, number, host, model, port)
             todo = _exchange(operator, before, member)
         path = path if todo else operator.finish_joining(path)
         return _changed(operator, number, path, todo)._replace(notes=(*notes_on(operator, path),))

@@ -6,8 +6,9 @@ of a folder may be outdated.
 
 import shutil
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
+from statistics import median_high
 from typing import TypeVar
 
 from msgspec import structs
@@ -17,8 +18,9 @@ from poqi_cluster.admin.create import FIRST_PORT
 from poqi_cluster.admin.folders import NEW, folder_of, move_away
 from poqi_cluster.admin.membership import Operator
 from poqi_cluster.auth import CLIENTS_FILE, read_token
-from poqi_cluster.config import NODE_FILE, Member, NodeFolder, read_node_file
+from poqi_cluster.config import NODE_FILE, Member, NodeFile, NodeFolder, read_node_file
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history.pruning import Retention
 from poqi_cluster.membership.keys import (
     NEXT_KEYS,
     NewNode,
@@ -102,6 +104,21 @@ def model_of(operator: Operator, number: int) -> str:
     )
 
 
+def known_limits(operator: Operator, others: Iterable[Retention] = ()) -> Retention:
+    """Return the median of the nodes' limits for their history, and of some ``others``."""
+    known = {number: Retention.of(node) for number, node in operator.nodes().items()}
+    for number, status in operator.answering.items():
+        if status.history and status.history.days > 0 and status.history.gigabytes > 0:
+            known[number] = Retention(status.history.days, status.history.gigabytes)
+    limits = [*known.values(), *others] or [Retention()]
+    return Retention(*map(median_high, zip(*limits, strict=True)))
+
+
+def with_limits(node: NodeFile, limits: Retention) -> NodeFile:
+    """Return the settings of a node with these ``limits`` for its history."""
+    return structs.replace(node, history_days=limits.days, history_gigabytes=limits.gigabytes)
+
+
 def notes_on(operator: Operator, path: Path) -> Iterator[str]:
     """Yield lines about the settings of the new node in ``path``, for its operator to check."""
     node = read_node_file(path)
@@ -112,12 +129,14 @@ def notes_on(operator: Operator, path: Path) -> Iterator[str]:
         yield f"copy {CLIENTS_FILE} into its folder from the machine of a running node"
 
 
-def create_node(operator: Operator, number: int, host: str, model: str) -> tuple[Path, Member]:
+def create_node(
+    operator: Operator, number: int, host: str, model: str, port: int | None = None
+) -> tuple[Path, Member]:
     """Create the folder of a new node, with its keys.
 
     The node can be started before the cluster accepts it.  If an interrupted command has already
     created the folder, this folder is used, since operators may have approved its keys.  ``model``
-    is a ``module:function`` or a URL.
+    is a ``module:function`` or a URL, and ``port`` is as for :func:`next_keys`.
 
     Returns:
         The folder, and the node as it will be listed among the members.
@@ -132,9 +151,10 @@ def create_node(operator: Operator, number: int, host: str, model: str) -> tuple
         if _number(operator, node) == number
     }
     for path, node in waiting.items():
-        if (host_and_port(node.member.address)[0], node.file.model) == (host, model):
+        its_host, its_port = host_and_port(node.member.address)
+        if (its_host, node.file.model) == (host, model) and port in (None, its_port):
             return path, node.member
-    new = node_at(operator, number, host, model)  # Refuse an invalid host before moving a folder.
+    new = node_at(operator, number, host, model, port)  # Refuse a bad address before any move.
     for path in waiting:
         with lock_folder(path):
             move_away(path)
@@ -206,6 +226,7 @@ def node_at(
         )
     except ClusterError as error:
         raise CommandError(str(error)) from None
+    node = node._replace(file=with_limits(node.file, known_limits(operator)))
     listens = _setting(operator, lambda one: (one.listen, one.listen_http))
     if stays:
         member = operator.member(number).with_keys_of(node.member)

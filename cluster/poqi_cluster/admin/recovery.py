@@ -16,7 +16,7 @@ from msgspec import structs
 from poqi_cluster.admin.backup import BACKUP_FILE, NodeBackup, last_state, read_backups
 from poqi_cluster.admin.folders import move_away, node_paths
 from poqi_cluster.admin.membership import Operator
-from poqi_cluster.admin.provision import create_node, model_of, node_at
+from poqi_cluster.admin.provision import create_node, known_limits, model_of, node_at, with_limits
 from poqi_cluster.auth import CLIENTS_FILE, TOKEN_FILE
 from poqi_cluster.config import (
     CERTIFICATES_FILE,
@@ -26,8 +26,10 @@ from poqi_cluster.config import (
     NodeFolder,
     read_cluster,
     read_node_file,
+    write_node_file,
 )
 from poqi_cluster.errors import ClusterError, RunsError
+from poqi_cluster.history.pruning import Retention
 from poqi_cluster.history.recorder import last_head
 from poqi_cluster.membership.epochs import (
     Epochs,
@@ -108,17 +110,19 @@ def recover(folder: Path, model: str | None, without: Collection[int]) -> Recove
     latest = max(known or [first_state_of(folder, before)], key=lambda state: state.sample)
     models = {number: name for backup in current for number, name in backup.models.items()}
     found_head = last_head([*node_paths(folder), *backups], before.history)
+    limits = known_limits(operator, (backup.limits for backup in backups.values() if backup.limits))
     members, old_numbers = list[Member](), list[int]()
     for number, member in enumerate(before.members):
         if number in without:
             continue
         old_numbers.append(number)
         if number in restored:
-            member = _restore(operator, number, restored[number], backups[restored[number]])
+            member = _restore(operator, number, restored[number], backups[restored[number]], limits)
         elif number not in states:
             its_model = model or models.get(number) or model_of(operator, number)
             host = host_and_port(member.address)[0]
             path, member = create_node(operator, number, host, its_model)
+            write_node_file(path, with_limits(read_node_file(path), limits))
             _copy_clients(restored.values(), path)
         members.append(member)
     epochs = _new_epochs(before, members, latest, read_epochs(folder))
@@ -181,7 +185,9 @@ def _states_of_survivors(operator: Operator) -> dict[int, StateFrame]:
     return {number: states[number] for number in operator.originals}
 
 
-def _restore(operator: Operator, number: int, path: Path, backup: NodeBackup) -> Member:
+def _restore(
+    operator: Operator, number: int, path: Path, backup: NodeBackup, limits: Retention
+) -> Member:
     """Turn the backup of a node into a new node with new keys, and return its public part.
 
     Raises:
@@ -190,8 +196,9 @@ def _restore(operator: Operator, number: int, path: Path, backup: NodeBackup) ->
     host = host_and_port(operator.member(number).address)[0]
     node = node_at(operator, number, host, backup.model)
     settings = {"token": backup.token, "listen": backup.listen, "listen_http": backup.listen_http}
+    file = with_limits(structs.replace(node.file, **settings), backup.limits or limits)
     try:
-        write_first_keys(path, node._replace(file=structs.replace(node.file, **settings)))
+        write_first_keys(path, node._replace(file=file))
     except OSError as error:
         raise ClusterError(f"cannot write {path}: {error.strerror}") from None
     return node.member

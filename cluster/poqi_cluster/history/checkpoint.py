@@ -1,24 +1,33 @@
 """Signed heads of a history, in the C2SP formats ``tlog-checkpoint`` and ``signed-note``.
 
 A checkpoint is a head with the Ed25519 signatures of more than f members.  Its text has three
-lines: origin, size and root.  Nodes sign nothing else that could be read as such a text: their
-other signatures cover a 32-byte hash or MessagePack.
+lines: origin, size and root.  To other tools any one of those signatures is the log's, so members
+also sign as witnesses (``tlog-cosignature``), of which a policy (``tlog-policy``) demands f+1.
+
+Nodes sign nothing else that could be read as one of these texts: their other signatures cover a
+32-byte hash or MessagePack.
 """
 
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from nacl.signing import SigningKey
+
 from poqi_cluster.certificate import has_signed
 from poqi_cluster.config import ClusterDescription
 from poqi_cluster.history.tree import digest
+from poqi_common.output import MARK
 from poqi_core.ledger import Head, is_vouched
 
-_ED25519 = b"\1"
-"""Byte by which a signed note names its algorithm."""
+TLOG = "/v1/tlog/"
+"""Path at which nodes serve ``tlog-tiles``; the ID of the history follows."""
 
-_KEY_ID, _ROOT = 4, 32
-"""Length in bytes of the ID of a key, and of a root."""
+_ED25519, _COSIGNATURE = b"\1", b"\4"
+"""Bytes by which a signed note names the signature of a log, and that of a witness."""
+
+_KEY_ID, _ROOT, _TIME = 4, 32, 8
+"""Length in bytes of the ID of a key, of a root, and of the time in a cosignature."""
 
 _LARGEST_SIZE = 1 << 62
 
@@ -33,20 +42,60 @@ def head_text(head: Head[bytes]) -> str:
     return f"{head.origin}\n{head.size}\n{base64(head.root)}\n"
 
 
-def _key_id(origin: str, key: bytes) -> bytes:
-    return digest(origin.encode() + b"\n" + _ED25519 + key)[:_KEY_ID]
+def _key_id(name: str, key: bytes, kind: bytes = _ED25519) -> bytes:
+    return digest(name.encode() + b"\n" + kind + key)[:_KEY_ID]
 
 
-def verifier_key(origin: str, key: bytes) -> str:
+def verifier_key(name: str, key: bytes, kind: bytes = _ED25519) -> str:
     """Return the public ``key`` of a node as tools for signed notes read it."""
-    return f"{origin}+{_key_id(origin, key).hex()}+{base64(_ED25519 + key)}"
+    return f"{name}+{_key_id(name, key, kind).hex()}+{base64(kind + key)}"
+
+
+def _witness(origin: str, key: bytes) -> str:
+    """Return the name under which a node cosigns; unlike its number, that stays with its key."""
+    return f"{origin}/{key[:8].hex()}"
+
+
+def _cosigned(head: Head[bytes], time: int) -> bytes:
+    return f"cosignature/v1\ntime {time}\n{head_text(head)}".encode()
+
+
+def cosign(key: SigningKey, head: Head[bytes], time: int) -> bytes:
+    """Return the cosignature which says that ``head`` was the node's latest at ``time``."""
+    return time.to_bytes(_TIME) + key.sign(_cosigned(head, time)).signature
+
+
+def cosigned_at(key: bytes, head: Head[bytes], cosignature: bytes) -> int | None:
+    """Return the time in a cosignature on ``head``; None unless the public ``key`` has made it."""
+    time = int.from_bytes(cosignature[:_TIME])
+    return time if has_signed(key, _cosigned(head, time), cosignature[_TIME:]) else None
+
+
+def history_id(origin: str) -> str:
+    """Return the part of a history's name that no other history has."""
+    return origin.rpartition("/")[2]
+
+
+def policy_of(cluster: ClusterDescription) -> str:
+    """Return the policy by which other tools demand that more than f members have signed."""
+    origin, members = cluster.history, cluster.members
+    names = [f"node{number}" for number in range(len(members))]
+    lines = [f"# {MARK} for the members of epoch {cluster.epoch}."]
+    for member in members:
+        url = f"https://{member.http}{TLOG}{history_id(origin)}"
+        lines.append(f"log {verifier_key(origin, member.key)} {url}")
+    for name, member in zip(names, members, strict=True):
+        witness = verifier_key(_witness(origin, member.key), member.key, _COSIGNATURE)
+        lines.append(f"witness {name} {witness}")
+    lines += [f"group members {cluster.faults + 1} {' '.join(names)}", "quorum members"]
+    return "".join(f"{line}\n" for line in lines)
 
 
 class SignedHead(NamedTuple):
-    """A head with signatures; ``signatures`` maps the ID of a key to its signature."""
+    """A head with signatures; ``signatures`` maps the name and ID of a key to its signature."""
 
     head: Head[bytes]
-    signatures: Mapping[bytes, bytes]
+    signatures: Mapping[tuple[str, bytes], bytes]
 
     @classmethod
     def of(cls, text: str) -> "SignedHead":
@@ -59,30 +108,43 @@ class SignedHead(NamedTuple):
         try:
             origin, size, root = lines.splitlines()
             head = Head(origin, int(size), b64decode(root, validate=True))
-            found = [b64decode(line.rpartition(" ")[2]) for line in signed.splitlines()]
+            words = (line.split(" ")[-2:] for line in signed.splitlines())
+            named = [(name, b64decode(data)) for name, data in words]
             if 0 < head.size < _LARGEST_SIZE and len(head.root) == _ROOT:
-                return cls(head, {one[:_KEY_ID]: one[_KEY_ID:] for one in found})
+                return cls(head, {(name, data[:_KEY_ID]): data[_KEY_ID:] for name, data in named})
         except ValueError:
             pass
         raise ValueError("it is not a checkpoint")
 
     @classmethod
-    def by(cls, head: Head[bytes], signatures: Mapping[bytes, bytes]) -> "SignedHead":
-        """Return a head with ``signatures``, each under the public key that has made it."""
-        return cls(head, {_key_id(head.origin, key): one for key, one in signatures.items()})
+    def by(
+        cls,
+        head: Head[bytes],
+        signatures: Mapping[bytes, bytes],
+        cosignatures: Mapping[bytes, bytes],
+    ) -> "SignedHead":
+        """Return a head with both kinds of signatures, each under the public key that made it."""
+        origin = head.origin
+        lines = {(origin, _key_id(origin, key)): signed for key, signed in signatures.items()}
+        for key, cosignature in cosignatures.items():
+            name = _witness(origin, key)
+            lines[name, _key_id(name, key, _COSIGNATURE)] = cosignature
+        return cls(head, lines)
 
     def __str__(self) -> str:
-        signed = (base64(key_id + signature) for key_id, signature in self.signatures.items())
-        lines = "".join(f"— {self.head.origin} {one}\n" for one in signed)
-        return f"{head_text(self.head)}\n{lines}"
+        lines = (
+            f"— {name} {base64(key_id + signature)}\n"
+            for (name, key_id), signature in self.signatures.items()
+        )
+        return f"{head_text(self.head)}\n{''.join(lines)}"
 
     def signers(self, cluster: ClusterDescription) -> tuple[int, ...]:
         """Return the numbers of the members of ``cluster`` that have signed the head."""
         origin, signed = self.head.origin, head_text(self.head).encode()
         return tuple(
             number
-            for number, member in enumerate(cluster.members)
-            if has_signed(member.key, signed, self.signatures.get(_key_id(origin, member.key), b""))
+            for number, key in enumerate(member.key for member in cluster.members)
+            if has_signed(key, signed, self.signatures.get((origin, _key_id(origin, key)), b""))
         )
 
     def vouching(self, clusters: Iterable[ClusterDescription]) -> ClusterDescription | None:

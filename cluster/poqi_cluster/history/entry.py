@@ -1,15 +1,15 @@
 """Entries of a history: how they are made of a decision or of the members, and how checked.
 
 An entry has a leaf and a body.  Both are the same at every honest node, and the tree covers them.
-Beside them are the signatures of the votes and commits, and the time by the node's clock, which can
-differ between nodes.  An entry has hashes of requests, and never their inputs.
+Beside them are the signatures of the votes and commits, which can differ between nodes, and an
+index for searches.  An entry has hashes of requests, and never their inputs.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from msgspec import UNSET, MsgspecError, Struct, msgpack
+from msgspec import UNSET, MsgspecError, Struct, msgpack, structs
 
 from poqi_cluster.certificate import answer_bytes, has_signed, result_hash
 from poqi_cluster.config import ClusterDescription
@@ -17,7 +17,14 @@ from poqi_cluster.decision import Answers, DecidedBatch, labels_in
 from poqi_cluster.history.tree import digest, leaf_bytes, read_leaf
 from poqi_cluster.inputs import batch_digest
 from poqi_cluster.network.signatures import statement_hash
-from poqi_cluster.network.wire import BatchPart, HistoryEntry, StateFrame, WireError
+from poqi_cluster.network.wire import (
+    MOST_DECLARATIONS,
+    BatchPart,
+    Declaration,
+    HistoryEntry,
+    StateFrame,
+    WireError,
+)
 from poqi_core import Config
 from poqi_core.bit_masks import nodes_of
 from poqi_core.ledger import Leaf, record_of
@@ -32,6 +39,29 @@ PREFIX = 6
 
 _LATEST = 1 << 35
 """Seconds since 1970 beyond which a time cannot be right."""
+
+INDEX_SLACK = 60.0
+"""Seconds by which an entry may be searched under another time than the signed one, as a node of
+PoQI 0.4 indexes it by its own clock."""
+
+_CLOCK = -1
+"""Node of the declaration that has the time of a batch.  PoQI 0.4 signs and stores such a
+declaration like any other, and ignores it, so both releases get the same history."""
+
+
+def signed_time(parts: Sequence[BatchPart]) -> float | None:
+    """Return the time in a batch, in seconds since 1970; None if its leader gave it none."""
+    for declared in parts[0].models[:1] if parts else ():
+        if declared.node == _CLOCK and 0 < declared.sample < 1000 * _LATEST:
+            return declared.sample / 1000
+    return None
+
+
+def with_time(parts: tuple[BatchPart, ...], time: float) -> tuple[BatchPart, ...]:
+    """Return a batch with this ``time`` in place of any other."""
+    models = [declared for declared in parts[0].models if declared.node != _CLOCK]
+    dated = Declaration(_CLOCK, int(1000 * time), "", "", b""), *models[: MOST_DECLARATIONS - 1]
+    return structs.replace(parts[0], models=dated), *parts[1:]
 
 
 class MembersBody(Struct, frozen=True):
@@ -120,7 +150,10 @@ def members_entry(
 def decision_entry(
     epoch: EpochKeys, decision: DecidedBatch, answers: Answers, time: float
 ) -> HistoryEntry:
-    """Return the entry of a decision whose requests are known; nodes sign its ``answers``."""
+    """Return the entry of a decision whose requests are known; nodes sign its ``answers``.
+
+    ``time`` counts only if the batch has none.
+    """
     parts, (sample, following, votes) = decision.parts, record_of(epoch.config, decision.proof)
     labels = tuple(labels for _, labels in answers[: len(parts)])
     body = msgpack.encode(
@@ -129,6 +162,7 @@ def decision_entry(
     signed = answer_bytes(epoch, sample, [result_hash(*one) for one in answers])
     leaf = Leaf(epoch.epoch, sample, following, digest(signed), digest(body))
     proof = _Proof(decision.proof.ballot, nodes_of(decision.proof.signers), decision.signatures)
+    time = signed_time(parts) or time
     return HistoryEntry(leaf_bytes(leaf), body, msgpack.encode(proof), _prefixes(parts), time)
 
 
@@ -155,6 +189,29 @@ def body_of(entry: HistoryEntry) -> MembersBody | DecisionBody | None:
         return msgpack.decode(entry.body, type=DecisionBody)
     except MsgspecError as error:
         raise ValueError(f"its content is not valid: {error}") from None
+
+
+def time_of(entry: HistoryEntry, body: MembersBody | DecisionBody | None) -> float:
+    """Return the time that the votes in an entry sign, or else the time that a node gave it."""
+    return (signed_time(body.parts) if isinstance(body, DecisionBody) else None) or entry.time
+
+
+def check_form(entry: HistoryEntry, *, may_be_pruned: bool) -> MembersBody | DecisionBody | None:
+    """Check what needs no keys, and return the body of the entry; None if it was pruned.
+
+    Raises:
+        ValueError: the entry is damaged.
+    """
+    body = body_of(entry)
+    if body is None and not may_be_pruned:
+        raise ValueError("its content was removed")
+    if entry.index != _prefixes(body.parts if isinstance(body, DecisionBody) else ()):
+        raise ValueError("its search index differs from its requests")
+    if entry.proof and not isinstance(body, DecisionBody):
+        raise ValueError("it has signatures, but no votes")
+    if isinstance(body, DecisionBody) and (not entry.proof or bytes(16) in entry.proof):
+        raise ValueError("its signatures were erased")
+    return body
 
 
 def _recomputed(
@@ -223,13 +280,9 @@ class EntryChecker:
         Raises:
             ValueError: the entry is not right; the message says how.
         """
-        leaf, body = read_leaf(entry.leaf), body_of(entry)
+        leaf, body = read_leaf(entry.leaf), check_form(entry, may_be_pruned=True)
         epoch = self._epochs.get(leaf.epoch)
-        if entry.index != _prefixes(body.parts if isinstance(body, DecisionBody) else ()):
-            raise ValueError("its search index differs from its requests")
         if not isinstance(body, DecisionBody):
-            if entry.proof:
-                raise ValueError("it has signatures, but no votes")
             if body is not None and leaf.epoch in self._clusters:
                 known = members_entry(self._clusters[leaf.epoch], body.state, body.last_head, 0)
                 if known.leaf != entry.leaf:

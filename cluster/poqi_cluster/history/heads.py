@@ -1,16 +1,19 @@
 """Collect the signatures of more than f nodes on a head of the history.
 
 A node whose history has grown shows its head to its peers, about once a second.  A peer signs the
-head as soon as its own history has had the same one.  No answer to a client waits for this.
+head as soon as its own history has had the same one.  No answer to a client waits for this.  An
+unchanged head is signed again now and then, so the times in a checkpoint show that it is current.
 """
 
+import time
 from contextlib import suppress
 
 from nacl.signing import SigningKey
 
 from poqi_cluster.certificate import has_signed
 from poqi_cluster.config import NodeFolder
-from poqi_cluster.history.checkpoint import SignedHead, head_text
+from poqi_cluster.history.checkpoint import SignedHead, cosign, cosigned_at, head_text
+from poqi_cluster.history.clock import TOLERANCE, ClusterClock
 from poqi_cluster.history.recorder import Recorder
 from poqi_cluster.history.tree import SHA256
 from poqi_cluster.network.transport import Connections
@@ -27,6 +30,9 @@ from poqi_core.ledger import Head
 _MOST_OPEN = 8
 """Number of its latest heads for which a node still accepts signatures."""
 
+_RENEW_AFTER = 15.0
+"""Seconds after which a node has an unchanged head signed again."""
+
 
 class HeadSigning:
     """One node's part in making checkpoints.
@@ -37,8 +43,11 @@ class HeadSigning:
         differing: the peers whose latest head contradicts this node's history.
     """
 
-    def __init__(self, folder: NodeFolder, recorder: Recorder, connections: Connections) -> None:
+    def __init__(
+        self, folder: NodeFolder, recorder: Recorder, connections: Connections, clock: ClusterClock
+    ) -> None:
         self._folder, self._recorder, self._connections = folder, recorder, connections
+        self._clock = clock
         self._key, self._origin = SigningKey(folder.key), folder.cluster.history
         self.signed = 0
         with suppress(ValueError):
@@ -47,23 +56,35 @@ class HeadSigning:
         self.shown: dict[int, HeadFrame] = {}
         self.differing: set[int] = set()
         self._unanswered: dict[int, Head[bytes]] = {}
-        self._signatures: dict[int, tuple[Head[bytes], dict[int, bytes]]] = {}
-        """Size -> (this node's head, node number -> its signature on that head)."""
+        self._signatures: dict[int, tuple[Head[bytes], dict[int, HeadSignatureFrame]]] = {}
+        """Size -> (this node's head, node number -> its signatures on that head)."""
         self._latest: HeadFrame | None = None
+        self._renewed = time.monotonic()
+        self._signed_at = [self._renewed] * len(folder.cluster.members)
 
-    def show(self, *peers: int) -> None:
-        """Show the head to ``peers``; by default to all, unless there is nothing new to tell."""
+    @property
+    def age(self) -> float:
+        """The seconds since f+1 nodes last signed a head of this node, or since its start."""
+        return time.monotonic() - sorted(self._signed_at)[-1 - self._folder.cluster.faults]
+
+    def show(self, *peers: int, is_whole: bool) -> None:
+        """Show the head to ``peers``; by default to all, unless there is nothing new to tell.
+
+        Only a history that ``is_whole`` has its head signed again.
+        """
         store = self._recorder.store
         if not self._recorder.size:
             return
         head = store.end.head(SHA256)
         frame = HeadFrame(head.size, head.root, store.first_leaf, store.first_body)
-        if head.size not in self._signatures:
-            self._signatures[head.size] = head, {}
+        is_due = is_whole and not peers and time.monotonic() > self._renewed + _RENEW_AFTER
+        if head.size not in self._signatures or is_due:
+            self._signatures.setdefault(head.size, (head, {}))
             if len(self._signatures) > _MOST_OPEN:
                 del self._signatures[min(self._signatures)]
-            self._count(head.size, self._folder.number, self._sign(head))
-        if not peers and (frame != self._latest or self.signed < head.size):
+            self._count(self._folder.number, self._sign(head))
+            self._renewed = time.monotonic()
+        if not peers and (frame != self._latest or self.signed < head.size or is_due):
             self._latest, peers = frame, tuple(self._connections.connected)
         for peer in peers:
             if self._connections.understands(peer, FOURTH_FORMAT):
@@ -84,9 +105,7 @@ class HeadSigning:
             had = self._recorder.recent.get(head.size)
             if had is not None and ledger.may_sign(SHA256, had, head):
                 self.differing.discard(peer)
-                self._connections.send(
-                    peer, packed(HeadSignatureFrame(head.size, self._sign(head)))
-                )
+                self._connections.send(peer, packed(self._sign(head)))
             elif had is not None:
                 self.differing.add(peer)
 
@@ -96,18 +115,31 @@ class HeadSigning:
         Raises:
             WireError: the signature is wrong.
         """
-        if frame.size in self._signatures and frame.size >= self.signed:
-            signed = head_text(self._signatures[frame.size][0]).encode()
-            if not has_signed(self._folder.cluster.members[peer].key, signed, frame.signature):
-                raise WireError("it has a head that its sender has not signed")
-            self._count(frame.size, peer, frame.signature)
+        if frame.size not in self._signatures or frame.size < self.signed:
+            return
+        head, key = self._signatures[frame.size][0], self._folder.cluster.members[peer].key
+        cosigned = cosigned_at(key, head, frame.cosignature) if frame.cosignature else 0
+        if cosigned is None or not has_signed(key, head_text(head).encode(), frame.signature):
+            raise WireError("it has a head that its sender has not signed")
+        # Other tools may refuse a whole checkpoint for one time in the future.
+        is_past = cosigned <= self._clock.now() + TOLERANCE
+        self._count(peer, frame if is_past else HeadSignatureFrame(frame.size, frame.signature))
 
-    def _sign(self, head: Head[bytes]) -> bytes:
-        return self._key.sign(head_text(head).encode()).signature
+    def _sign(self, head: Head[bytes]) -> HeadSignatureFrame:
+        now = time.monotonic()
+        was_latest = self._clock.now() - (now - self._recorder.grew_at.get(head.size, now))
+        signature = self._key.sign(head_text(head).encode()).signature
+        cosignature = cosign(self._key, head, max(int(was_latest), 1))
+        return HeadSignatureFrame(head.size, signature, cosignature)
 
-    def _count(self, size: int, node: int, signature: bytes) -> None:
-        (head, signatures), cluster = self._signatures[size], self._folder.cluster
-        signatures[node] = signature
-        if size >= self.signed and ledger.is_vouched(cluster.faults, signatures):
-            by_key = {cluster.members[one].key: signatures[one] for one in sorted(signatures)}
-            self.signed, self._recorder.store.checkpoint = size, str(SignedHead.by(head, by_key))
+    def _count(self, node: int, frame: HeadSignatureFrame) -> None:
+        (head, frames), cluster = self._signatures[frame.size], self._folder.cluster
+        frames[node], self._signed_at[node] = frame, time.monotonic()
+        if head.size >= self.signed and ledger.is_vouched(cluster.faults, frames):
+            by_key = {cluster.members[number].key: frames[number] for number in sorted(frames)}
+            checkpoint = SignedHead.by(
+                head,
+                {key: signed.signature for key, signed in by_key.items()},
+                {key: signed.cosignature for key, signed in by_key.items() if signed.cosignature},
+            )
+            self.signed, self._recorder.store.checkpoint = head.size, str(checkpoint)

@@ -7,7 +7,7 @@ from itertools import count
 from typing import NamedTuple, TypeAlias
 
 from poqi_cluster.history.declarations import DeclaredModel, declared_in
-from poqi_cluster.history.entry import DecisionBody, EpochKeys, MembersBody
+from poqi_cluster.history.entry import INDEX_SLACK, DecisionBody, EpochKeys, MembersBody
 from poqi_cluster.history.queries import SearchQuery
 from poqi_cluster.history.reader import HistoryReader, ReadEntry
 from poqi_cluster.history.tree import TILE
@@ -110,7 +110,8 @@ class Listing:
             ClusterError: no node has a part of the history right.
         """
         since, until, requests = selection
-        queries = [SearchQuery(since, until, request.hex()) for request in requests or [b""]]
+        wider = since - INDEX_SLACK, until + INDEX_SLACK
+        queries = [SearchQuery(*wider, request.hex()) for request in requests or [b""]]
         for tile in self._reader.search(queries):
             for listed in self._tile(tile, requests):
                 if since <= listed.time < until:

@@ -4,19 +4,23 @@ An auditor can also put them to the file of a node that is not running.
 """
 
 import math
+import re
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Annotated, ClassVar, Generic, TypeVar
+from typing import Annotated, ClassVar, Generic, TypeAlias, TypeVar, get_args
 
 from msgspec import Meta, Struct, convert
 
 from poqi_cluster.history.store import Extent, HistoryFile, Page
-from poqi_cluster.history.tree import TILE
+from poqi_cluster.history.tree import TILE, bundle_of
 from poqi_cluster.network.wire import Position
 from poqi_core.ledger import Span
 
 _MOST_BYTES = 1 << 22
 """Bytes of entries after which an answer ends."""
+
+_MOST_CHECKED = 1 << 30
+"""Bytes up to which the structure of a file can be checked before an auditor gives up waiting."""
 
 Found = TypeVar("Found", bound=Struct)
 
@@ -124,18 +128,61 @@ class SearchQuery(HistoryQuery[FoundTiles], frozen=True):
         return FoundTiles(file.tiles(self.since, self.until, bytes.fromhex(self.request)))
 
 
-_QUERIES = {kind.route: kind for kind in (ExtentQuery, EntriesQuery, HashesQuery, SearchQuery)}
+class FileDamage(Struct, frozen=True):
+    """What SQLite finds wrong with the structure of a file; "" if nothing."""
+
+    damage: str
 
 
-def query_of(
-    route: str, parameters: Mapping[str, str]
-) -> ExtentQuery | EntriesQuery | HashesQuery | SearchQuery:
+class DamageQuery(HistoryQuery[FileDamage], frozen=True):
+    """Question for damage that reading the entries may not show.  Large files are not checked."""
+
+    route = "damage"
+
+    def answer(self, file: HistoryFile) -> FileDamage:
+        """Return the first damage that is found."""
+        return FileDamage(file.damage(_MOST_CHECKED))
+
+
+AnyQuery: TypeAlias = ExtentQuery | EntriesQuery | HashesQuery | SearchQuery | DamageQuery
+
+QUERIES = {kind.route: kind for kind in get_args(AnyQuery)}
+"""Last part of a route -> its question."""
+
+
+def query_of(route: str, parameters: Mapping[str, str]) -> AnyQuery:
     """Return the question of an HTTP request.
 
     Raises:
         KeyError: there is no such route.
         ValueError: a parameter is missing or wrong.
     """
-    query = convert(dict(parameters), _QUERIES[route], strict=False)
-    assert isinstance(query, ExtentQuery | EntriesQuery | HashesQuery | SearchQuery)
+    query: AnyQuery = convert(dict(parameters), QUERIES[route], strict=False)
     return query
+
+
+_TILE_PATH = re.compile(
+    r"tile/(entries|[0-6])/((?!x000)(?:x[0-9]{3}/){0,5}[0-9]{3})(?:\.p/([1-9][0-9]{0,2}))?"
+)
+
+
+def tile_in(file: Path, name: str) -> bytes | None:
+    """Return what C2SP's ``tlog-tiles`` has at a path such as ``tile/0/x001/234.p/5``, or None.
+
+    Raises:
+        ClusterError: the history ``file`` cannot be read.
+    """
+    path = _TILE_PATH.fullmatch(name)
+    if path is None or int(path[3] or 0) >= TILE:
+        return None
+    first, count = int(re.sub("[x/]", "", path[2])) * TILE, int(path[3] or TILE)
+    width = 1 if path[1] == "entries" else TILE ** int(path[1])
+    with HistoryFile(file) as history:
+        if (first + count) * width > history.extent().size:
+            return None
+        if path[1] == "entries":
+            leaves = history.leaves(first, first + count)
+            return bundle_of(leaves) if len(leaves) == count else None
+        subtrees = [(at * width, (at + 1) * width) for at in range(first, first + count)]
+        hashes = history.hashes(subtrees)
+    return b"".join(hashes) if all(hashes) else None

@@ -16,13 +16,15 @@ from msgspec import ValidationError, convert, structs
 from poqi_cluster.auth import member_token, read_token
 from poqi_cluster.client.cluster import Cluster
 from poqi_cluster.client.https import NodeRequests, UnreachableError
-from poqi_cluster.config import NODE_FILE, ClusterDescription, read_node_file
+from poqi_cluster.config import NODE_FILE, ClusterDescription, NodeFolder, read_node_file
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.checkpoint import SignedHead
-from poqi_cluster.history.entry import CheckedEntry, EntryChecker, body_of
+from poqi_cluster.history.entry import CheckedEntry, EntryChecker, body_of, time_of
 from poqi_cluster.history.queries import (
+    DamageQuery,
     EntriesQuery,
     ExtentQuery,
+    FileDamage,
     Found,
     FoundTiles,
     HashesQuery,
@@ -30,7 +32,7 @@ from poqi_cluster.history.queries import (
     SearchQuery,
     SubtreeHashes,
 )
-from poqi_cluster.history.store import HISTORY_FILE, Extent, Page
+from poqi_cluster.history.store import HISTORY_FILE, HISTORY_FILES, Extent, Page, earlier_file
 from poqi_cluster.history.tree import SHA256, TILE, read_leaf, with_leaves
 from poqi_cluster.membership.epochs import read_epochs, with_known_history
 from poqi_cluster.network.wire import HistoryEntry
@@ -130,6 +132,12 @@ class Replica:
         """Return the numbers of the tiles that the node finds."""
         return self._ask(query, FoundTiles).tiles
 
+    def damage(self) -> str:
+        """Return what is wrong with the structure of the file; "" if nothing, or if unknown."""
+        with suppress(ClusterError):  # PoQI 0.4 does not know the question.
+            return self._ask(DamageQuery(), FileDamage).damage
+        return ""
+
     def close(self) -> None:
         """Close the connection."""
         if self._node is not None:
@@ -137,7 +145,7 @@ class Replica:
 
 
 class ReadEntry(NamedTuple):
-    """An entry that is known to be in the history, at ``position``."""
+    """An entry that is known to be in the history, at ``position``, with its signed time if any."""
 
     position: int
     stored: HistoryEntry
@@ -148,6 +156,10 @@ class HistoryReader:
     """The history of a cluster, at all its nodes.
 
     Attributes:
+        folder: the folder of the cluster, of a node or of an auditor.
+        folders: node number -> its folder, for the members that have one there.
+        has_only_files: whether files were named, so that the nodes are not asked for entries.
+        is_earlier: whether the cluster has begun another history since.
         clusters: the epochs of this history that the folder knows, by number.
         cluster: the latest of them.
         replicas: each node's copy of the history.
@@ -187,11 +199,33 @@ class HistoryReader:
                 else f"{folder} keeps no history; poqi cluster history {folder} --start begins one"
             )
         self.cluster = self.clusters[max(self.clusters)]
+        self.folder, self.folders = folder, _folders(folder, self.cluster)
+        self.has_only_files, self.is_earlier = bool(files), origin != client.description.history
+        earlier = (cluster for epoch, cluster in known.items() if epoch < min(self.clusters))
+        self._earlier = {cluster.history: cluster.epoch for cluster in earlier if cluster.history}
         if not files:
-            self.replicas = _replicas(folder, self.cluster)
+            self.replicas = _replicas(folder, self.cluster, self.folders)
         self.checker = EntryChecker(self.clusters)
         signed = filter(None, map(self.checkpoint_of, self.replicas))
         self.checkpoint = max(signed, key=lambda one: one.head.size, default=None)
+
+    def left_out(self) -> list[str]:
+        """Return a sentence for each history that the cluster had before this one: where it is."""
+        longest: dict[str, tuple[int, Path]] = {}
+        patterns = (HISTORY_FILES, f"*/{HISTORY_FILES}") if self._earlier else ()
+        for file in (file for pattern in patterns for file in sorted(self.folder.glob(pattern))):
+            extent = Replica("", file).extent
+            if extent.size > longest.get(extent.origin, (0,))[0]:
+                longest[extent.origin] = extent.size, file
+        return [
+            f"the history up to epoch {epoch} is left out, as another was begun then; "
+            + (
+                f"--file {longest[origin][1]} reads it"
+                if origin in longest
+                else f"--file reads it from a backup, or from a node's {earlier_file(origin)}"
+            )
+            for origin, epoch in self._earlier.items()
+        ]
 
     def checkpoint_of(self, replica: Replica) -> SignedHead | None:
         """Return the checkpoint of a node, if more than f current members have signed it."""
@@ -289,7 +323,8 @@ class HistoryReader:
                 content = self.checker.check(entry)
                 if not content.committers or content.leaf.epoch != self.cluster.epoch:
                     return
-            yield ReadEntry(position, entry, content)
+            dated = structs.replace(entry, time=time_of(entry, content.body))
+            yield ReadEntry(position, dated, content)
 
     def proved_hashes(self, subtrees: Sequence[Span]) -> tuple[bytes, ...]:
         """Return the hashes of up to 256 equal subtrees in a row; none if no node proves them."""
@@ -312,15 +347,24 @@ def _changes(client: Cluster, files: Sequence[Path]) -> Sequence[ClusterDescript
     return () if files else client.follow()
 
 
-def _replicas(folder: Path, cluster: ClusterDescription) -> list[Replica]:
-    """Open the history of each member, with the key of a node in ``folder`` or else its token."""
-    keys: dict[int, bytes] = {}
-    files: dict[int, Path] = {}
+def _folders(folder: Path, cluster: ClusterDescription) -> dict[int, NodeFolder]:
+    """Find the folders of the members by their keys, whichever epoch those folders are in."""
+    folders = {}
     for file in (*sorted(folder.glob(f"*/{NODE_FILE}")), *folder.glob(NODE_FILE)):
         with suppress(ClusterError):
             node = read_node_file(file.parent)
             if (number := cluster.number_of(node.public)) is not None:
-                keys[number], files[number] = node.key, file.with_name(HISTORY_FILE)
+                settings = structs.asdict(node)
+                folders[number] = NodeFolder(**settings, path=file.parent, cluster=cluster)
+    return folders
+
+
+def _replicas(
+    folder: Path, cluster: ClusterDescription, folders: Mapping[int, NodeFolder]
+) -> list[Replica]:
+    """Open the history of each member, with the key of a node in ``folder`` or else its token."""
+    keys = {number: node.key for number, node in folders.items()}
+    files = {number: node.path / HISTORY_FILE for number, node in folders.items()}
 
     def replica(number: int) -> Replica:
         requests = NodeRequests(cluster, _token(folder, cluster, keys, number), _PATIENCE)

@@ -10,12 +10,14 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
+from msgspec import structs
+
 from poqi_cluster.config import CLUSTER_FILE, NodeFolder
 from poqi_cluster.decision import Answers, DecidedBatch
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.checkpoint import head_text
 from poqi_cluster.history.entry import EpochKeys, decision_entry, members_entry
-from poqi_cluster.history.store import HISTORY_FILE, HistoryFile, HistoryStore
+from poqi_cluster.history.store import HISTORY_FILE, HistoryFile, HistoryStore, earlier_file
 from poqi_cluster.history.tree import SHA256, read_leaf
 from poqi_cluster.membership.epochs import EPOCHS_FILE, first_state_of, read_epochs
 from poqi_cluster.network.wire import HistoryEntry
@@ -32,6 +34,7 @@ class Recorder:
 
     Attributes:
         recent: size -> the history as it ended at that size, for the latest sizes.
+        grew_at: size -> the monotonic time at which the history grew beyond it, for the same sizes.
     """
 
     def __init__(self, folder: NodeFolder) -> None:
@@ -58,6 +61,7 @@ class Recorder:
             self.store = _put_aside(self.store)
         self.store.end = end
         self.recent = {self.size: self.store.end}
+        self.grew_at: dict[int, float] = {}
         self._held = deque([members], _MOST_HELD)
         self._append_held()
 
@@ -96,10 +100,15 @@ class Recorder:
                 self._append(entry, after)
 
     def _append(self, entry: HistoryEntry, after: Ledger[bytes]) -> None:
+        if after.epoch != self.store.end.epoch:  # An epoch begins with the decision to begin it.
+            entry = structs.replace(entry, time=self.store.last_time() or entry.time)
         self.store.append(entry, after)
+        self.grew_at[after.tree.size - 1] = time.monotonic()
         self.recent[after.tree.size] = after
         if len(self.recent) > _MOST_HELD:
-            del self.recent[next(iter(self.recent))]
+            oldest = next(iter(self.recent))
+            del self.recent[oldest]
+            self.grew_at.pop(oldest, None)
 
     def close(self) -> None:
         """Write the latest entries, and close the file.
@@ -116,7 +125,7 @@ def _put_aside(store: HistoryStore) -> HistoryStore:
     path = store.path
     store.close()
     try:
-        path.rename(path.with_suffix(f".{store.end.origin.rpartition('/')[2]}{path.suffix}"))
+        path.rename(path.with_name(earlier_file(store.end.origin)))
     except OSError as error:
         raise ClusterError(f"cannot move {path}: {error.strerror}") from None
     return HistoryStore(path)

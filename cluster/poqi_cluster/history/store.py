@@ -1,8 +1,9 @@
-"""``history.sqlite``, the file in which a node keeps its history, and the limits of age and size.
+"""``history.sqlite``, the file in which a node keeps its history.
 
 The tables ``leaves``, ``bodies`` and ``search`` have a row for each entry.  ``subtrees`` has the
 hash of each complete subtree of a tile or more, and ``state`` one row with the end of the history.
-Pruning deletes the oldest bodies, and later the oldest leaves.  The subtrees stay.
+Pruning deletes the oldest bodies, and later the oldest leaves.  The subtrees stay.  ``clock`` says
+how the clock has moved while the node ran (:mod:`.pruning`).
 
 Entries are written about once a second, in one transaction.  Until then the journal has them.
 """
@@ -12,7 +13,7 @@ import sqlite3
 import struct
 import zlib
 from bisect import bisect_left
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple, Self
@@ -20,6 +21,7 @@ from typing import NamedTuple, Self
 from msgspec import Struct
 
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history.checkpoint import history_id
 from poqi_cluster.history.entry import PREFIX
 from poqi_cluster.history.tree import SHA256, TILE, completed_by, halves, read_leaf, with_leaves
 from poqi_cluster.network.wire import HASH_BYTES, HistoryEntry
@@ -30,6 +32,12 @@ HISTORY_FILE = "history.sqlite"
 
 HISTORY_FILES = "history*.sqlite"
 """Pattern for the history in a node's folder, and for those from before a recovery."""
+
+
+def earlier_file(origin: str) -> str:
+    """Return the name under which a node keeps a history once another has begun."""
+    return HISTORY_FILES.replace("*", f".{history_id(origin)}")
+
 
 _FORMAT = 1
 
@@ -56,12 +64,15 @@ _ENTRIES = """
 """
 """Query for a range of entries.  The casts let an audit report a row of the wrong type."""
 
-_END_OF_OLD = """
-    SELECT ifnull(max(position) + 1, 0) FROM search WHERE position < ifnull(
-        (SELECT position FROM search WHERE position < ?1 AND time >= ?2 ORDER BY position LIMIT 1),
+_LAST_OLD = """
+    SELECT ifnull(max(position), 0) FROM search
+    WHERE time < ?2 AND length(requests) AND position <= ifnull(
+        (SELECT position FROM search WHERE position <= ?1 AND time BETWEEN ?2 AND ?3
+            ORDER BY position LIMIT 1),
         ?1)
 """
-"""Query for where the first entries end that are all before a position and a time."""
+"""Query for the last of the first decisions that are before a time, up to a position.  Entries
+after a second time, which is in the future, do not count."""
 
 _COMPRESSED_FROM, _ZLIB = 512, b"x"
 """Size in bytes from which a body is compressed, and the first byte that it then has."""
@@ -70,8 +81,8 @@ _BYTES_PER_LEAF = 100
 """Approximate space that a leaf takes in the file."""
 
 _PRUNED_AT_ONCE, _STEP = 8 * TILE, 16
-"""Maximum number of bodies that one call of :meth:`HistoryStore.prune` deletes for either limit,
-and the number that it deletes before it looks at the size again."""
+"""Maximum number of bodies that are pruned in one transaction, and the number that are pruned
+before the size is measured again."""
 
 
 class Extent(Struct, frozen=True):
@@ -99,11 +110,12 @@ class Page(Struct, frozen=True):
     extent: Extent
 
 
-class Retention(NamedTuple):
-    """Limits of a history: the age of bodies in seconds, and the size of the file in bytes."""
+class ClockPeriod(NamedTuple):
+    """Range of the seconds that a node has run, in which its clock was ``offset`` ahead."""
 
-    seconds: float
-    size: float
+    since: float
+    until: float
+    offset: float
 
 
 class HistoryFile:
@@ -188,6 +200,13 @@ class HistoryFile:
         # Read afterwards, the extent accounts for whatever was pruned before the rows were read.
         return Page(tuple(entries), self.extent())
 
+    def leaves(self, begin: int, end: int) -> list[bytes]:
+        """Return the leaves that the file has of the entries ``range(begin, end)``."""
+        query = "SELECT CAST(leaf AS BLOB) FROM leaves WHERE position >= ? AND position < ?"
+        with self._errors():
+            rows = self._database.execute(query + " ORDER BY position", (begin, end))
+            return [leaf or b"" for (leaf,) in rows]
+
     def hashes(self, subtrees: Sequence[Span]) -> tuple[bytes, ...]:
         """Return the hash of each subtree; an empty one if the file lacks what it depends on."""
         with self._errors():
@@ -196,9 +215,7 @@ class HistoryFile:
     def _hash(self, begin: int, end: int) -> bytes:
         size = end - begin
         if size < TILE:
-            query = "SELECT CAST(leaf AS BLOB) FROM leaves WHERE position >= ? AND position < ?"
-            rows = self._database.execute(query + " ORDER BY position", (begin, end))
-            tree = with_leaves(Tree(), (leaf or b"" for (leaf,) in rows))
+            tree = with_leaves(Tree(), self.leaves(begin, end))
             return tree.root(SHA256) if tree.size == size else b""
         if size.bit_count() == 1:
             query = "SELECT CAST(hash AS BLOB) FROM subtrees WHERE first = ? AND until = ?"
@@ -229,6 +246,22 @@ class HistoryFile:
         with self._errors():
             return bisect_left(range(extent.size), True, extent.first_leaf, key=ends_later)
 
+    def size_in_bytes(self) -> int:
+        """Return the size of the pages that are in use."""
+        with self._errors():
+            pages = self._number("PRAGMA page_count") - self._number("PRAGMA freelist_count")
+            return pages * self._number("PRAGMA page_size")
+
+    def damage(self, most_bytes: int) -> str:
+        """Return what SQLite finds wrong with a file of up to ``most_bytes``; "" if nothing."""
+        if self.size_in_bytes() > most_bytes:
+            return ""
+        try:
+            (found,) = self._database.execute("PRAGMA quick_check(1)").fetchone()
+        except sqlite3.DatabaseError as error:
+            found = error
+        return "" if found == "ok" else str(found).splitlines()[-1]
+
     def copy_to(self, path: Path) -> None:
         """Write a consistent copy of the file to the new file ``path``."""
         with self._errors():
@@ -237,7 +270,7 @@ class HistoryFile:
 
 
 def _checksum(time: float) -> int:
-    """Return what shows that a time is damaged.  Nothing shows a forged one: nobody signs it."""
+    """Return what shows that a time in the search index is damaged."""
     return zlib.crc32(struct.pack(">d", time))
 
 
@@ -251,6 +284,11 @@ def _packed(body: bytes) -> bytes:
     return zlib.compress(body, 1) if len(body) >= _COMPRESSED_FROM else body
 
 
+def stored_bytes(entry: HistoryEntry) -> int:
+    """Return about how many bytes an entry takes in the file."""
+    return _BYTES_PER_LEAF + len(_packed(entry.body)) + len(entry.proof) + len(entry.index)
+
+
 class HistoryStore(HistoryFile):
     """A history file, open for its node to write.
 
@@ -259,6 +297,7 @@ class HistoryStore(HistoryFile):
         first_leaf: as in :class:`Extent`.
         first_body: as in :class:`Extent`.
         checkpoint: as in :class:`Extent`; the node sets it.
+        saved: the number of entries that are written.
     """
 
     _verb = "write"
@@ -271,7 +310,16 @@ class HistoryStore(HistoryFile):
         self.checkpoint = extent.checkpoint
         self._entries: list[tuple[int, HistoryEntry]] = []
         self._subtrees: dict[Span, bytes] = {}
-        self._saved = self._state()
+        self._saved, self.saved = self._state(), extent.size
+        self._opened = path.stat()
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether the file was deleted or replaced since it was opened."""
+        try:
+            return not os.path.samestat(self.path.stat(), self._opened)
+        except OSError:
+            return True
 
     def _connect(self) -> sqlite3.Connection:
         self.path.touch(0o600)
@@ -287,6 +335,7 @@ class HistoryStore(HistoryFile):
         self._database.execute(f"PRAGMA journal_size_limit = {1 << 22}")
         if is_new:
             self._database.executescript(_TABLES)
+        self._database.execute("CREATE TABLE IF NOT EXISTS clock(since, until, ahead)")
 
     def _state(self) -> tuple[object, ...]:
         origin, (size, peaks), epoch, sample = self.end
@@ -318,6 +367,7 @@ class HistoryStore(HistoryFile):
             with self._errors(), self._database:
                 self._write()
             self._entries, self._subtrees, self._saved = [], {}, self._state()
+            self.saved = self.end.tree.size
 
     def _write(self) -> None:
         whole = [(position, entry) for position, entry in self._entries if entry.body]
@@ -334,51 +384,74 @@ class HistoryStore(HistoryFile):
         self._database.execute("DELETE FROM state")
         self._database.execute("INSERT INTO state VALUES (?, ?, ?, ?, ?, ?, ?, ?)", self._state())
 
-    def prune(self, limits: Retention, now: float, signed: int) -> None:
-        """Delete some of the oldest entries if they exceed the ``limits``.
+    def last_time(self) -> float:
+        """Return the time of the last entry; 0 if it is not known."""
+        self.save()
+        last = self.page(self.saved - 1, self.saved, 1).entries
+        return last[0].time if last else 0.0
 
-        Only the first ``signed`` entries can go: peers need the commits of those that no checkpoint
-        covers.  Leaves go only for lack of room, and only if they take half of it.
+    def set_times(self, times: Mapping[int, float]) -> None:
+        """Let searches find the entries at these positions under other times."""
+        rows = [(time, _checksum(time), position) for position, time in times.items()]
+        with self._errors(), self._database:
+            query = "UPDATE search SET time = ?, checksum = ? WHERE position = ?"
+            self._database.executemany(query, rows)
 
-        Raises:
-            ClusterError: the disk is full or fails.
-        """
+    def clock_periods(self) -> list[ClockPeriod]:
+        """Return what :meth:`save_clock_periods` has written."""
+        with self._errors():
+            rows = self._database.execute("SELECT * FROM clock ORDER BY rowid")
+            return [ClockPeriod(*map(float, row)) for row in rows]
+
+    def save_clock_periods(self, periods: Sequence[ClockPeriod]) -> None:
+        """Write how the clock has moved."""
+        with self._errors(), self._database:
+            self._database.execute("DELETE FROM clock")
+            self._database.executemany("INSERT INTO clock VALUES (?, ?, ?)", periods)
+
+    @contextmanager
+    def _pruning(self) -> Iterator[None]:
         self.save()
         with self._errors(), self._database:
-            last = min(signed, self.first_body + _PRUNED_AT_ONCE)
-            self._delete_bodies(self._number(_END_OF_OLD, last, now - limits.seconds))
-            for _ in range(_PRUNED_AT_ONCE // _STEP):
-                if self._bytes() <= limits.size:
-                    break
-                bare = self.first_body - self.first_leaf
-                if bare > TILE and 2 * bare * _BYTES_PER_LEAF > limits.size:
-                    self.first_leaf += TILE
-                    self._database.execute(
-                        "DELETE FROM leaves WHERE position < ?", (self.first_leaf,)
-                    )
-                else:
-                    self._delete_bodies(min(signed, self.first_body + _STEP))
+            yield
             if self._state() != self._saved:
                 self._write()
         self._saved = self._state()
 
-    def _bytes(self) -> int:
-        pages = self._number("PRAGMA page_count") - self._number("PRAGMA freelist_count")
-        return pages * self._number("PRAGMA page_size")
+    def prune_before(self, time: float, future: float, prunable: int) -> bool:
+        """Delete some of the first ``prunable`` bodies before ``time``; return whether more can go.
+
+        The last old decision stays: its signed time shows an auditor that the others were old.  An
+        entry whose time is after ``future`` is as old as those that follow it.
+        """
+        with self._pruning():
+            most = self.first_body + _PRUNED_AT_ONCE
+            self._delete_bodies(self._number(_LAST_OLD, min(prunable, most), time, future))
+        return self.first_body == most
+
+    def prune_to(self, size: float, prunable: int) -> bool:
+        """Shrink the file towards ``size`` bytes; return whether more can go.
+
+        Only the first ``prunable`` bodies can go, and leaves only if they take half of the room.
+        """
+        with self._pruning():
+            for _ in range(_PRUNED_AT_ONCE // _STEP):
+                if self.size_in_bytes() <= size:
+                    return False
+                bare = self.first_body - self.first_leaf
+                if bare > TILE and 2 * bare * _BYTES_PER_LEAF > size:
+                    self.first_leaf += TILE
+                    self._database.execute(
+                        "DELETE FROM leaves WHERE position < ?", (self.first_leaf,)
+                    )
+                elif self.first_body >= prunable:
+                    return False
+                else:
+                    self._delete_bodies(min(prunable, self.first_body + _STEP))
+        return True
 
     def _delete_bodies(self, end: int) -> None:
         if end > self.first_body:
             self.first_body = end
             for table in "bodies", "search":
                 self._database.execute(f"DELETE FROM {table} WHERE position < ?", (end,))
-
-
-def copy_history(folder: Path, target: Path) -> None:
-    """Copy the histories in a node's ``folder`` into the folder ``target``; the node may run.
-
-    Raises:
-        ClusterError: a file cannot be read or written.
-    """
-    for path in sorted(folder.glob(HISTORY_FILES)):
-        with HistoryFile(path) as file:
-            file.copy_to(target / path.name)

@@ -1,7 +1,7 @@
 """Export a history as static files in the C2SP format ``tlog-tiles``, for other tools to verify.
 
 Beside ``checkpoint``, ``tile/LEVEL/...`` and the leaves in ``tile/entries/...``, the folder gets
-``keys`` with the current members' public keys, and ``bodies/...`` with one JSON line per entry.
+``policy`` and ``keys`` for the current members, and ``bodies/...`` with one JSON line per entry.
 """
 
 from collections.abc import Callable
@@ -10,9 +10,9 @@ from pathlib import Path
 from msgspec import json
 
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.history.checkpoint import verifier_key
+from poqi_cluster.history.checkpoint import policy_of, verifier_key
 from poqi_cluster.history.reader import HistoryReader
-from poqi_cluster.history.tree import TILE, leaf_hash
+from poqi_cluster.history.tree import TILE, bundle_of, leaf_hash
 from poqi_common.fileio import write_file
 
 KEYS_FILE = "keys"
@@ -45,6 +45,7 @@ def export_tiles(
     origin, size, _ = reader.head
     keys = (verifier_key(origin, member.key) for member in reader.cluster.members)
     write(KEYS_FILE, "".join(f"{key}\n" for key in keys))
+    write("policy", policy_of(reader.cluster))
     first = min(replica.extent.first_leaf for replica in reader.readable())
     for begin in range(first // TILE * TILE, size, TILE):
         progress(begin, size)
@@ -52,7 +53,7 @@ def export_tiles(
         if entries:
             name, leaves = _name(begin // TILE, len(entries)), [entry.leaf for entry in entries]
             write(f"tile/0/{name}", b"".join(map(leaf_hash, leaves)))
-            write(f"tile/entries/{name}", b"".join(len(one).to_bytes(2) + one for one in leaves))
+            write(f"tile/entries/{name}", bundle_of(leaves))
             write(f"bodies/{name}", json.Encoder().encode_lines(entries))
     level, width = 1, TILE
     while width <= size:

@@ -18,7 +18,7 @@ from msgspec import structs
 from poqi_cluster.config import NodeFolder
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.checkpoint import SignedHead
-from poqi_cluster.history.entry import CheckedEntry, DecisionBody, EntryChecker
+from poqi_cluster.history.entry import CheckedEntry, DecisionBody, EntryChecker, time_of
 from poqi_cluster.history.recorder import Recorder
 from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import SHA256, TILE, read_leaf
@@ -158,7 +158,11 @@ class Transfer:
         for one in checked[: len(grown)]:
             self._checker.learn(one)
         now = time.time()
-        dated = (one if one.time < now else structs.replace(one, time=now) for one in frame.entries)
+        past = (structs.replace(entry, time=min(entry.time, now)) for entry in frame.entries)
+        dated = (
+            structs.replace(entry, time=time_of(entry, content.body))
+            for entry, content in zip(past, checked, strict=True)
+        )
         self._recorder.add_fetched(zip(dated, grown, strict=False))
         return bool(grown)
 

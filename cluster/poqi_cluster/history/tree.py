@@ -40,6 +40,11 @@ def leaf_hash(data: bytes) -> bytes:
     return digest(b"\0" + data)
 
 
+def bundle_of(leaves: Iterable[bytes]) -> bytes:
+    """Return encoded leaves as an entry bundle of C2SP's ``tlog-tiles``."""
+    return b"".join(len(leaf).to_bytes(2) + leaf for leaf in leaves)
+
+
 SHA256 = Hashing[bytes](
     lambda leaf: leaf_hash(leaf_bytes(leaf)), lambda left, right: digest(b"\1" + left + right)
 )

@@ -11,14 +11,16 @@ this before submitting a change, and the receiving node checks it again.
 """
 
 import asyncio
+import math
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
+from typing import TypeAlias
 
-from msgspec import Raw, Struct, field, json, msgpack, structs
+from msgspec import UNSET, Raw, Struct, UnsetType, field, json, msgpack, structs
 from nacl.signing import SigningKey
 
 from poqi_cluster.certificate import has_signed
-from poqi_cluster.config import ClusterDescription, Member, check_faults
+from poqi_cluster.config import NO_LIMIT, ClusterDescription, Member, check_faults
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.wire import InputsFrame, hashed, packed
@@ -38,6 +40,10 @@ Real inputs never have the dtype ``<u1``, because NumPy spells that type ``|u1``
 The dummy axes are for nodes that run PoQI 0.1.  Such a node mistakes the change for inputs, and
 passes it to its model.  The extra axes make the model fail, so the node abstains.
 """
+
+
+HistoryLimits: TypeAlias = tuple[float | UnsetType, float | UnsetType]
+"""New values for ``history_days`` and ``history_gigabytes``."""
 
 
 class MemberChange(Struct, frozen=True):
@@ -71,10 +77,12 @@ def propose_change(
     faults: int,
     *,
     starts_history: bool = False,
+    limits: HistoryLimits = (UNSET, UNSET),
 ) -> MemberChange:
     """Return a proposal to replace the members of the cluster ``before`` with ``members``.
 
-    With ``starts_history``, the cluster begins a new history.
+    With ``starts_history``, the cluster begins a new history.  The ``limits`` that are unset stay
+    as they are.
 
     Raises:
         ClusterError: there are too few members to tolerate ``faults`` faulty nodes.
@@ -86,6 +94,7 @@ def propose_change(
         )
     except ValueError as error:
         raise ClusterError(str(error)) from None
+    after = structs.replace(after, history_days=limits[0], history_gigabytes=limits[1])
     after = structs.replace(after, identity=_identity(before, after))
     return MemberChange(Raw(json.encode(after.with_new_history() if starts_history else after)))
 
@@ -156,7 +165,7 @@ def next_cluster(before: ClusterDescription, change: MemberChange) -> ClusterDes
     if cluster.history not in ("", before.history) and not cluster.begins_history:
         raise ClusterError("the change names another history than the cluster has")
     # PoQI 0.3 leaves the history out of the changes that it proposes.
-    return structs.replace(cluster, history=cluster.history or before.history)
+    return cluster.with_history_of(before)
 
 
 def approved_cluster(before: ClusterDescription, data: bytes) -> ClusterDescription:
@@ -232,6 +241,16 @@ def cannot_keep_history(nodes: Collection[int]) -> str:
     return (
         "a history can begin only while all nodes run a release that keeps one; start or upgrade "
         f"{node_names(sorted(nodes))}"
+    )
+
+
+def limits_in_words(cluster: ClusterDescription) -> str:
+    """Return the limits that a cluster has set, such as "history_days = 30"."""
+    limits = {"history_days": cluster.history_days, "history_gigabytes": cluster.history_gigabytes}
+    return " and ".join(
+        f"{name} = {limit if limit < NO_LIMIT else math.inf:g}"
+        for name, limit in limits.items()
+        if limit is not UNSET
     )
 
 

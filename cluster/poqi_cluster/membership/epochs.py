@@ -191,15 +191,16 @@ def cluster_of(path: Path, epoch: int) -> ClusterDescription:
 def with_known_history(folder: Path, cluster: ClusterDescription) -> ClusterDescription:
     """Return ``cluster`` with the history that the proofs in ``folder`` show it to have.
 
-    A client of PoQI 0.3 leaves the history out when it writes a new epoch to ``cluster.toml``.
+    A client of an earlier release leaves the history or its limits out when it writes a new epoch
+    to ``cluster.toml``.
 
     Raises:
         ClusterError: a file in the folder is missing or invalid.
     """
-    if cluster.history or not cluster.epoch:
+    if not cluster.epoch:
         return cluster
     proved = read_epochs(folder).clusters().get(cluster.epoch, cluster)
-    return structs.replace(cluster, history=proved.history)
+    return cluster.with_history_of(proved)
 
 
 def was_member(folder: Path, key: bytes) -> bool:

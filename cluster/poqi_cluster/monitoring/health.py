@@ -32,7 +32,7 @@ PROBLEMS = {
     DISK: "Its disk is nearly full.",
     _LAG: "It is catching up with the other nodes.",
     _JOURNAL: "Its journal was deleted or overwritten, so it must not be started again.",
-    _HISTORY: "Its history was deleted, cannot be completed, or differs from that of another node.",
+    _HISTORY: "Its history is damaged, lacks decisions, or differs from that of another node.",
 }
 """The sentence that ``/health`` shows for each problem.  The keys are the names in ``/metrics``."""
 
@@ -63,11 +63,13 @@ _LEAST_ROOM = 1 << 28
 def health_of(node: ClusterNode, problems: Iterable[str]) -> dict[str, object]:
     """Return the answer to ``GET /health``, given the names of the node's current ``problems``.
 
-    A node is healthy if it can vote on the next batch, so that another node may be stopped.  The
-    route needs no token, so the answer must not reveal addresses or model errors.
+    A node is healthy if it can vote on the next batch and record it, so that another node may be
+    stopped.  The route needs no token, so the answer must not reveal addresses or model errors.
     """
     said: dict[str, object] = {"healthy": True}
     told = [PROBLEMS[name] for name in problems if name != _LAG]
+    if node.history and not node.history.is_sound:
+        said["healthy"], told = False, list(dict.fromkeys([PROBLEMS[_HISTORY], *told]))
     if node.is_catching_up:
         said, told = {"healthy": False, "lag": node.lag.samples}, [PROBLEMS[_LAG], *told]
     if node.connections.taking_part < node.config.nodes_needed:

@@ -50,6 +50,10 @@ class HistoryStatus:
         first_leaf: the position from which the node can prove that an entry is in the history.
         first_body: the position from which the node has the votes and labels.
         has_gap: True while the node lacks entries before its latest decision.
+        bytes: the size of the history in the node's file.
+        head_age_seconds: the time since f+1 nodes last signed its head, or since its start.
+        days: the age at which it prunes; 0 if its release does not report it.
+        gigabytes: the size at which it prunes; 0 if its release does not report it.
     """
 
     origin: str = ""
@@ -58,6 +62,10 @@ class HistoryStatus:
     first_leaf: int = 0
     first_body: int = 0
     has_gap: bool = False
+    bytes: int = 0
+    head_age_seconds: float = 0.0
+    days: float = 0.0
+    gigabytes: float = 0.0
 
 
 @dataclass(frozen=True)
@@ -145,6 +153,12 @@ _GAUGES = {
     "disk_free_bytes": "Free space on the disk with the journal.",
 }
 
+_OF_HISTORY = {
+    "entries": "Entries in the node's history, including the pruned ones.",
+    "bytes": "Size of the node's history.",
+    "head_age_seconds": "Time since f+1 nodes last signed the head of the node's history.",
+}
+
 _COUNTERS = {
     "decisions": "Decisions, each of which can be about several requests.",
     "labels": "Inputs that got a label.",
@@ -187,6 +201,10 @@ def metrics(
     for kind, known in ("gauge", _GAUGES), ("counter", _COUNTERS):
         for name, meaning in known.items():
             add(name, kind, meaning, [f"poqi_{name} {values[name]}"])
+    if status.history and status.history.origin:
+        for name, meaning in _OF_HISTORY.items():
+            value = getattr(status.history, name)
+            add(f"history_{name}", "gauge", meaning, [f"poqi_history_{name} {value}"])
     release = _sample("build_info", "version", status.release, 1)
     add("build_info", "gauge", "The release of PoQI.", [release])
     has = [_sample("problem", "name", name, there) for name, there in problems.items()]

@@ -40,7 +40,10 @@ Position: TypeAlias = Annotated[int, Meta(ge=0, le=1 << 62)]
 
 
 class Declaration(Struct, array_like=True, frozen=True, tag=12):
-    """A node's signed statement of the model with which it votes from ``sample`` on."""
+    """A node's signed statement of the model with which it votes from ``sample`` on.
+
+    In a batch, one of the node -1 has the time of the batch instead (:func:`.signed_time`).
+    """
 
     node: int
     sample: int
@@ -200,7 +203,7 @@ class HistoryEntry(Struct, frozen=True):
     Attributes:
         proof: the signatures of a decision's votes and commits.
         index: the first bytes of the hash of each request, by which entries are searched.
-        time: the seconds since 1970 at which a node recorded the entry.  Nobody signs it.
+        time: the seconds since 1970 under which the entry is searched (:func:`.time_of`).
     """
 
     leaf: bytes
@@ -224,6 +227,14 @@ class HeadSignatureFrame(Struct, array_like=True, frozen=True, tag=14):
 
     size: Position
     signature: bytes
+    cosignature: bytes = b""
+    """Time and signature as in C2SP's ``tlog-cosignature``; PoQI 0.4 sends none."""
+
+
+class ClockFrame(Struct, array_like=True, frozen=True, tag=17):
+    """Time since 1970 by the sender's clock."""
+
+    milliseconds: Annotated[int, Meta(ge=0, le=1 << 62)]
 
 
 class FetchEntriesFrame(Struct, array_like=True, frozen=True, tag=15):
@@ -265,6 +276,7 @@ Frame: TypeAlias = (
     | HeadSignatureFrame
     | FetchEntriesFrame
     | EntriesFrame
+    | ClockFrame
 )
 """Any message from one node to another."""
 
@@ -313,11 +325,12 @@ ALPN_NAME = "poqi"
 """ALPN protocol name by which nodes signal in the TLS handshake that they send a :class:`Greeting`.
 PoQI 0.1 nodes do not offer it, and send no greeting."""
 
-SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT = 2, 3, 4
+SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT, FIFTH_FORMAT = 2, 3, 4, 5
 """Versions of the message format.  Format 2 added the :class:`Greeting`; format 3 added membership
-changes, client names and :class:`.KnownSignaturesFrame`; format 4 added the history."""
+changes, client names and :class:`.KnownSignaturesFrame`; format 4 added the history, and format 5
+the :class:`ClockFrame`."""
 
-FORMAT = FOURTH_FORMAT
+FORMAT = FIFTH_FORMAT
 """Newest version of the message format.  This release also understands all earlier ones."""
 
 

@@ -69,6 +69,7 @@ class _BatchInProgress:
         parts: the requests of the batch; empty until the node knows the batch.
         digest: the hash of the batch (:func:`.batch_digest`).
         followed_ballot: the last ballot in which the node adopted the leader's batch; -1 if none.
+        refused_ballot: the last ballot in which the node refused the leader's batch; -1 if none.
         began: the time at which the node first had a batch to decide, after the previous decision.
             The time stays the same if another batch replaces that one.
     """
@@ -76,6 +77,7 @@ class _BatchInProgress:
     parts: tuple[BatchPart, ...] = ()
     digest: int = 0
     followed_ballot: int = -1
+    refused_ballot: int = -1
     began: float = 0.0
 
 
@@ -120,14 +122,34 @@ class CurrentBatch:
         """Time at which the node got its first batch since the last decision; 0 if it has none."""
         return self._current.began
 
-    def follow(self, leader: int) -> None:
-        """Adopt the batch that this ballot's ``leader`` has announced, if any."""
+    @property
+    def is_refused(self) -> bool:
+        """Whether the node does not vote on the batch of this ballot's leader."""
+        return self._current.refused_ballot == self._core.state.ballots.ballot
+
+    def follow(self, leader: int, accepts: Callable[[tuple[BatchPart, ...]], bool]) -> None:
+        """Adopt the batch that this ballot's ``leader`` has announced, if the node ``accepts`` it.
+
+        Once every node has led in vain, any batch will do, so wrong clocks cannot stop a cluster.
+        """
         announced, state = self.announced.get(leader), self._core.state
         if announced is None or announced.sample != state.sample:
             return
-        if self._current.followed_ballot < state.ballots.ballot:
-            self._current.followed_ballot = state.ballots.ballot
-            self.begin(announced.parts)
+        ballot, parts = state.ballots.ballot, announced.parts
+        if self._current.followed_ballot < ballot:
+            self._current.followed_ballot = ballot
+            if ballot >= self._core.config.nodes or parts == self.parts or accepts(parts):
+                self.begin(parts)
+            else:  # The others may decide it all the same.
+                self._current.refused_ballot = ballot
+                self._core.batches[batch_digest(parts)] = parts
+
+    def renew(self, completed: Callable[[tuple[BatchPart, ...]], tuple[BatchPart, ...]]) -> None:
+        """Give the batch of a failed ballot the present time, as the leader of a later one."""
+        log = self._core.state.ballots
+        if self._current.followed_ballot < log.ballot and log.ballot and log.candidate is None:
+            self._current.followed_ballot = log.ballot
+            self.begin(completed(self.parts))
 
     def begin(self, parts: tuple[BatchPart, ...]) -> None:
         """Make the requests ``parts`` the current batch, on which the node will vote."""
@@ -135,7 +157,12 @@ class CurrentBatch:
             return
         current = self._current
         if parts != current.parts:
-            current.parts, current.digest, self.must_vote = parts, batch_digest(parts), False
+            digest, answers = batch_digest(parts), self._core.answers
+            if _requests_in(parts) != _requests_in(current.parts):
+                self.must_vote = False
+            elif current.digest in answers:  # Only the time differs, so the vote need not wait.
+                answers.setdefault(digest, answers[current.digest])
+            current.parts, current.digest = parts, digest
             self._core.batches[current.digest] = parts
             current.began = current.began or time.monotonic()
         self.lacks_inputs = bool(self.request_model())
@@ -160,6 +187,10 @@ class CurrentBatch:
         labels = self._core.answers.get(self._current.digest)
         labels = labels or self._requests.labels(self.parts, must_vote=self.must_vote)
         return labels is not None and self._core.process(ClassifiedEntry(self.parts, labels))
+
+
+def _requests_in(parts: tuple[BatchPart, ...]) -> list[tuple[bytes, int]]:
+    return [(part.request, part.inputs) for part in parts]
 
 
 _LONGEST_PAUSE = 0.025
@@ -234,10 +265,15 @@ class Leadership:
         pause: RequestPause,
         speed: SpeedOfNodes,
         connected: Callable[[], Collection[int]],
-        with_models: Callable[[tuple[BatchPart, ...]], tuple[BatchPart, ...]],
+        completed: Callable[[tuple[BatchPart, ...]], tuple[BatchPart, ...]],
+        accepts: Callable[[tuple[BatchPart, ...]], bool],
     ) -> None:
-        """Prepare to lead; ``with_models`` adds to a batch the models that nodes have declared."""
-        self._with_models = with_models
+        """Prepare to lead and to follow.
+
+        ``completed`` adds the time and the declared models to a batch.  ``accepts`` returns whether
+        the time in another leader's batch is right.
+        """
+        self._completed, self._accepts = completed, accepts
         self._number, self._core, self._requests, self._batch = number, core, requests, batch
         self._pause, self._speed, self._connected = pause, speed, connected
 
@@ -261,15 +297,21 @@ class Leadership:
         """
         leader, batch = self.leader(), self._batch
         if leader != self._number:
-            batch.follow(leader)
+            batch.follow(leader, self._accepts)
             return None
         if not batch.parts and self._can_choose():
-            batch.begin(self._with_models(next_batch(self._requests)))
+            self.begin_batch()
+        if batch.parts:
+            batch.renew(self._completed)
         frame = BatchFrame(self._core.state.sample, batch.parts)
         if not batch.parts or batch.announced.get(self._number) == frame:
             return None
         batch.announced[self._number] = frame
         return frame
+
+    def begin_batch(self) -> None:
+        """Begin a batch of the requests that are next in the queue."""
+        self._batch.begin(self._completed(next_batch(self._requests)))
 
     def _can_choose(self) -> bool:
         """Return whether this leader can choose a batch now, without waiting for more requests."""

@@ -137,7 +137,8 @@ class ClusterNode:
             self._pause,
             self._speed,
             lambda: self.connections.connected,
-            self._with_models,
+            self._completed,
+            lambda parts: self.history is None or self.history.clock.accepts(parts),
         )
         self._timeouts = Timeouts(
             number=self.number,
@@ -162,9 +163,8 @@ class ClusterNode:
         """The node's history; None if the cluster keeps none."""
         with ExitStack() as on_error:
             on_error.callback(self._close_files)
-            self.history = (
-                HistoryKeeper(folder, self.connections) if folder.cluster.history else None
-            )
+            if folder.cluster.history:
+                self.history = HistoryKeeper(folder, self.connections, lambda: self.state.sample)
             self._core.recover(self.history.recorder.next_sample if self.history else None)
             on_error.pop_all()
         # After a membership change, peers may still need the last answer.
@@ -194,7 +194,8 @@ class ClusterNode:
             ClusterError: the port or the disk cannot be used.
         """
         self._result = asyncio.get_running_loop().create_future()
-        jobs = [self.history.maintain(), self.history.fill_gaps()] if self.history else []
+        history = self.history
+        jobs = [history.maintain(), history.fill_gaps(), history.find_damage()] if history else []
         tasks = [asyncio.create_task(job) for job in (self._requests.classify(), *jobs)]
         try:
             for task in tasks:
@@ -291,12 +292,13 @@ class ClusterNode:
         self._batch.end()
         self._sender.relayed = []
 
-    def _with_models(self, parts: tuple[BatchPart, ...]) -> tuple[BatchPart, ...]:
-        """Add new declarations of models to a batch, unless a peer would not understand them."""
-        whole = self._declarations.attached_to(parts) if self.history else parts
-        return (
-            whole if whole is parts or self._running(FOURTH_FORMAT) >= self._running(1) else parts
-        )
+    def _completed(self, parts: tuple[BatchPart, ...]) -> tuple[BatchPart, ...]:
+        """Add the time and new declarations to a batch, if enough nodes would understand them."""
+        able = self._running(FOURTH_FORMAT)
+        if not self.history or len(able) < min(len(self._running(1)), self.config.nodes_needed):
+            return parts
+        is_new = parts and not parts[0].models
+        return self.history.clock.dated(self._declarations.attached_to(parts) if is_new else parts)
 
     def _declare(self, model: DeclaredModel) -> None:
         self.model = model

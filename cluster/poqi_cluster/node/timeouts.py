@@ -15,7 +15,6 @@ from poqi_cluster.node.batching import (
     Leadership,
     RequestPause,
     SpeedOfNodes,
-    next_batch,
 )
 from poqi_cluster.node.catchup import MissedDecisions
 from poqi_cluster.node.forwarding import InputSender
@@ -139,7 +138,7 @@ class Timeouts:
             return
         state, leader, absent = core.state, leadership.leader(), leadership.absent()
         where = state.sample, state.ballots.ballot
-        is_absent, waiting = leader in absent, len(self.requests) > 0
+        is_absent, waiting = leader in absent or batch.is_refused, len(self.requests) > 0
         seconds = patience(
             self.speed.usual, state.ballots.ballot, self.requests.seconds(batch.parts)
         )
@@ -167,7 +166,7 @@ class Timeouts:
 
     def _begin_alone(self) -> None:
         """Begin a batch without the leader, as the leader has not announced a batch in time."""
-        self.batch.begin(next_batch(self.requests))
+        self.leadership.begin_batch()
         self.sender.relayed = self.batch.names  # Other nodes may lack these requests.
         self.sender.announce()
 

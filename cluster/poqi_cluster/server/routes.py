@@ -3,8 +3,9 @@
 ``POST /v1/classify`` takes ``{"inputs": [...]}`` and returns labels with their certificate.  The
 inputs can also be an :class:`.InputsFrame` in MessagePack, which is quicker.  ``GET
 /v1/members?since=2`` returns the membership changes since epoch 2, and ``POST /v1/members``
-proposes a change.  ``GET /v1/history/...`` answers the questions of :mod:`.queries`.  Every route
-except ``GET /health`` needs a token in the header ``Authorization: Bearer ...``.
+proposes a change.  ``GET /v1/history/...`` answers the questions of :mod:`.queries`, and ``GET
+/v1/tlog/...`` serves the history as C2SP's ``tlog-tiles``.  Every route except ``GET /health``
+needs a token in the header ``Authorization: Bearer ...``.
 """
 
 import asyncio
@@ -24,7 +25,8 @@ from msgspec import DecodeError, json, to_builtins
 from poqi_cluster.auth import Client, is_member, needs_token
 from poqi_cluster.config import TLS_FILE
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.history.queries import ExtentQuery, query_of
+from poqi_cluster.history.checkpoint import TLOG, history_id
+from poqi_cluster.history.queries import QUERIES, ExtentQuery, query_of, tile_in
 from poqi_cluster.inputs import Inputs, inputs_of, read_inputs, request_of
 from poqi_cluster.membership.changes import TooFewError
 from poqi_cluster.models.worker import FunctionProcess
@@ -182,10 +184,8 @@ class HttpApi:
                 web.get("/v1/status", self._status),
                 web.get("/v1/members", self._members),
                 web.post("/v1/members", self._change_members),
-                web.get("/v1/history/checkpoint", self._history),
-                web.get("/v1/history/entries", self._history),
-                web.get("/v1/history/hashes", self._history),
-                web.get("/v1/history/search", self._history),
+                *(web.get(_HISTORY + route, self._history) for route in QUERIES),
+                web.get(TLOG + "{history}/{name:.+}", self._tlog),
                 web.get("/health", self._health),
                 web.get("/metrics", self._metrics),
             ]
@@ -214,7 +214,7 @@ class HttpApi:
 
     @web.middleware
     async def _authorise(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        client, is_history = self._client_of(request), request.path.startswith(_HISTORY)
+        client, is_history = self._client_of(request), request.path.startswith((_HISTORY, TLOG))
         if is_history and is_member(self._node.folder, request.headers.get("Authorization", "")):
             return await handler(request)
         if needs_token(request.path) and client is None:
@@ -311,6 +311,29 @@ class HttpApi:
         except ClusterError as error:
             return _refusal(500, str(error))
         return web.Response(body=json.encode(found), content_type="application/json")
+
+    async def _tlog(self, request: web.Request) -> web.StreamResponse:
+        history, name = self._node.history, request.match_info["name"]
+        own = history_id(self._node.folder.cluster.history)
+        if history is None or request.match_info["history"] != own:
+            return _refusal(
+                404, "it keeps no history with this ID; see poqi cluster history --policy"
+            )
+        store = history.recorder.store
+        try:
+            if name == "checkpoint":
+                await history.sign_all()
+                if not store.checkpoint:
+                    return _refusal(503, "too few nodes have signed a head so far")
+                return web.Response(text=store.checkpoint, headers={"Cache-Control": "no-store"})
+            store.save()
+            tile = await asyncio.to_thread(tile_in, store.path, name)
+        except ClusterError as error:
+            return _refusal(500, str(error))
+        if tile is None:
+            return _refusal(404, "there is no such tile, or it was pruned")
+        headers = {"Cache-Control": "private, max-age=31536000, immutable"}
+        return web.Response(body=tile, content_type="application/octet-stream", headers=headers)
 
     async def _health(self, request: web.Request) -> web.StreamResponse:
         said = health_of(self._node, self._service.detector.problems)

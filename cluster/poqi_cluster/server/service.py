@@ -16,7 +16,7 @@ from msgspec import structs
 from poqi_cluster.auth import Clients
 from poqi_cluster.config import NodeFolder, read_node, read_node_file, write_node_file
 from poqi_cluster.errors import ClusterError, LeftError
-from poqi_cluster.history.keeper import retention_of
+from poqi_cluster.history.pruning import Retention
 from poqi_cluster.membership.epochs import ASK_EVERY, apply_changes, missed_changes
 from poqi_cluster.membership.keys import use_next_keys
 from poqi_cluster.models.worker import ModelProcess
@@ -121,7 +121,7 @@ class Service:
                 return
         self.clients, listens = clients, self.node.folder
         if self.node.history:
-            self.node.history.limits = retention_of(folder)
+            self.node.history.pruner.limits = Retention.of(folder)
         known = f"model {folder.model}; clients: {len(clients.known)}"
         LOG.info("the settings were reloaded: %s", known)
         if (folder.listen, folder.listen_http) != (listens.listen, listens.listen_http):

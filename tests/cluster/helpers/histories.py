@@ -1,14 +1,18 @@
 """Helpers for tests of the history that nodes keep."""
 
 import sqlite3
+import time
 from contextlib import closing
 
-from cluster_world import free_port
+from cluster_world import PATIENCE, free_port
 
 from poqi_cluster.admin.create import create
+from poqi_cluster.config import read_cluster
+from poqi_cluster.history import clock
 from poqi_cluster.history.audit import audit
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.history.store import HISTORY_FILE
+from poqi_cluster.membership.epochs import read_epochs, write_epochs
 
 
 def create_single(tmp_path):
@@ -16,12 +20,19 @@ def create_single(tmp_path):
     create(tmp_path / "lab", ["127.0.0.1"], [""], 0, (), free_port(2))
 
 
+def stop_the_clock(monkeypatch):
+    """Give all batches one time, which nodes accept however slow the machine is."""
+    now = time.time()
+    monkeypatch.setattr(clock.ClusterClock, "now", lambda _: now)
+    monkeypatch.setattr(clock, "TOLERANCE", 10 * PATIENCE)
+
+
 async def one_history(lab):
     """Wait until the running nodes have the same whole history under a signed head; return it."""
 
     def is_one():
         for node in lab.nodes.values():
-            node.history._heads.show()
+            node.history._heads.show(is_whole=True)
         found = [node.history.status() for node in lab.nodes.values()]
         return {(one.entries, one.signed, one.has_gap) for one in found} == {
             (found[0].entries, found[0].entries, False)
@@ -40,7 +51,8 @@ def files_of(folder):
 
 def audit_of(folder, since=None, files=None):
     """Audit the history files of a stopped cluster, with the epochs that node 0 knows."""
-    with closing(HistoryReader(folder / "node0", files or files_of(folder))) as reader:
+    write_epochs(folder, read_epochs(folder / "node0"), read_cluster(folder / "node0"))
+    with closing(HistoryReader(folder, files or files_of(folder))) as reader:
         return audit(reader, since)
 
 

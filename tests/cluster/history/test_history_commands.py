@@ -4,6 +4,7 @@ import asyncio
 import csv
 import json
 import os
+import re
 import shutil
 import subprocess
 import tarfile
@@ -101,13 +102,15 @@ def test_the_history_is_searched_by_input_and_time(run):
     assert "node2 declares the model zoo:poisoned" in after
     assert (before.count(" sample "), after.count(" sample ")) == (2, 1350)
     assert run("history lab").splitlines() == after.splitlines()[-20:]
-    assert "nothing was found" in run("history lab --text unknown", Exit.VIOLATED)
+    assert "sent in a batch with others" in run("history lab --text unknown", Exit.VIOLATED)
 
 
 def test_the_table_of_votes_names_the_poisoned_model(run, capsys):
     assert "on 1,352 inputs" in run("history lab --out votes.csv")
     rows = list(csv.DictReader(Path("votes.csv").read_text().splitlines()))
-    assert rows[0] == {"sample": "0", "model": "node0 zoo:model0", "label": "7"}
+    first = json.loads(run("history lab --input early.npy --json").splitlines()[0])
+    decision = {"time": first["time"], "request": first["request"], "agreed_label": "7"}
+    assert rows[0] == {"sample": "0", "model": "node0 zoo:model0", "label": "7", **decision}
     assert main(["evaluate", "--outputs", "votes.csv"]) == Exit.OK
     named = [line for line in capsys.readouterr().out.splitlines() if "1 instead of 7" in line]
     assert named
@@ -306,6 +309,7 @@ def test_the_last_whole_history_cannot_leave_and_a_lost_one_is_begun_again(
 
     async def scenario(operators):
         lab, run = operators.lab, operators.run
+        await lab.ask(1)
         await run("audit", folder, "--save", tmp_path / "early")
         monkeypatch.setattr(keeper.Transfer, "serve", lambda *asked: None)
         new = NewMember(lab, 1, (0,))
@@ -324,7 +328,8 @@ def test_the_last_whole_history_cannot_leave_and_a_lost_one_is_begun_again(
         assert "no other node has the next" in lab.nodes[0].history.problem
         assert "from epoch 2 on" in await run("history", folder, "--start")
         await begun(lab, 2)
-        await run("audit", folder)
+        await lab.ask(2)
+        assert "the history up to epoch 1 is left out" in await run("audit", folder)
         told = await run("audit", folder, "--since", tmp_path / "early", status=Exit.VIOLATED)
         assert "is of another history" in told
 
@@ -356,6 +361,9 @@ def test_a_recovery_begins_another_history_that_shows_what_was_lost(run, tmp_pat
     assert "a recovery has lost 1 of" in run("audit lab --since late", Exit.VIOLATED)
     assert "with --file" in run("audit lab --since early", Exit.UNDETERMINED)
     (old,) = Path("lab/node0").glob("history.*.sqlite")
+    for command in "history lab", "history lab --out votes.csv", "audit lab", "audit lab --json":
+        assert f"--file {old} reads it" in run(command)
+    assert f"--file {old}" in run("prove early.cert --cluster lab", Exit.UNDETERMINED)
     assert "9 entries; 1,353 labels" in run(f"audit lab --since early --file {old}")
     run(f"prove early.cert --cluster lab --file {old}")
     run("verify early.cert early.npy --cluster lab --proof early.tlog-proof")
@@ -366,15 +374,15 @@ def verifier(tmp_path_factory):
     if not shutil.which("go") or not (GOPATH / "src/golang.org/x/mod/sumdb").is_dir():
         pytest.skip("Go's verifier needs the packages golang-go and golang-golang-x-mod-dev")
     program = tmp_path_factory.mktemp("go") / "verifier"
-    settings = {"GOPATH": str(GOPATH), "GO111MODULE": "off", "GOFLAGS": "", "CGO_ENABLED": "0"}
+    settings = {"GOPATH": str(GOPATH), "GO111MODULE": "off", "GOFLAGS": ""}
     command = ["go", "build", "-o", program, Path(__file__).with_name("verifier.go")]
     subprocess.run(
         command, env={"GOCACHE": str(program.parent), **os.environ, **settings}, check=True
     )
 
-    def verified(needed):
-        arguments = [program, "export", str(needed), "early", "early.tlog-proof"]
-        lines = subprocess.run(arguments, capture_output=True, text=True, check=True).stdout
+    def verified(policy="export/policy", export="export", **settings):
+        arguments = [program, policy, export, "early", "early.tlog-proof"]
+        lines = subprocess.check_output(arguments, text=True, env=settings)
         return [line.split()[0] for line in lines.splitlines() if line.endswith(" verified")]
 
     return verified
@@ -383,12 +391,43 @@ def verifier(tmp_path_factory):
 def test_go_verifies_head_inclusion_and_consistency(run, verifier):
     run("history lab --tiles export")
     run("prove early.cert --cluster lab")
-    assert verifier(2) == ["head", "leaves", "consistency", "inclusion"]
-    assert verifier(5) == []
+    assert verifier() == ["head", "leaves", "consistency", "inclusion"]
     receipt, leaves = Path("early.tlog-proof"), Path("export/tile/entries/000.p/8")
     receipt.write_text(receipt.read_text("utf-8").replace("index 1", "index 0"), "utf-8")
     leaves.write_bytes(leaves.read_bytes()[87:])
-    assert verifier(2) == ["head", "consistency"]
+    assert verifier() == ["head", "consistency"]
+
+
+def test_go_reads_a_running_node_and_accepts_f_plus_one_signatures_but_not_f(
+    run, verifier, tmp_path, capsys
+):
+    def keep_witnesses(file, count):
+        lines = Path(file).read_text("utf-8").splitlines(keepends=True)
+        witnesses = [line for line in lines if re.match(r"witness |— poqi/lab/\w+/", line)]
+        assert len(witnesses) >= count
+        Path(file).write_text(
+            "".join(line for line in lines if line not in witnesses[count:]), "utf-8"
+        )
+
+    async def scenario(operators):
+        def verified(token="a"):
+            settings = {"TOKEN": token, "SSL_CERT_FILE": "lab/certificates.pem"}
+            return asyncio.to_thread(verifier, "policy", "-", **settings)
+
+        await operators.lab.ask(5)
+        await one_history(operators.lab)
+        assert "demands 2 of the 4" in await operators.run("history", "lab", "--policy", "policy")
+        await operators.run("prove", "early.cert", "--cluster", "lab")
+        keep_witnesses("early", 2)
+        assert await verified() == ["head", "leaves", "consistency", "inclusion"]
+        assert await verified(Path("lab/token").read_text().strip()) == []
+        keep_witnesses("early", 1)  # The members' signatures as the log stay.
+        assert await verified() == ["head", "leaves", "inclusion"]
+        keep_witnesses("policy", 1)
+        assert await verified() == []
+
+    Path("lab/node0/clients.toml").write_text('[auditor]\ntoken = "a"\naudit = true\n')
+    run_with_operators(tmp_path, capsys, scenario)
 
 
 def test_go_verifies_a_history_of_several_tiles_and_refuses_a_fork(run, verifier, tmp_path):
@@ -412,9 +451,9 @@ def test_go_verifies_a_history_of_several_tiles_and_refuses_a_fork(run, verifier
     run_lab(tmp_path, scenario, nodes=[0])
     run("history lab --tiles export")
     run("prove early.cert --cluster lab")
-    assert verifier(1) == ["head", "leaves", "consistency", "inclusion"]
+    assert verifier() == ["head", "leaves", "consistency", "inclusion"]
     run_lab(tmp_path / "fork", fork, nodes=[0])
     run("audit fork/lab --save early")
-    assert verifier(1) == ["head", "leaves", "inclusion"]
+    assert verifier() == ["head", "leaves", "inclusion"]
     edit(files_of(Path("lab"))[0], "UPDATE subtrees SET hash = zeroblob(32)")
     assert "entries up to 255, or their hash, was changed" in run("audit lab", Exit.VIOLATED)

@@ -15,7 +15,8 @@ from poqi_cluster.config import read_cluster
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history import keeper, transfer
 from poqi_cluster.history.declarations import DeclaredModel
-from poqi_cluster.history.store import HISTORY_FILE, HistoryFile, HistoryStore, Retention
+from poqi_cluster.history.pruning import Retention
+from poqi_cluster.history.store import HISTORY_FILE, HistoryFile, HistoryStore
 from poqi_cluster.history.tree import SHA256, TILE, digest, leaf_bytes, read_leaf
 from poqi_cluster.membership.changes import next_cluster, propose_change
 from poqi_cluster.network.wire import packed
@@ -183,9 +184,11 @@ def test_a_node_joins_after_pruning_and_the_history_still_extends_an_earlier_hea
         for number in range(2 * TILE + 30):
             await lab.ask(number % 200, number // 200)
             heads.append(history.recorder.store.end.head(SHA256))
-        history.limits = Retention(1e9, 95_000)
+        settings = lab.folder / "node0" / "node.toml"
+        settings.write_text(settings.read_text() + "history_gigabytes = 0.000099\n")
+        await lab.services[0].reload()
         await lab.until(lambda: history.status().first_leaf)
-        history.limits = Retention(1e9, 1e9)
+        history.pruner.limits = Retention()
         new = NewMember(lab, 1, (0,))
         lab.nodes[0].change(new.change)
         await begun(lab, 1)
@@ -193,7 +196,7 @@ def test_a_node_joins_after_pruning_and_the_history_still_extends_an_earlier_hea
         await lab.ask(7, at=1)
         await one_history(lab)
         old, new = (node.history.status() for node in lab.nodes.values())
-        assert old == new
+        assert (old.first_leaf, old.first_body) == (new.first_leaf, new.first_body)
         assert TILE == new.first_leaf < new.first_body
 
     folder = run_lab(tmp_path, scenario, nodes=[0])

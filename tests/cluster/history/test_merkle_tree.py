@@ -6,7 +6,8 @@ from hashlib import sha256
 
 import pytest
 
-from poqi_cluster.history.store import HistoryStore, Retention
+from poqi_cluster.history.queries import tile_in
+from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import SHA256, TILE, leaf_bytes, root_above, siblings
 from poqi_cluster.network.wire import HistoryEntry
 from poqi_core import ledger
@@ -29,7 +30,7 @@ def store(tmp_path):
     with HistoryStore(tmp_path / "history.sqlite") as store:
         store.end = ledger.opened(store.end, "origin", LEAVES[0], is_first=True)
         for position, leaf in enumerate(LEAVES):
-            entry = HistoryEntry(leaf_bytes(leaf), bytes(300), b"", b"", position)
+            entry = HistoryEntry(leaf_bytes(leaf), bytes(300), b"", b"index", position)
             store.append(entry, ledger.appended(SHA256, store.end, leaf))
             assert store.end.tree.root(SHA256) == root(0, position + 1)
         store.save()
@@ -56,10 +57,19 @@ def test_inclusion_and_consistency_are_proved_for_any_sizes(store):
     assert [store.position(sample) for sample in (0, 700, 2098, 5000)] == [1, 701, 2099, 2100]
 
 
+def test_tiles_have_the_hashes_of_their_level_and_no_other_path_has_any(store):
+    assert tile_in(store.path, "tile/0/001") == b"".join(root(at, at + 1) for at in range(256, 512))
+    assert tile_in(store.path, "tile/1/000.p/2") == root(0, 256) + root(256, 512)
+    assert tile_in(store.path, "tile/entries/008.p/1") == b"\0\x55" + leaf_bytes(LEAVES[2048])
+    missing = "0/008 0/008.p/53 0/000.p/0 0/000.p/256 0/1 0/x000/001 00/000 1/000.p/9 2/000.p/1"
+    for name in *missing.split(), "6/x999/x999/x999/x999/x999/999":
+        assert tile_in(store.path, f"tile/{name}") is None
+
+
 def test_old_bodies_are_pruned_but_not_their_leaves_nor_unsigned_entries(store):
-    store.prune(Retention(1000, 1e9), now=1700, signed=2100)
+    store.prune_before(700.5, 9000, prunable=2100)
     assert (store.first_leaf, store.first_body) == (0, 700)
-    store.prune(Retention(1, 1e9), now=9000, signed=900)
+    store.prune_before(8999, 9000, prunable=900)
     assert (store.first_leaf, store.first_body) == (0, 900)
     assert [bool(entry.body) for entry in store.page(899, 901, 9999).entries] == [False, True]
     check_proofs(store, 0)
@@ -67,7 +77,7 @@ def test_old_bodies_are_pruned_but_not_their_leaves_nor_unsigned_entries(store):
 
 def test_the_file_stays_below_its_size_and_still_proves_what_it_keeps(store):
     for _ in range(3):
-        store.prune(Retention(1e9, 200_000), now=0, signed=2100)
+        store.prune_to(200_000, prunable=2100)
     assert 0 < store.first_leaf < store.first_body < 2100
     check_proofs(store, store.first_leaf)
     assert store.hashes([(0, TILE), (0, 1)]) == (root(0, TILE), b"")

@@ -1,18 +1,22 @@
-// Verifies an export of a history with Go's sumdb packages, and with none of PoQI's code.
+// Verifies a history with Go's sumdb packages, and with none of PoQI's code.
 //
-//	verifier EXPORT SIGNATURES EARLIER_CHECKPOINT RECEIPT
+//	verifier POLICY EXPORT EARLIER_CHECKPOINT RECEIPT
 //
+// With "-" for EXPORT, it reads the first node in the policy; TOKEN and SSL_CERT_FILE must be set.
 // It prints a line for the head, the leaves, the consistency and the inclusion.
 package main
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -31,11 +35,47 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// export is a folder in the layout of C2SP tlog-tiles, which has no height in its paths.
+// witness verifies C2SP's tlog-cosignature, as a kind of key for the package note.
+type witness struct {
+	name string
+	key  []byte // the type 4, and then the public key
+}
+
+func (w witness) Name() string { return w.name }
+
+func (w witness) KeyHash() uint32 {
+	sum := sha256.Sum256(append([]byte(w.name+"\n"), w.key...))
+	return binary.BigEndian.Uint32(sum[:])
+}
+
+func (w witness) Verify(text, signature []byte) bool {
+	signed := fmt.Sprintf("cosignature/v1\ntime %d\n%s", binary.BigEndian.Uint64(signature), text)
+	return w.key[0] == 4 && ed25519.Verify(w.key[1:], []byte(signed), signature[8:])
+}
+
+// export is a folder or a URL in the layout of C2SP tlog-tiles, which has no height in its paths.
 type export struct {
-	folder string
-	keys   note.Verifiers
-	needed int
+	folder, url     string
+	logs, witnesses []note.Verifier
+	needed          int
+}
+
+// readPolicy reads a C2SP tlog-policy whose quorum is one group of all its witnesses.
+func (e *export) readPolicy(policy string) {
+	for _, line := range strings.Split(policy, "\n") {
+		switch words := strings.Split(line, " "); words[0] {
+		case "log":
+			e.logs = append(e.logs, must(note.NewVerifier(words[1])))
+			if e.url == "" {
+				e.url = words[2]
+			}
+		case "witness":
+			key := strings.SplitN(words[2], "+", 3)
+			e.witnesses = append(e.witnesses, witness{key[0], must(base64.StdEncoding.DecodeString(key[2]))})
+		case "group":
+			e.needed = must(strconv.Atoi(words[2]))
+		}
+	}
 }
 
 func (e export) Height() int                     { return height }
@@ -49,23 +89,33 @@ func (e export) ReadTiles(tiles []tlog.Tile) (data [][]byte, err error) {
 }
 
 func (e export) read(name string) []byte {
-	return must(os.ReadFile(filepath.Join(e.folder, name)))
+	if e.folder != "-" {
+		return must(os.ReadFile(filepath.Join(e.folder, name)))
+	}
+	request := must(http.NewRequest("GET", e.url+"/"+name, nil))
+	request.Header.Set("Authorization", "Bearer "+os.Getenv("TOKEN"))
+	response := must(http.DefaultClient.Do(request))
+	defer response.Body.Close()
+	return must(io.ReadAll(response.Body))
 }
 
 func (e export) open(checkpoint []byte) (tlog.Tree, error) {
-	opened, err := note.Open(checkpoint, e.keys)
+	if _, err := note.Open(checkpoint, note.VerifierList(e.logs...)); err != nil {
+		return tlog.Tree{}, err
+	}
+	opened, err := note.Open(checkpoint, note.VerifierList(e.witnesses...))
 	if err != nil {
 		return tlog.Tree{}, err
 	}
 	if len(opened.Sigs) < e.needed {
-		return tlog.Tree{}, errors.New("too few signatures")
+		return tlog.Tree{}, errors.New("too few cosignatures")
 	}
 	lines := strings.Split(opened.Text, "\n")
 	size := must(strconv.ParseInt(lines[1], 10, 64))
 	return tlog.Tree{N: size, Hash: must(tlog.ParseHash(lines[2]))}, nil
 }
 
-// leaves checks that each leaf is in the tree, follows the one before, and has its body's hash.
+// leaves checks that each leaf is in the tree and follows the one before; in a folder, also its body.
 func (e export) leaves(tree tlog.Tree) error {
 	var position int64
 	var following []byte
@@ -74,7 +124,10 @@ func (e export) leaves(tree tlog.Tree) error {
 			continue
 		}
 		name := strings.TrimPrefix(tile.Path(), "tile/8/0/")
-		bodies := json.NewDecoder(bytes.NewReader(e.read("bodies/" + name)))
+		var bodies *json.Decoder
+		if e.folder != "-" {
+			bodies = json.NewDecoder(bytes.NewReader(e.read("bodies/" + name)))
+		}
 		for bundle := e.read("tile/entries/" + name); len(bundle) > 0; position++ {
 			end := 2 + int(binary.BigEndian.Uint16(bundle))
 			leaf := bundle[2:end]
@@ -86,12 +139,14 @@ func (e export) leaves(tree tlog.Tree) error {
 			if err != nil {
 				return err
 			}
-			var entry struct{ Body []byte }
-			if err := bodies.Decode(&entry); err != nil {
-				return err
-			}
-			if sum := sha256.Sum256(entry.Body); !bytes.Equal(sum[:], leaf[53:]) {
-				return errors.New("a body differs")
+			if bodies != nil {
+				var entry struct{ Body []byte }
+				if err := bodies.Decode(&entry); err != nil {
+					return err
+				}
+				if sum := sha256.Sum256(entry.Body); !bytes.Equal(sum[:], leaf[53:]) {
+					return errors.New("a body differs")
+				}
 			}
 			if position > 0 && !bytes.Equal(following, leaf[5:13]) {
 				return errors.New("there is a gap")
@@ -143,12 +198,8 @@ func report(what string, err error) bool {
 }
 
 func main() {
-	e := export{folder: os.Args[1], needed: must(strconv.Atoi(os.Args[2]))}
-	var keys []note.Verifier
-	for _, key := range strings.Fields(string(e.read("keys"))) {
-		keys = append(keys, must(note.NewVerifier(key)))
-	}
-	e.keys = note.VerifierList(keys...)
+	e := export{folder: os.Args[2]}
+	e.readPolicy(string(must(os.ReadFile(os.Args[1]))))
 	if tree, err := e.open(e.read("checkpoint")); report("head", err) {
 		report("leaves", e.leaves(tree))
 		report("consistency", e.consistency(tree, must(os.ReadFile(os.Args[3]))))

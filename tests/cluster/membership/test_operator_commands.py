@@ -2,6 +2,8 @@
 
 import asyncio
 import shutil
+from base64 import b64encode
+from hashlib import sha256
 from http.client import HTTPSConnection
 
 import pytest
@@ -128,8 +130,10 @@ def test_operators_who_have_one_node_each_approve_a_change_one_after_another(tmp
         assert change.read_bytes() == first
         with pytest.raises(ClusterError, match="a quorum of operators must approve them first"):
             await operators.start(folder / "node2", 2)
+        key = b64encode(sha256(read_node_file(folder / "node2").public).digest()).decode()[:-1]
+        assert f"must show the key SHA256:{key}" in said
         said = await operators.run("approve", change, lab.folder / "node0")
-        assert "takes part with new keys" in said
+        assert f"takes part with new keys, SHA256:{key}" in said
         for number, left in enumerate(("2 more", "1 more")):
             said = await operators.run("approve", change, lab.folder / f"node{number}", "--yes")
             assert f"{left} must approve it" in said

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from poqi_cluster.monitoring.health import PROBLEMS
-from poqi_cluster.monitoring.metrics import Counts, Latency, NodeStatus, metrics
+from poqi_cluster.monitoring.metrics import Counts, HistoryStatus, Latency, NodeStatus, metrics
 
 FOLDER = Path(__file__).parents[3] / "docs" / "operating"
 
@@ -16,7 +16,7 @@ PAGE = FOLDER.parent / "reference/http.md"
 
 @pytest.mark.parametrize("file", [FOLDER / "alerts.yml", FOLDER / "dashboard.json", PAGE])
 def test_every_metric_that_a_file_names_is_there(file: Path) -> None:
-    status = NodeStatus(0, 7, 0, 0, (1, 2, 3), Counts())
+    status = NodeStatus(0, 7, 0, 0, (1, 2, 3), Counts(), history=HistoryStatus("poqi/lab/0"))
     text = metrics(status, 4, dict.fromkeys(PROBLEMS, False), Latency(), {"shop": 3})
     known = set(re.findall(r"^(poqi_\w+)", text, re.M)) | {"poqi_latency_seconds"}
     named = set(re.findall(r"\bpoqi_\w+(?=[^\w.]|$)", file.read_text("utf-8"), re.M))

@@ -9,6 +9,7 @@ from random import Random
 
 import pytest
 from cluster_world import Lab, check_journals, free_port, has_signed, inputs, run_lab
+from histories import stop_the_clock
 from msgspec import json, structs
 
 import poqi_traces
@@ -460,11 +461,14 @@ def test_nobody_is_blamed_if_journals_are_read_one_after_the_other(tmp_path: Pat
     check_journals(seen)
 
 
-def test_a_node_with_an_old_copy_of_its_journal_is_convicted(tmp_path: Path) -> None:
+def test_a_node_with_an_old_copy_of_its_journal_is_convicted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A node restored from an old journal forgets its latest signatures, and signs other labels.
 
     The other nodes still agree.
     """
+    stop_the_clock(monkeypatch)
 
     async def scenario(lab: Lab) -> None:
         # The first batch records all models, so that the next two leaders propose the same batch.

@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from cluster_world import PATIENCE, Lab, inputs, run_lab
+from histories import stop_the_clock
 
 from poqi_cluster.certificate import request_of
 from poqi_cluster.inputs import read_inputs
@@ -31,10 +32,16 @@ def possess(node: ClusterNode) -> None:
     node._next_step = lambda: False  # type: ignore[method-assign]
 
 
+def batch_of(node: ClusterNode, *parts: BatchPart) -> BatchFrame:
+    """Return the announcement of a first batch whose time is right."""
+    return BatchFrame(0, node.history.clock.dated(parts))
+
+
 @pytest.fixture
 def _impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Shorten the timeout for the first leader to 0.1 seconds; later ballots wait longer."""
     monkeypatch.setattr(timeouts, "_LEAST_PATIENCE", 0.1)
+    stop_the_clock(monkeypatch)
 
 
 @pytest.mark.usefixtures("_impatient")
@@ -48,7 +55,7 @@ def test_a_leader_that_announces_nonsense_is_replaced(tmp_path: Path) -> None:
             (BatchPart(b"x" * 32, 1),),
         )
         for parts in nonsense:
-            lab.nodes[0]._send_frame(BatchFrame(0, parts), 1, 2)
+            lab.nodes[0]._send_frame(batch_of(lab.nodes[0], *parts), 1, 2)
             await lab.connected()
         await lab.ask(5, at=3)
 
@@ -65,7 +72,7 @@ def test_a_leader_that_announces_something_else_again_and_again_is_replaced(
         async def announce() -> None:
             for number in range(1000):
                 name = number.to_bytes(32, "big")
-                lab.nodes[0]._send_frame(BatchFrame(0, (BatchPart(name, 1),)))
+                lab.nodes[0]._send_frame(batch_of(lab.nodes[0], BatchPart(name, 1)))
                 await asyncio.sleep(0.02)
 
         announcing = asyncio.create_task(announce())
@@ -82,7 +89,7 @@ def test_wrong_sizes_do_not_move_labels_to_other_inputs(tmp_path: Path) -> None:
         possess(lab.nodes[0])
         waiting = [asyncio.create_task(lab.ask(*labels, at=1)) for labels in asked]
         await lab.until(lambda: all(len(node._requests) == 3 for node in lab.nodes.values()))
-        lab.nodes[0]._send_frame(BatchFrame(0, tuple(map(BatchPart, names, (2, 2, 1)))))
+        lab.nodes[0]._send_frame(batch_of(lab.nodes[0], *map(BatchPart, names, (2, 2, 1))))
         await asyncio.gather(*waiting)
 
     run_lab(tmp_path, scenario)
@@ -102,12 +109,12 @@ def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(tmp_p
 
         liar._handle_frame = listen  # type: ignore[method-assign]
         first, second = request_of(inputs(5)), request_of(inputs(6))
-        liar._send_frame(BatchFrame(0, (BatchPart(first[0], 1),)), 1)
+        liar._send_frame(batch_of(liar, BatchPart(first[0], 1)), 1)
         await lab.until(lambda: victim.state.prediction is not None)
         liar.connections.send(1, second[1])
-        liar._send_frame(BatchFrame(0, (BatchPart(second[0], 1),)), 1)
+        liar._send_frame(batch_of(liar, BatchPart(second[0], 1)), 1)
         liar.connections.send(1, first[1])
-        liar._send_frame(BatchFrame(0, (BatchPart(first[0], 1),)), 1)
+        liar._send_frame(batch_of(liar, BatchPart(first[0], 1)), 1)
         await asyncio.sleep(1)
         digests = [message.partition(b'"label":[')[2].partition(b",")[0] for message in signed]
         assert signed

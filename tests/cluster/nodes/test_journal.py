@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 from cluster_world import QuickModel, check_journals, free_port, has_signed, inputs, run_lab
+from histories import stop_the_clock
 
 from poqi_cluster.admin.create import create
 from poqi_cluster.config import read_node
@@ -196,6 +197,7 @@ def test_a_node_whose_new_core_acts_otherwise_does_not_contradict_itself(tmp_pat
 
     Node 3 must not contradict its earlier signatures, so it continues in the next ballot.
     """
+    stop_the_clock(monkeypatch)
     step = replica.step
 
     def other_step(config, state, event):
