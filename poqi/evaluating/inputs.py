@@ -24,10 +24,7 @@ from poqi_runner.loading.request import ReadRequest
 VOTES = ("votes", "texts")
 """Values of ``--kind`` for answers that are votes for classes."""
 
-MASKS_AND_NUMBERS = ("masks", "numbers", "multilabel")
-"""Values of ``--kind`` for masks, numeric answers and multi-label answers."""
-
-ONLY_FOR_EVALUATE = (*MASKS_AND_NUMBERS, "boxes", *FORMS)
+ONLY_FOR_EVALUATE = ("masks", "numbers", "multilabel", "boxes", *FORMS)
 """Values of ``--kind`` that only the command ``poqi evaluate`` accepts."""
 
 
@@ -79,7 +76,7 @@ def add_outputs_options(parser: argparse.ArgumentParser) -> None:
         "--kind",
         choices=(*KINDS_OF_SCORES, *VOTES, *ONLY_FOR_EVALUATE),
         metavar="KIND",
-        help="/".join((*KINDS_OF_SCORES, *VOTES, *MASKS_AND_NUMBERS, "boxes")),
+        help="/".join((*KINDS_OF_SCORES, *VOTES, *ONLY_FOR_EVALUATE[: -len(FORMS)])),
     )
     data.add_argument(
         "--text-type",
@@ -156,6 +153,7 @@ def request_of(arguments: argparse.Namespace) -> ReadRequest:
         samples=arguments.sample_names or (),
         first=arguments.samples,
         truth=arguments.labels,
+        faults=getattr(arguments, "assumed_faults", None),
         text_type=arguments.text_type,
     )
 
@@ -244,4 +242,5 @@ def classes_of(arguments: argparse.Namespace) -> LoadedAnswers:
 
 def how_it_was_read(arguments: argparse.Namespace, reading: LoadedAnswers) -> str:
     """Return the end of a report, which shows how the user's own files were understood."""
-    return "" if arguments.outputs is None or arguments.asked else f"\n\n{understood(reading)}"
+    is_plain = arguments.asked or reading.boxes or reading.masks
+    return "" if arguments.outputs is None or is_plain else f"\n\n{understood(reading)}"

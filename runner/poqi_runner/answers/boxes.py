@@ -2,15 +2,17 @@
 
 from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from poqi_runner.answers.containers import as_cells
-from poqi_runner.answers.model import MatchedAnswers, check_names, check_shapes
+from poqi_runner.answers.model import MatchedAnswers
+from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import occurrences, text_of
-from poqi_runner.layouts.boxes import FORMS, as_corners
+from poqi_runner.layouts.boxes import FORMS, BoxColumns, as_corners
 
 MOST_BOXES = 20_000
 """Number of boxes in one picture above which a model's answer for this picture does not count."""
@@ -51,11 +53,17 @@ class BoxAnswers(NamedTuple):
         models: model name -> its boxes in each picture.
         samples: the names of the pictures; empty if they have none.
         warnings: messages about answers that do not count, or that may have been misread.
+        columns: the columns and the format of the models' tables, if they gave any.
+        truth: the file with the true boxes; None if there is none.
+        is_part: True if these are only the first pictures.
     """
 
     models: dict[str, list[Detected]]
     samples: tuple[Hashable, ...]
     warnings: tuple[str, ...]
+    columns: BoxColumns = BoxColumns()
+    truth: Path | None = None
+    is_part: bool = False
 
 
 def read_boxes(matched: MatchedAnswers) -> BoxAnswers:
@@ -67,13 +75,11 @@ def read_boxes(matched: MatchedAnswers) -> BoxAnswers:
     altogether.
 
     Raises:
-        ValueError: the numbers of pictures differ, or at least half of the models are misread.
+        DataError: at least half of the models are misread.
     """
-    check_shapes(matched.nodes)
     models: dict[str, list[Detected]] = {}
     warnings, misread = [], []
     for name, answers in matched.nodes.items():
-        check_names(matched.samples, len(answers))
         read = [*map(_detected, answers.tolist())]
         models[name] = [_without_piles(found) for found, _ in read]
         valid = sum(len(found.labels) for found, _ in read)
@@ -94,7 +100,7 @@ def read_boxes(matched: MatchedAnswers) -> BoxAnswers:
         else:
             warnings.append(f"{problem}; it abstains where it is invalid, {len(faults):,} in all")
     if 2 * len(misread) >= len(models):
-        raise ValueError(misread[0])
+        raise DataError(misread[0])
     models = _spelled_alike(models)
     return BoxAnswers(models, matched.samples, (*warnings, *_warnings_about_names(models)))
 

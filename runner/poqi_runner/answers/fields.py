@@ -41,7 +41,6 @@ from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.nested import elements_in, with_one_cell_in_a_row
 from poqi_runner.formats.registry import stem_of
 from poqi_runner.formats.table import Column, Table
-from poqi_runner.layouts.boxes import BoxesError
 
 _MOST_PADDED = 1 << 27
 """Limit on samples times classes for a model that scores only its best classes.
@@ -113,12 +112,7 @@ def select(
 
     ``failed`` maps the places of tables that could not be read to the reason.  Such a table, and
     one that lacks a path of its schema, becomes a model with a fault.
-
-    Raises:
-        BoxesError: a schema describes boxes, of which a sample has any number.
     """
-    if any(schema.box for schema in schemas):
-        raise BoxesError("the schema describes boxes; use poqi evaluate, or kind='boxes' in Python")
     pairs = [
         (schema, table, place)
         for table in tables

@@ -86,7 +86,7 @@ def _by_picture(answers: object) -> dict[Hashable, object] | list[object]:
 
 
 def pictures_by_model(
-    given: object, samples: str | None
+    given: object, samples: str | None = None
 ) -> tuple[Mapping[str, object], Sequence[Hashable], bool]:
     """Split boxes or masks by model; a data frame has a column for each.
 

@@ -5,7 +5,8 @@ COCO results have this form, and users of YOLO and torchvision save similar tabl
 
 import re
 from collections import Counter
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
@@ -44,10 +45,6 @@ _EDGES = {
     "": ("x", "y", "w|width", "h|height"),  # Here x and y can also be the centre.
 }
 """Box format -> patterns for the names, without spaces, of its four coordinate columns."""
-
-
-class BoxesError(DataError):
-    """Error for a file that contains bounding boxes where scores or labels are expected."""
 
 
 class BoxColumns(NamedTuple):
@@ -124,16 +121,11 @@ def has_boxes(table: Table) -> bool:
     return columns is not None and not re.fullmatch("left|x", columns.edges[0], re.I)
 
 
-def check_for_boxes(tables: Iterable[Table]) -> None:
-    """Check that no table contains boxes, whose coordinates would be misread as class scores.
-
-    Raises:
-        BoxesError: a table contains boxes.
-    """
-    for table in filter(has_boxes, tables):
-        raise BoxesError(
-            f"{table.path} contains bounding boxes; use poqi evaluate, or kind='boxes' in Python"
-        )
+def not_for_boxes(path: Path) -> DataError:
+    """Return the error for a table of boxes where other answers are expected."""
+    return DataError(
+        f"{path} contains bounding boxes; use poqi evaluate, or kind='boxes' in Python"
+    )
 
 
 def as_corners(boxes: NDArray[np.float64], form: str) -> NDArray[np.float64]:

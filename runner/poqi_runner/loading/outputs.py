@@ -10,11 +10,14 @@ from numpy.typing import NDArray
 
 from poqi_common.errors import IN_COMMAND
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.answers.boxes import BoxAnswers
+from poqi_runner.answers.masks import MaskAnswers
 from poqi_runner.answers.model import MatchedAnswers
 from poqi_runner.answers.paths import path_of
 from poqi_runner.answers.schema import Schema
 from poqi_runner.answers.votes import NodeAnswers, SparseVotes, VoteScores, scores_of_votes
 from poqi_runner.errors import DataError, setting
+from poqi_runner.layouts.boxes import not_for_boxes
 from poqi_runner.layouts.columns import ColumnRole
 from poqi_runner.loading.truth import TrueLabels
 
@@ -103,7 +106,7 @@ class LoadedAnswers:
     """Answers of all models, the true ones, and where they were found.
 
     Attributes:
-        answers: the input of a vote.  For numbers it has no votes, but names and warnings.
+        answers: the input of a vote.  For numbers and boxes it has only names and warnings.
         sources: the origin of each model.
         classes: the number of classes.
         truth: the true answers, encoded like those of a model; None if they are unknown.
@@ -114,6 +117,9 @@ class LoadedAnswers:
         other_files: the names of files without data, such as ``README.md``.
         layouts: how the tables seem to be arranged; empty if the user has said it.
         is_guess: True if the schemas were inferred.
+        boxes: each model's boxes; None for other answers.
+        masks: the pictures of masks that come one by one; None for other answers.
+        previews: name of a sample -> its input, for the report; None if they are unknown.
         versions: name of each model that PoQI has asked -> which model that was.
     """
 
@@ -128,6 +134,9 @@ class LoadedAnswers:
     other_files: tuple[str, ...] = ()
     layouts: tuple[str, ...] = ()
     is_guess: bool = False
+    boxes: BoxAnswers | None = None
+    masks: MaskAnswers | None = None
+    previews: Mapping[str, str | bytes] | None = None
     versions: Mapping[str, str] = field(default_factory=dict)
 
     @property
@@ -147,7 +156,7 @@ class LoadedAnswers:
 
     @property
     def has_classes(self) -> bool:
-        """True if each answer is one class, and not tags, a number or a mask."""
+        """True if each answer is one class, and not tags, a number, a mask or boxes."""
         return len(self.answers.votes.shape) == 2
 
     @property
@@ -251,6 +260,8 @@ class LoadedAnswers:
         Raises:
             DataError: there are none, or the answers are tags, numbers or masks.
         """
+        if self.boxes is not None:
+            raise not_for_boxes(self.sources[0].path)
         if not self.has_classes:
             raise DataError(
                 "this takes votes or scores; tags, numbers and masks can only be voted on"

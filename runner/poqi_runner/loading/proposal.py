@@ -18,7 +18,7 @@ from poqi_runner.formats.cells import POSSIBLE_LABELS
 from poqi_runner.formats.coded import Coded
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Table, some_rows, thinned
-from poqi_runner.layouts.boxes import check_for_boxes, has_boxes
+from poqi_runner.layouts.boxes import has_boxes, not_for_boxes
 from poqi_runner.layouts.columns import names_samples, true_columns, words_of
 from poqi_runner.layouts.infer import chosen_layout
 from poqi_runner.layouts.keys import (
@@ -96,15 +96,11 @@ def propose(
     for table in files.tables:
         if not table.rows and not table.is_file:
             files.failed.setdefault(table.place, DataError(f"{table.path} has no answers"))
+        elif has_boxes(table):  # Their edges would pass for the scores of classes.
+            files.failed[table.place] = not_for_boxes(table.path)
     tables = [table for table in files.tables if table.place not in files.failed]
     if not tables:
         raise next(iter(files.failed.values()))
-    with_boxes = [table for table in tables if has_boxes(table)]
-    if 2 * len(with_boxes) >= len(tables):
-        check_for_boxes(with_boxes)
-    for table in with_boxes:
-        files.failed[table.place] = DataError(f"{table.path} has boxes, unlike most models")
-    tables = [table for table in tables if table.place not in files.failed]
     _check_named_columns([*tables, *filter(None, [files.truth])], hints)
     for table in [*tables]:
         if table.is_file and (reason := reason_to_leave_out(table, files)):

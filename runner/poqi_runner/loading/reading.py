@@ -19,12 +19,13 @@ from poqi_runner.answers.containers import (
     value_column,
 )
 from poqi_runner.answers.fields import select
+from poqi_runner.answers.masks import without_ignored
 from poqi_runner.answers.model import ModelAnswers
 from poqi_runner.answers.schema import SCHEMA_FILE, Schema, schemas_of
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.csv import lines_in
-from poqi_runner.layouts.boxes import BoxesError
+from poqi_runner.layouts.boxes import has_boxes
 from poqi_runner.layouts.layout import Hints, LayoutError
 from poqi_runner.loading.assembly import Found, assembled
 from poqi_runner.loading.checks import check_size_of_tables
@@ -33,6 +34,7 @@ from poqi_runner.loading.evidence import checked
 from poqi_runner.loading.guess import understood
 from poqi_runner.loading.outputs import LoadedAnswers
 from poqi_runner.loading.parts import pattern_of, with_ignored
+from poqi_runner.loading.pictures import loaded_boxes, loaded_masks
 from poqi_runner.loading.proposal import propose
 from poqi_runner.loading.questions import asked, with_other_kinds
 from poqi_runner.loading.request import ReadProgress, ReadRequest, unwatched
@@ -79,19 +81,35 @@ def read(
     """
     request = request or ReadRequest()
     paths = paths_in(source)
-    if not paths:
-        return _read_objects(source, request)
-    root = root_of(paths)
     if isinstance(source, AskedModels):
         request = request._replace(classes=request.classes or source.classes)
-    elif not request.schemas and (root / SCHEMA_FILE).is_file():
-        request = request._replace(schemas=schemas_of(root / SCHEMA_FILE))
-    if len(names := request.parts[0].classes) == 1 and not request.classes:
-        request = request._replace(classes=tuple(lines_in(root / names[0])))
+    elif paths and not request.schemas and (beside := root_of(paths) / SCHEMA_FILE).is_file():
+        request = request._replace(schemas=schemas_of(beside))
+    if paths and len(names := request.parts[0].classes) == 1 and not request.classes:
+        request = request._replace(classes=tuple(lines_in(root_of(paths) / names[0])))
+    if request.kind == "boxes":
+        return loaded_boxes(source, paths, request, progress)
+    if request.kind == "masks" and (masks := loaded_masks(source, paths, request)):
+        return masks
+    reading = (
+        _read_files(source, paths, request, progress) if paths else _read_objects(source, request)
+    )
+    if request.kind == "masks":
+        return replace(reading, answers=without_ignored(reading.answers))
+    return reading
+
+
+def _read_files(
+    source: object, paths: Sequence[Path], request: ReadRequest, progress: ReadProgress
+) -> LoadedAnswers:
+    """Read answers that are in files."""
     if isinstance(source, AskedModels) and source.arrays:
         files = files_of(source, request)
     else:
         files = files_in(paths, request, progress)
+    tables = [table for table in files.tables if table.columns]
+    if tables and not request.parts[0].role and 2 * sum(map(has_boxes, tables)) >= len(tables):
+        return loaded_boxes(source, paths, request, progress)
     request, versions = described(files, request, source)
     columns = {tuple(column.name for column in table.columns) for table in files.tables}
     own = _OWN_TABLES.get(columns.pop()) if len(columns) == 1 else None
@@ -128,7 +146,7 @@ def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> Lo
 
     ``unread`` is the number of rows that were skipped at the end of every table.
     """
-    if request.needs_table and request.first is request.wanted is request.unwanted is None:
+    if request.needs_table and not (request.first or request.wanted or request.unwanted):
         check_size_of_tables(files.models.values())
     if request.parts[0].role:
         schemas = tuple(_with_files(one, files, request) for one in request.parts)
@@ -150,8 +168,6 @@ def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> Lo
         if not (is_frame and question.layouts and question.layouts[0].models_in == "columns"):
             raise asked(question, files, attempt) from None
         first = question
-    except BoxesError:
-        raise
     except DataError as error:
         raise with_other_kinds(error, files, attempt) from None
     # By the convention of data frames each column is a variable, so the doubt is only a warning.

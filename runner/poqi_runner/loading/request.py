@@ -9,6 +9,7 @@ from poqi_runner.answers.options import match_option
 from poqi_runner.answers.schema import GivenSchema, Schema, schemas_of
 from poqi_runner.answers.statements import TextType
 from poqi_runner.answers.texts import Match, Options
+from poqi_runner.layouts.boxes import FORMS
 
 ReadProgress: TypeAlias = Callable[[float, int], object]
 """Progress callback that receives ``(files read, total files)``; the first can be fractional."""
@@ -39,6 +40,7 @@ class ReadRequest(NamedTuple):
         options: the possible answers to look for in free text.
         match: finds the option in a text.
         text_type: what free texts state, if the user says so.
+        faults: f, if the user has chosen it; no more models than this can add a picture.
         needs_table: True if the caller needs a place for every vote, whose number is limited.
         hashes: gives the hash of each input by its name, if the user gives the inputs.
     """
@@ -57,6 +59,7 @@ class ReadRequest(NamedTuple):
     options: Options = ()
     match: Match = match_option
     text_type: TextType | None = None
+    faults: int | None = None
     needs_table: bool = False
     hashes: Callable[[], Mapping[str, bytes]] | None = None
 
@@ -71,7 +74,7 @@ class ReadRequest(NamedTuple):
         schema = self.parts[0]
         if self.options or self.text_type:
             return "texts"
-        if schema.box:
+        if schema.kind in FORMS or any(part.box for part in self.parts):
             return "boxes"
         return schema.kind or {"tags": "multilabel", "number": "numbers"}.get(schema.role)
 

@@ -9,25 +9,23 @@ from warnings import warn
 import numpy as np
 
 from poqi_common.deprecation import renamed
-from poqi_runner.answers.boxes import BoxAnswers, read_boxes
 from poqi_runner.answers.classes import GivenClasses
 from poqi_runner.answers.containers import Networks
-from poqi_runner.answers.masks import come_by_picture, mask_files, read_masks, without_ignored
 from poqi_runner.answers.options import match_option
-from poqi_runner.answers.pictures import matched_pictures, pictures_by_model
 from poqi_runner.answers.schema import SCHEMA_FILE, GivenSchema, SchemaKeys, schemas_of
 from poqi_runner.answers.statements import TextType
 from poqi_runner.answers.texts import Match, Options
-from poqi_runner.loading.boxes import boxes_in_rows, load_boxes
+from poqi_runner.layouts.boxes import not_for_boxes
 from poqi_runner.loading.discovery import root_of
 from poqi_runner.loading.models import matching
 from poqi_runner.loading.reading import paths_in, read
-from poqi_runner.loading.request import ReadRequest, python_request, unwatched
+from poqi_runner.loading.request import python_request
 from poqi_runner.models.result import AskedModels
-from poqi_runner.voting.boxes import AgreedBoxes, agree_on_boxes
+from poqi_runner.voting.boxes import AgreedBoxes
+from poqi_runner.voting.kinds import kind_of
 from poqi_runner.voting.known import KnownAnswers
-from poqi_runner.voting.masks import AgreedMasks, agree_on_masks
-from poqi_runner.voting.numbers import AgreedNumbers, agree_on_numbers
+from poqi_runner.voting.masks import AgreedMasks
+from poqi_runner.voting.numbers import AgreedNumbers
 from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.vote import Rules, vote
 from poqi_runner.voting.weights import GivenWeights
@@ -213,61 +211,22 @@ def agree(
     )
     if known is not None and request.kind in ("boxes", "masks", "numbers"):
         raise ValueError(f"known= needs one class for each sample, not {request.kind}")
-    if (
-        request.kind in ("boxes", "masks")
-        and (result := _on_pictures(answers, request, faulty, rules)) is not None
-    ):
-        return result
-    reading = read(answers, request)
-    votes = without_ignored(reading.answers) if request.kind == "masks" else reading.answers
-    for warning in votes.warnings:
+    reading = read(answers, request._replace(faults=faults))
+    if reading.boxes is not None and request.kind != "boxes":
+        raise not_for_boxes(paths[0])
+    for warning in reading.answers.warnings:
         warn(warning, stacklevel=3)
     rules = rules._replace(faulty=_faulty_numbers(faulty, reading.names))
-    if reading.numbers is not None:
-        return agree_on_numbers(reading.numbers, rules, are_named=bool(votes.nodes))
-    result = vote(votes, rules)
-    if reading.truth is not None and request.kind != "masks":
+    previews = answers.inputs if isinstance(answers, AskedModels) else None
+    if not reading.has_classes:
+        return cast(
+            "Agreement", kind_of(reading).agree_on(replace(reading, previews=previews), rules)
+        )
+    result = replace(vote(reading.answers, rules), previews=previews)
+    if reading.truth is not None:
         truth = reading.truth.values
         result = replace(result, truth=result.known.hidden_in(truth) if result.known else truth)
-    return replace(result, previews=answers.inputs) if isinstance(answers, AskedModels) else result
-
-
-def _on_pictures(
-    answers: Networks, request: ReadRequest, faulty: Iterable[int | str], rules: Rules
-) -> Agreement | AgreedMasks | AgreedBoxes | None:
-    """Vote on boxes or masks; return None if each model has one array for all its masks."""
-    paths, are_boxes = paths_in(answers), request.kind == "boxes"
-    models: Mapping[str, object]
-    notes: Sequence[str] = ()
-    if paths and are_boxes:
-        files, _ = load_boxes(paths, request, unwatched)
-        models, samples, are_named, notes = (
-            files.models,
-            cast("Sequence[Hashable]", ()),
-            True,
-            files.warnings,
-        )
-    elif paths:
-        models, samples, are_named = mask_files(paths), (), True
-    else:
-        models, samples, are_named = pictures_by_model(
-            answers, next(iter(request.settings.sample), None)
-        )
-        if are_boxes and (rows := boxes_in_rows(models, request)) is not None:
-            models, notes = rows.models, rows.warnings
-    if not are_boxes and not come_by_picture(models):
-        return None
-    samples = samples or cast("Sequence[Hashable]", request.samples)
-    matched = matched_pictures(models, rules.tolerated_faults(len(models)), samples)
-    rules = rules._replace(faulty=_faulty_numbers(faulty, [*models]))
-    found = read_boxes(matched) if are_boxes else read_masks(matched, request.classes)
-    for warning in (*notes, *(found if isinstance(found, BoxAnswers) else found.answers).warnings):
-        warn(warning, stacklevel=4)
-    if isinstance(found, BoxAnswers):
-        return agree_on_boxes(found, rules, are_named=are_named)
-    if not are_named:
-        found = found._replace(answers=found.answers._replace(nodes=()))
-    return agree_on_masks(found, rules)
+    return result
 
 
 def _faulty_numbers(faulty: Iterable[int | str], names: Sequence[str]) -> tuple[int, ...]:

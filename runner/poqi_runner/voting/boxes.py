@@ -13,18 +13,29 @@ from typing import NamedTuple, TypeAlias, cast
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.output import AGREEING_MODELS
 from poqi_common.terminal import table
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.answers.boxes import BoxAnswers, Detected
+from poqi_runner.answers.boxes import Detected
 from poqi_runner.answers.overlaps import Boxes, are_firm, boxes_in, grouped_boxes
+from poqi_runner.answers.true_boxes import TrueBoxes
 from poqi_runner.answers.votes import NodeAnswers
-from poqi_runner.report.page import Report
+from poqi_runner.errors import DataError
+from poqi_runner.layouts.boxes import BoxColumns, from_corners
+from poqi_runner.layouts.columns import words_of
+from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.report.charts import figure_table
+from poqi_runner.report.page import Report, section
 from poqi_runner.report.vote import vote_report
-from poqi_runner.voting.export import Results, save
+from poqi_runner.voting.comparison import Comparison
+from poqi_runner.voting.export import Columns, Results, save
 from poqi_runner.voting.numbers import medians_of
 from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.vote import Rules, vote
+
+_PRECISIONS = ("mAP", "AP50")
+"""Headers of the figures that compare boxes with the true ones."""
 
 _SHOWN = 10
 """Maximum number of boxes in the printed table."""
@@ -117,11 +128,10 @@ class AgreedBoxes:
         return "\n".join([summary, *map(str, self.vote.suspects), "", table(rows[: _SHOWN + 1])])
 
 
-def agree_on_boxes(read: BoxAnswers, rules: Rules, *, are_named: bool = True) -> AgreedBoxes:
-    """Let models agree on the objects in each picture.
-
-    ``are_named`` is False if the names of the models are generated.
-    """
+def agree_on(reading: LoadedAnswers, rules: Rules) -> AgreedBoxes:
+    """Let models agree on the objects in each picture."""
+    read = reading.boxes
+    assert read is not None
     pictures = [*zip(*read.models.values(), strict=True)]
     boxes_by_picture = [*map(boxes_in, pictures)]
     groups = [
@@ -137,7 +147,7 @@ def agree_on_boxes(read: BoxAnswers, rules: Rules, *, are_named: bool = True) ->
             votes[boxes.nodes[box], item] = numbers[boxes.labels[box]]
     answers = NodeAnswers(
         votes,
-        tuple(read.models) if are_named else (),
+        reading.answers.nodes,
         ("nothing", *classes),
         tuple((index, number) for number, (index, _) in enumerate(groups)),
     )
@@ -213,3 +223,66 @@ def _detections(
         if with_scores:
             boxes["scores"] = np.array([one.score for one in picture])
         yield boxes
+
+
+def compare(result: AgreedBoxes, reading: LoadedAnswers) -> Comparison:
+    """Count the boxes and, given the true ones, compute their average precision.
+
+    Raises:
+        DataError: the true boxes are invalid, or lack a picture or class of the agreed ones.
+    """
+    read = reading.boxes
+    assert read is not None
+    with_ids = "id" in words_of(read.columns.label).split()
+    truth = None if read.truth is None else TrueBoxes(read.truth, with_ids=with_ids)
+    rows, warnings = [["", "boxes", "pictures", *(_PRECISIONS if truth else [])]], []
+    for name, pictures in (("agreed", result.detected), *read.models.items()):
+        counts = [len(boxes.labels) for boxes in pictures]
+        row = [name, f"{sum(counts):,}", f"{np.count_nonzero(counts):,}"]
+        if truth is not None:
+            by_name = dict(zip(read.samples, pictures, strict=True))
+            if unknown := truth.unknown_name(by_name):
+                if len(rows) == 1:
+                    raise DataError(unknown)
+                warnings.append(f"some boxes of {name} are not compared: {unknown}")
+            row += [f"{100 * part:.1f}" for part in truth.precision(by_name, is_part=read.is_part)]
+        rows.append(row)
+    return Comparison(rows, warnings)
+
+
+def write(result: AgreedBoxes, reading: LoadedAnswers, comparison: Comparison) -> Results:
+    """Return the report, and a table in the format of the input, so that the same tools read it."""
+    read = reading.boxes
+    assert read is not None
+
+    def report() -> Report:
+        page = result.report()
+        if read.truth is None:
+            return page
+        rows = [
+            (name, [float(cell) / 100 for cell in cells[-len(_PRECISIONS) :]])
+            for name, *cells in comparison.rows[1:]
+        ]
+        chart = figure_table(["", *_PRECISIONS], rows, lambda share: f"{100 * share:.1f}")
+        return page.with_analysis(
+            page.lies, section("Accuracy", "COCO's average precision in %.", chart)
+        )
+
+    return Results(table=lambda: _agreed_table(result, read.columns), report=report)
+
+
+def _agreed_table(result: AgreedBoxes, columns: BoxColumns) -> Columns:
+    """Return a row for each agreed box, with the number of models that detected it."""
+    found = result.detected
+    edges = from_corners(np.concatenate([one.edges for one in found]), columns.form).round(4)
+    pictures = zip(result.samples, found, strict=True)
+    agreed: dict[str, Sequence[object]] = {
+        columns.picture: [name for name, one in pictures for _ in one.labels],
+        columns.label: [label for one in found for label in one.labels],
+    }
+    cells = [edges.tolist()] if len(columns.edges) == 1 else edges.T.tolist()
+    agreed |= zip(columns.edges, cells, strict=True)
+    if columns.score is not None and "scores" in result.answers[0]:
+        agreed[columns.score] = [score for one in found for score in one.scores.tolist()]
+    agreed[AGREEING_MODELS] = [votes for one in result.answers for votes in one["support"]]
+    return agreed

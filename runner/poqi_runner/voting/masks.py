@@ -1,18 +1,20 @@
 """Vote on the masks of pictures, pixel by pixel, even if the pictures differ in size."""
 
 from collections.abc import Hashable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.answers.masks import MaskAnswers, Shape, split_pixels
+from poqi_runner.answers.masks import Shape, counted_pixels, split_pixels
 from poqi_runner.arrays import AnyArray
+from poqi_runner.loading.outputs import LoadedAnswers
 from poqi_runner.report.masks import MaskPictures
 from poqi_runner.report.page import Report
 from poqi_runner.report.vote import vote_report
-from poqi_runner.voting.export import Results, arrays_of, save
+from poqi_runner.voting.comparison import Comparison, accuracies, true_like
+from poqi_runner.voting.export import Results, arrays_of, results_of, save
 from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.vote import Rules, vote
 
@@ -77,7 +79,32 @@ class AgreedMasks:
         return self.report().fragment()
 
 
-def agree_on_masks(read: MaskAnswers, rules: Rules) -> Agreement | AgreedMasks:
+def agree_on(reading: LoadedAnswers, rules: Rules) -> Agreement | AgreedMasks:
     """Let models agree on the class of each pixel."""
-    result = vote(read.answers, rules)
-    return AgreedMasks(result, read.pictures, read.shapes) if len({*read.shapes}) > 1 else result
+    result, masks = replace(vote(reading.answers, rules), previews=reading.previews), reading.masks
+    if reading.truth is not None:
+        true = np.nan_to_num(true_like(result.labels, reading.truth.values), nan=-1)
+        true, is_counted = counted_pixels(true, result.labels)
+        result = replace(result, truth=np.where(is_counted, true, -1).astype(np.int64))
+    if masks is None or len({*masks.shapes}) == 1:
+        return result
+    return AgreedMasks(result, masks.pictures, masks.shapes)
+
+
+def compare(result: Agreement | AgreedMasks, reading: LoadedAnswers) -> Comparison:
+    """Compute the shares of right pixels."""
+    pixels = result.vote if isinstance(result, AgreedMasks) else result
+    if pixels.truth is None:
+        return Comparison()
+    known = np.count_nonzero(pixels.truth >= 0)
+    scope = f" of the {known:,} pixels with a true class" if known < pixels.truth.size else ""
+    return accuracies(pixels, scope)
+
+
+def write(
+    result: Agreement | AgreedMasks, reading: LoadedAnswers, comparison: Comparison
+) -> Results:
+    """Return the arrays and the report."""
+    if isinstance(result, AgreedMasks):
+        return Results(arrays=result.arrays, report=result.report)
+    return results_of(result)

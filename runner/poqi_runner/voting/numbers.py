@@ -12,8 +12,9 @@ from poqi_common.output import AGREED_NUMBERS
 from poqi_common.terminal import table
 from poqi_core.protocols.median import middle
 from poqi_core.protocols.thresholds import most_faults
-from poqi_runner.answers.model import MatchedAnswers
 from poqi_runner.errors import setting
+from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.voting.comparison import Comparison, compared, on_samples, true_like
 from poqi_runner.voting.decisions import Gate
 from poqi_runner.voting.export import PAGES, Results, save
 from poqi_runner.voting.table import SAMPLE, apart_from, make_frame
@@ -198,9 +199,7 @@ class AgreedNumbers:
         )
 
 
-def agree_on_numbers(
-    matched: MatchedAnswers, rules: Rules, *, are_named: bool = True
-) -> AgreedNumbers:
+def agree_on(reading: LoadedAnswers, rules: Rules) -> AgreedNumbers:
     """Let models agree on the median of their numbers.
 
     ``rules`` supplies f and ``min_support``, the minimum number of answers per sample.
@@ -217,13 +216,29 @@ def agree_on_numbers(
     if rules.weights is not None or rules.known is not None:
         option = setting("weights" if rules.known is None else "known")
         raise ValueError(f"the median of numbers has no weights; leave out {option}")
+    matched = reading.numbers
+    assert matched is not None
     numbers = np.stack([*matched.nodes.values()])
     gate = rules.gate(np.where(np.isnan(numbers), -1, 0), may_be_crowd=matched.may_be_crowd)
     return AgreedNumbers(
         *medians_of(numbers, gate.faults, gate.min_support),
         predictions=numbers,
         faults=rules.tolerated_faults(len(numbers)),
-        nodes=tuple(matched.nodes) if are_named else (),
+        nodes=reading.answers.nodes,
         samples=matched.samples,
         gate=gate,
     )
+
+
+def compare(result: AgreedNumbers, reading: LoadedAnswers) -> Comparison:
+    """Compute the mean absolute errors."""
+    if reading.truth is None:
+        return Comparison()
+    true = true_like(result.answers, reading.truth.values)
+    errors = [f"{np.nanmean(abs(own - true)):g}" for own in (result.answers, *result.predictions)]
+    return compared(f"mean error{on_samples(~np.isnan(true))}", reading.names, errors)
+
+
+def write(result: AgreedNumbers, reading: LoadedAnswers, comparison: Comparison) -> Results:
+    """Return the table of the agreed numbers and their ranges."""
+    return result.results(with_models=False)

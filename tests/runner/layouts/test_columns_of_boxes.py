@@ -7,7 +7,7 @@ import pytest
 from poqi_runner.errors import DataError
 from poqi_runner.formats.registry import read_tables
 from poqi_runner.formats.table import Table, TableOptions
-from poqi_runner.layouts.boxes import BoxColumns, boxes_in_tables, check_for_boxes
+from poqi_runner.layouts.boxes import BoxColumns, boxes_in_tables, has_boxes
 
 FOUND = {"7": {"boxes": [[20, 30, 25, 36]] * 2, "labels": ["cat"] * 2, "scores": [0.5] * 2}}
 
@@ -59,6 +59,5 @@ def test_the_user_can_name_any_of_the_columns(tmp_path: Path) -> None:
 
 
 def test_classes_can_have_the_names_of_edges(tmp_path: Path) -> None:
-    check_for_boxes([table(tmp_path / "hands.csv", "image,label,left,top,right,bottom,score")])
-    with pytest.raises(DataError, match="bounding boxes"):
-        check_for_boxes([table(tmp_path / "boxes.csv", "image,label,x1,y1,x2,y2,score")])
+    assert not has_boxes(table(tmp_path / "hands.csv", "image,label,left,top,right,bottom,score"))
+    assert has_boxes(table(tmp_path / "boxes.csv", "image,label,x1,y1,x2,y2,score"))

@@ -1,0 +1,50 @@
+"""Figures that compare the agreed answers, and those of each model, with the true ones."""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from poqi_runner.arrays import AnyArray
+from poqi_runner.report.markup import percent
+from poqi_runner.voting.findings import VoteFindings
+
+
+class Comparison(NamedTuple):
+    """A table with a header, a row for the agreed answers and one for each model; or no rows."""
+
+    rows: Sequence[Sequence[str]] = ()
+    warnings: Sequence[str] = ()
+
+
+def true_like(agreed: "AnyArray | NDArray[np.int64]", truth: object) -> NDArray[np.float64]:
+    """Return the true answers as numbers.
+
+    Raises:
+        ValueError: the true and the agreed answers differ in shape.
+    """
+    true = np.asarray(truth, dtype=np.float64)
+    if true.shape != agreed.shape:
+        raise ValueError(f"the answers have shape {agreed.shape}, and the true ones {true.shape}")
+    return true
+
+
+def on_samples(is_known: NDArray[np.bool_]) -> str:
+    """Return the end of a header that counts the samples with a true answer, if some lack it."""
+    known = is_known.reshape(len(is_known), -1).any(axis=1).sum()
+    return "" if is_known.all() else f" on the {known:,} samples with a true answer"
+
+
+def compared(header: str, names: Sequence[str], figures: Sequence[str]) -> Comparison:
+    """Return a table with one figure for the agreed answers, and then for each model."""
+    return Comparison([["", header], *zip(["agreed", *names], figures, strict=True)])
+
+
+def accuracies(vote: VoteFindings, scope: str) -> Comparison:
+    """Return the shares of right places in a vote with true answers; ``scope`` says of which."""
+    assert vote.truth is not None
+    right = ((own == vote.truth)[vote.truth >= 0] for own in (vote.labels, *vote.predictions))
+    return compared(
+        f"right in %{scope}", vote.node_names, [percent(own.mean(), 2) for own in right]
+    )

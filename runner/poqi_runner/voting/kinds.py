@@ -1,0 +1,41 @@
+"""The kinds of answers other than one class for each sample: tags, numbers, masks and boxes.
+
+Each is read by the one reader, and has a module with the three functions of :class:`Kind`.
+"""
+
+from typing import Protocol, TypeVar, cast
+
+from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.voting import boxes, masks, numbers, tags
+from poqi_runner.voting.comparison import Comparison
+from poqi_runner.voting.export import Results
+from poqi_runner.voting.vote import Rules
+
+_Result = TypeVar("_Result")
+
+
+class Kind(Protocol[_Result]):
+    """What is done with a kind of answers after they are read."""
+
+    def agree_on(self, reading: LoadedAnswers, rules: Rules) -> _Result:
+        """Let the models vote; ``repr`` of the result is the answer for the terminal."""
+
+    def compare(self, result: _Result, reading: LoadedAnswers) -> Comparison:
+        """Compare the agreed answers, and those of each model, with the true ones."""
+
+    def write(self, result: _Result, reading: LoadedAnswers, comparison: Comparison) -> Results:
+        """Return the files that a command can write."""
+
+
+def kind_of(reading: LoadedAnswers) -> Kind[object]:
+    """Return the module for answers that are not one class for each sample."""
+    if reading.boxes is not None:
+        return _checked(boxes)
+    if reading.numbers is not None:
+        return _checked(numbers)
+    return _checked(tags) if reading.answers.labels_of_sets else _checked(masks)
+
+
+def _checked(kind: Kind[_Result]) -> Kind[object]:
+    """Let the type checker compare a module with :class:`Kind`; callers only pass its result on."""
+    return cast("Kind[object]", kind)

@@ -1,0 +1,32 @@
+"""Vote on tags: yes or no on each tag of each sample."""
+
+from dataclasses import replace
+
+import numpy as np
+
+from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.voting.comparison import Comparison, accuracies, on_samples, true_like
+from poqi_runner.voting.export import Results, results_of
+from poqi_runner.voting.result import Agreement
+from poqi_runner.voting.strays import without_strays
+from poqi_runner.voting.vote import Rules, vote
+
+
+def agree_on(reading: LoadedAnswers, rules: Rules) -> Agreement:
+    """Let models agree on the tags of each sample."""
+    result = replace(vote(reading.answers, rules), previews=reading.previews)
+    if reading.truth is None:
+        return result
+    return replace(result, truth=true_like(result.labels, reading.truth.values).astype(np.int64))
+
+
+def compare(result: Agreement, reading: LoadedAnswers) -> Comparison:
+    """Compute the shares of right votes on the tags that are no strays."""
+    if result.truth is None:
+        return Comparison()
+    return accuracies(without_strays(result)[0], on_samples(result.truth >= 0))
+
+
+def write(result: Agreement, reading: LoadedAnswers, comparison: Comparison) -> Results:
+    """Return the table, with a column for each tag, and the other files of a vote."""
+    return results_of(result)
