@@ -5,7 +5,7 @@ abstains, with a warning.  Only if half of the models are unusable does reading 
 """
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple, TypeVar
@@ -177,6 +177,23 @@ class MatchedAnswers(NamedTuple):
     nodes: dict[str, AnyArray]
     samples: tuple[Hashable, ...]
     may_be_crowd: bool = False
+
+
+def check_shapes(nodes: Mapping[str, AnyArray]) -> None:
+    """Check that the arrays of all models have the same shape.
+
+    Raises:
+        ValueError: the shapes differ, or an array is empty.
+    """
+    first, *_ = nodes
+    for name, answers in nodes.items():
+        if answers.shape != nodes[first].shape:
+            raise ValueError(
+                f"{name} has answers of shape {answers.shape}, and {first} {nodes[first].shape}; "
+                "all models must answer for the same samples, with None where one has no answer"
+            )
+        if not answers.size:
+            raise ValueError(f"{name} has no answers; give one for each sample")
 
 
 def check_names(samples: Sequence[Hashable], number: int) -> None:
