@@ -69,7 +69,15 @@ def _described(module: str, name: str) -> Iterator[str]:
         yield from (f"`{_signature(name, node)}`", _markdown(node))
         return
     yield _markdown(node)
-    members = {member.name: member for member in node.body if isinstance(member, ast.FunctionDef)}
+    kind = getattr(import_module(module), name)
+    bases = [base for base in kind.__bases__ if base.__module__.startswith("poqi")]
+    inherited = [_definitions(base.__module__)[base.__name__] for base in bases]
+    members = dict[str, ast.FunctionDef]()
+    for member in (member for owner in (node, *inherited) for member in owner.body):
+        if isinstance(member, ast.FunctionDef) and (
+            member in node.body or member.name not in members
+        ):
+            members[member.name] = member
     for called, member in members.items():
         if (called == "__init__" or called[0] != "_") and ast.get_docstring(member):
             is_property = any("property" in ast.unparse(mark) for mark in member.decorator_list)

@@ -1,16 +1,13 @@
 """``Protocol(...)``: the settings of a custom protocol, and methods to check it."""
 
-import math
-import time
-from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from dataclasses import astuple, replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING, Generic
 
 from poqi_checker.actors.diagnostics.errors import NO_ERROR, method_timeout
 from poqi_checker.actors.diagnostics.lint import (
@@ -32,10 +29,10 @@ from poqi_checker.actors.process import Process
 from poqi_checker.actors.properties.history import Histories, history_rule
 from poqi_checker.actors.properties.refinement import abstraction_of
 from poqi_checker.actors.properties.safety import Condition, Conditions, Kind
-from poqi_checker.actors.replay import replayed, shorten_told_run, still_violates
+from poqi_checker.actors.replay import still_violates
 from poqi_checker.actors.result import Findings, ModelResult, scope_of_search
 from poqi_checker.actors.run import repeat_while_learning
-from poqi_checker.actors.simulation import STEPS, RandomRunSettings, make_random_runs
+from poqi_checker.actors.runnable import Runnable
 from poqi_checker.actors.turns import ONLY_WHOLE, Sweep, explore_every_choice
 from poqi_checker.budget import Budget
 from poqi_checker.system import require_known
@@ -46,38 +43,12 @@ from poqi_traces.custom.trace import ToldRun, own_from_text
 if TYPE_CHECKING:
     from poqi_checker.actors.checkpoint import SearchFolder
 
-Result = TypeVar("Result")
-
 
 def _still_violates(make_setup: Callable[[], ProcessRunSetup], run: ToldRun, name: str) -> bool:
     return still_violates(make_setup(), run, name)
 
 
-def _first_of(
-    setups: Iterable[Callable[[], ProcessRunSetup]], work: Callable[[ProcessRunSetup], Result]
-) -> Result:
-    """Try ``work`` with each choice of faulty processes until it succeeds; return its result.
-
-    For example, replaying a run in which voter 2 lies fails until voter 2 is the chosen liar.
-
-    Raises:
-        DepartureError: ``work`` fails with every choice.  The error is from the attempt that
-            got furthest in the run.
-    """
-    departures = list[DepartureError]()
-    for make_setup in setups:
-
-        def done(make_setup: Callable[[], ProcessRunSetup] = make_setup) -> Result:
-            return work(make_setup())
-
-        try:
-            return repeat_while_learning(done)
-        except DepartureError as error:
-            departures.append(error)
-    raise max(departures, key=lambda error: error.step)
-
-
-class Protocol(Generic[Kind]):
+class Protocol(Runnable, Generic[Kind]):
     """A protocol: its processes, the possible faults, and the properties that must hold.
 
     Example:
@@ -315,62 +286,8 @@ class Protocol(Generic[Kind]):
         if any(step.liars for one in results if one.run is not None for step in one.run.every):
             yield from self._lies.remarks()
 
-    def simulate(
-        self,
-        runs: int,
-        seed: int = 0,
-        steps: int = STEPS,
-        seconds: float | None = None,
-        progress: Callable[[int], object] | None = None,
-        workers: int = 1,
-        handled: Counter[str] | None = None,
-    ) -> tuple[ModelResult | None, int]:
-        """Simulate random runs, for a protocol that is too large for an exhaustive search.
-
-        Return ``(violation, number of runs)``.  The violation is the first one found, with a shrunk
-        counterexample, or None.
-
-        Args:
-            runs: the maximum number of runs.
-            seed: the random seed.
-            steps: the maximum number of steps per run.
-            seconds: the time after which no further run begins; None for no limit.
-            progress: called periodically with the number of runs so far.
-            workers: the number of worker processes.
-            handled: updated with how often each timer and each kind of message had an effect.
-
-        Raises:
-            ModelError: the protocol has a mistake.
-        """
-        ends = math.inf if seconds is None else time.monotonic() + seconds
-        with method_timeout():
-            several = [one.run_setup for one in self._runs()]
-        found = make_random_runs(
-            RandomRunSettings(several, runs, seed, steps, ends, method_timeout), progress, workers
-        )
-        if handled is not None:
-            handled.update(found.handled)
-        return ModelResult.of_random_runs(found)
-
-    def shrink(self, run: ToldRun, name: str) -> ToldRun:
-        """Return ``run`` without the steps that are not needed to violate the property ``name``.
-
-        Raises:
-            DepartureError: the protocol cannot replay the run.
-            ModelError: the protocol has a mistake, or has no property with this name.
-        """
-        setups = self._setups_to_replay(self.for_run(run, name))
-        return _first_of(setups, lambda setup: shorten_told_run(setup, run, name))
-
-    def replay(self, run: ToldRun, name: str = "") -> None:
-        """Replay ``run``; if ``name`` is given, check that the run violates that property.
-
-        Raises:
-            DepartureError: the protocol cannot replay the run, or the property is not violated.
-            ModelError: the protocol has a mistake, or has no property with this name.
-        """
-        setups = self._setups_to_replay(self.for_run(run, name))
-        _first_of(setups, lambda setup: replayed(setup, run, name))
+    def _setups_for(self, run: ToldRun, name: str) -> Iterator[Callable[[], ProcessRunSetup]]:
+        return self._setups_to_replay(self.for_run(run, name))
 
     def for_run(self, run: ToldRun, name: str) -> "Protocol[Kind]":
         """Return the protocol with the properties that a replay of ``run`` needs.

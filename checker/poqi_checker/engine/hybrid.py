@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Generic
 from poqi_checker.budget import Budget
 from poqi_checker.engine.cells import Coupling
 from poqi_checker.engine.interleavings import Interleavings
-from poqi_checker.engine.liveness import LivenessSearch, PlainLivenessSearch
 from poqi_checker.engine.resume import SavedStates, UnfinishedSearch
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables, Vector
@@ -30,6 +29,7 @@ from poqi_checker.system import (
 
 if TYPE_CHECKING:
     from poqi_checker.engine.compiled.search import FastEngine
+    from poqi_checker.engine.state_graph import StateGraph
 
 _FEWEST_STATES = 100
 """The minimum number of frontier states for which compiled code is faster than plain Python."""
@@ -172,8 +172,8 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
 
     def liveness_search(
         self, occurs_finitely: Callable[[Event], bool], budget: Budget
-    ) -> LivenessSearch:
-        """Return a liveness checker for the states that this search has found.
+    ) -> "StateGraph[State, Event, Message, Shown, Seen]":
+        """Return the graph of the states that this search has found.
 
         Call this only after the search has explored all states.  ``occurs_finitely`` tells whether
         an event can happen only finitely often, like a crash.
@@ -183,4 +183,7 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         """
         if self._compiled is not None:
             return self._compiled.graph(occurs_finitely, budget)
-        return PlainLivenessSearch(self._plain, self.processes, occurs_finitely)
+        # Lazy import: NumPy is slow to load, and most searches do not need it.
+        from poqi_checker.engine.state_graph import PlainStateGraph
+
+        return PlainStateGraph(self._plain.levels, self.processes, occurs_finitely)

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Generic
 
 from poqi_checker.engine.cells import Coupling, processes_of
-from poqi_checker.engine.liveness import EndStates, endless_cycles
+from poqi_checker.engine.end_states import EndStates, endless_cycles
 from poqi_checker.engine.search import StateSpace, Successors
 from poqi_checker.engine.transition_table import Tables, Vector
 from poqi_checker.system import Event, Message, Observer, ProcessDelivery, Seen, Shown, State

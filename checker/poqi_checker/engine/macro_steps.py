@@ -18,7 +18,7 @@ from itertools import count, pairwise
 from typing import Generic
 
 from poqi_checker.budget import check_budget
-from poqi_checker.engine.liveness import EndStates, endless_cycles
+from poqi_checker.engine.end_states import EndStates, endless_cycles
 from poqi_checker.engine.search import StateSpace, Successors
 from poqi_checker.engine.transition_table import Automaton, Edge, Processes, Tables, Vector
 from poqi_checker.system import Event, Message, Observer, ProcessDelivery, Seen, Shown, State

@@ -2,7 +2,7 @@
 
 Such a property requires a condition to become true, such as "some process leads".  In a
 counterexample, the condition is still false when the run ends, or stays false in an endless loop
-(:mod:`poqi_checker.engine.liveness`).
+(:mod:`poqi_checker.engine.state_graph`).
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -11,7 +11,7 @@ from typing import Generic, NamedTuple
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.hybrid import FastSearch
-from poqi_checker.engine.liveness import Condition
+from poqi_checker.engine.transition_table import Vector
 from poqi_checker.system import (
     Event,
     Exploration,
@@ -190,7 +190,7 @@ def check_liveness(
         return AllLivenessResults(found, frozenset(), frozenset())
     graph = search.processes
 
-    def condition(name: str) -> Condition:
+    def condition(name: str) -> Callable[[Vector], bool]:
         return lambda world: name in graph.broken(world).always
 
     unknown, idle = set[str](), set[str]()

@@ -195,7 +195,8 @@ def _file(name: str, words: int, masks: int) -> str:
         digest.update((Path(__file__).parent / source).read_bytes())
     # Numba recompiles the liveness functions whenever their file's mtime changes.  Hashing the
     # mtime makes the background process do that, too.
-    digest.update(str((Path(__file__).parent / "liveness_functions.py").stat().st_mtime).encode())
+    for source in "liveness_functions.py", "../graph_functions.py":
+        digest.update(str((Path(__file__).parent / source).stat().st_mtime).encode())
     digest.update(f"{_target().triple} {llvm.get_host_cpu_name()}".encode())
     digest.update(llvm.get_host_cpu_features().flatten().encode())
     return f"{name}-{words}-{masks}-{digest.hexdigest()[:16]}.code"

@@ -53,7 +53,7 @@ from poqi_checker.system import (
 )
 
 if TYPE_CHECKING:
-    from poqi_checker.engine.compiled.liveness import StateGraph
+    from poqi_checker.engine.compiled.liveness import CompiledStateGraph
 
 
 class FastEngine(Generic[State, Event, Message, Shown, Seen]):
@@ -213,7 +213,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
 
     def graph(
         self, occurs_finitely: Callable[[Event], bool], budget: Budget
-    ) -> "StateGraph[State, Event, Message, Shown, Seen]":
+    ) -> "CompiledStateGraph[State, Event, Message, Shown, Seen]":
         """Return the state graph of the finished search, for liveness checking.
 
         ``occurs_finitely`` tells whether an event can happen only finitely often, like a crash.
@@ -222,14 +222,14 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
             ExhaustedError: the budget is exhausted.
         """
         # Lazy import: it is slow, and only liveness checking needs it.
-        from poqi_checker.engine.compiled.liveness import StateGraph
+        from poqi_checker.engine.compiled.liveness import CompiledStateGraph
 
         # Without cells, the arrays lack only the steps from the levels that the search began with.
         count = len(self._sizes) if isinstance(self._steps, PackedCells) else self._taken_over
         if self._fill_levels(count, budget) is None:
             raise ExhaustedError
         self._visited.repack(self._steps.arrays)
-        return StateGraph(
+        return CompiledStateGraph(
             self._visited,
             self._sizes,
             self._transitions,

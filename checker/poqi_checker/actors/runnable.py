@@ -1,0 +1,114 @@
+"""What :class:`.Protocol` and :class:`.Model` share: random runs, replay and shrinking."""
+
+import math
+import time
+from abc import ABC, abstractmethod
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from typing import TypeAlias, TypeVar
+
+from poqi_checker.actors.diagnostics.errors import method_timeout
+from poqi_checker.actors.replay import replayed, shorten_told_run
+from poqi_checker.actors.result import ModelResult
+from poqi_checker.actors.run import RunSetup, repeat_while_learning
+from poqi_checker.actors.simulation import STEPS, RandomRunSettings, make_random_runs
+from poqi_core.runs.possible_events import DepartureError
+from poqi_traces.custom.trace import ToldRun
+
+Result = TypeVar("Result")
+
+# Only the author of the protocol knows the types of its states and messages.
+AnySetup: TypeAlias = RunSetup
+
+
+class Runnable(ABC):
+    """A custom protocol whose single runs can be drawn at random, replayed and shrunk."""
+
+    @abstractmethod
+    def run_setups(self) -> Mapping[str, Callable[[], AnySetup]]:
+        """Map each choice of faulty processes to a function that creates a :class:`.RunSetup`."""
+
+    def _setups_for(self, run: ToldRun, name: str) -> Iterable[Callable[[], AnySetup]]:
+        """Return the setups in which ``run``, which violates ``name``, may have been recorded."""
+        return self.run_setups().values()
+
+    def simulate(
+        self,
+        runs: int,
+        seed: int = 0,
+        steps: int = STEPS,
+        seconds: float | None = None,
+        progress: Callable[[int], object] | None = None,
+        workers: int = 1,
+        handled: Counter[str] | None = None,
+    ) -> tuple[ModelResult | None, int]:
+        """Simulate random runs, for a protocol that is too large for an exhaustive search.
+
+        Return ``(violation, number of runs)``.  The violation is the first one found, with a shrunk
+        counterexample, or None.
+
+        Args:
+            runs: the maximum number of runs.
+            seed: the random seed.
+            steps: the maximum number of steps per run.
+            seconds: the time after which no further run begins; None for no limit.
+            progress: called periodically with the number of runs so far.
+            workers: the number of worker processes.
+            handled: updated with how often each timer and each kind of message had an effect.
+
+        Raises:
+            ModelError: the protocol has a mistake.
+        """
+        ends = math.inf if seconds is None else time.monotonic() + seconds
+        with method_timeout():
+            several = list(self.run_setups().values())
+        found = make_random_runs(
+            RandomRunSettings(several, runs, seed, steps, ends, method_timeout), progress, workers
+        )
+        if handled is not None:
+            handled.update(found.handled)
+        return ModelResult.of_random_runs(found)
+
+    def shrink(self, run: ToldRun, name: str) -> ToldRun:
+        """Return ``run`` without the steps that are not needed to violate the property ``name``.
+
+        Raises:
+            DepartureError: the protocol cannot replay the run.
+            ModelError: the protocol has a mistake, or has no property with this name.
+        """
+        setups = self._setups_for(run, name)
+        return _first_of(setups, lambda setup: shorten_told_run(setup, run, name))
+
+    def replay(self, run: ToldRun, name: str = "") -> None:
+        """Replay ``run``; if ``name`` is given, check that the run violates that property.
+
+        Raises:
+            DepartureError: the protocol cannot replay the run, or the property is not violated.
+            ModelError: the protocol has a mistake, or has no property with this name.
+        """
+        setups = self._setups_for(run, name)
+        _first_of(setups, lambda setup: replayed(setup, run, name))
+
+
+def _first_of(
+    setups: Iterable[Callable[[], AnySetup]], work: Callable[[AnySetup], Result]
+) -> Result:
+    """Try ``work`` with each choice of faulty processes until it succeeds; return its result.
+
+    For example, replaying a run in which voter 2 lies fails until voter 2 is the chosen liar.
+
+    Raises:
+        DepartureError: ``work`` fails with every choice.  The error is from the attempt that
+            got furthest in the run.
+    """
+    departures = list[DepartureError]()
+    for make_setup in setups:
+
+        def done(make_setup: Callable[[], AnySetup] = make_setup) -> Result:
+            return work(make_setup())
+
+        try:
+            return repeat_while_learning(done)
+        except DepartureError as error:
+            departures.append(error)
+    raise max(departures, key=lambda error: error.step)
