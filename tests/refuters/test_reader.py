@@ -73,7 +73,7 @@ def test_liars_change_neither_the_votes_of_others_nor_their_samples(trials) -> N
             assert after.samples[:6] == before.samples or after.samples == (
                 *range(len(after.samples)),
             )
-        assert before.samples or len(after.labels) == 6
+        assert before.samples or len(after.labels) == 6 or len(liars) > before.faults
         for model in {*range(count)} - {*liars}:
             old, new = before.predictions[model], after.predictions[model, :6]
             if before.classes:

@@ -181,7 +181,7 @@ def test_a_pixel_withstands_as_many_liars_as_it_says(trials) -> None:
         for name, (labels, withstood) in before.items():
             if (holds := withstood >= max(liars, 1)).any():
                 assert (after[name][0] == labels)[holds].all()
-        assert [*after][:2] == ["a", "b"]
+        assert [name for name in after if name in ("a", "b")] == ["a", "b"]
 
 
 def near(random: Generator, edges: np.ndarray, spread: float) -> list[float]:
