@@ -23,7 +23,7 @@ from poqi_checker.actors.digest import Digests
 from poqi_checker.actors.fingerprint import ProtocolHash
 from poqi_checker.actors.journal import FieldJournal, NumberedProcesses, SearchJournal
 from poqi_checker.actors.properties.observation import Seen
-from poqi_checker.actors.user_files import digest_of_file
+from poqi_checker.actors.user_files import digest_of_file, is_installed
 from poqi_checker.budget import Budget
 from poqi_checker.engine.compiled.array_format import Numbers
 from poqi_checker.engine.resume import Images, SavedStates, UnfinishedSearch
@@ -149,6 +149,8 @@ class SearchFolder:
     def _stored(self, file: str) -> str:
         if not Path(file).is_absolute():
             return file  # Another working folder then means another file, as for the protocol.
+        if is_installed(file):
+            return file
         with suppress(ValueError):  # On Windows, the file can be on another drive.
             return f"{_BESIDE}/{os.path.relpath(file, self.protocol.folder)}"
         return file

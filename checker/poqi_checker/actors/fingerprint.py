@@ -56,7 +56,8 @@ def hash_of_protocol(
     }
     walk = _Walk(modules)
     definition = _digest(walk.parts([*processes, *functions]))
-    reached = list(walk.remaining_parts())
+    # Without the place of a module, a project can be moved.
+    reached = [re.sub(r"^(<module '[\w.]+').*", r"\1", part) for part in walk.remaining_parts()]
     first = _file_of(type(processes[0]).__module__)
     return ProtocolHash(
         digest.hexdigest(),
@@ -114,11 +115,12 @@ class _Walk:
     def parts(self, value: object) -> Iterator[str]:
         """Yield texts that describe ``value`` and what it uses in the protocol's own modules."""
         if isinstance(value, list | tuple | dict | partial | CodeType):
+            self._remaining.append(type(value))  # A named tuple can have methods.
             content = _content(value)
         elif getattr(value, "__module__", None) not in self._modules or not hasattr(
             value, "__dict__"
         ):
-            self._remaining.append(value)
+            self._remaining += value, type(value)
             yield name_of(value) if isinstance(value, type) else value_as_text(value)
             return
         elif id(value) in self._seen:

@@ -268,9 +268,23 @@ class Voter(Process):
 
 protocol = Protocol([Voter], never={{"twice": lambda all: all[0].votes > 1}})
 """
+RULES = """
+from typing import NamedTuple
+from limits import MOST
+
+def most():
+    return MOST
+
+class Rule(NamedTuple):
+    def most(self):
+        return MOST
+
+RULE = Rule()
+"""
 SOURCES = {
     "an imported function": ("from rules import most", "return most()"),
     "a constant of a module": ("import rules", "return rules.MOST"),
+    "a method of a tuple": ("from rules import RULE", "return RULE.most()"),
     "an import in a method": ("", "import rules; return rules.MOST"),
     "a file read at the start": ("MOST = int(Path('most.txt').read_text())", "return MOST"),
     "a file read in a step": ("", "return int(Path(__file__).with_name('most.txt').read_text())"),
@@ -291,7 +305,7 @@ def test_a_search_belongs_to_all_that_its_protocol_imports_or_reads(
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
 
     def status(most: int) -> int:
-        (tmp_path / "rules.py").write_text("from limits import MOST\ndef most(): return MOST")
+        (tmp_path / "rules.py").write_text(RULES)
         (tmp_path / "limits.py").write_text(f"MOST = {most}")
         (tmp_path / "most.txt").write_text(str(most))
         monkeypatch.setenv("MOST", str(most))
