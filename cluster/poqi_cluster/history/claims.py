@@ -17,6 +17,7 @@ from poqi_cluster.history.pruning import Retention
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.membership.epochs import Epochs, read_epochs
 from poqi_cluster.monitoring.metrics import NodeStatus
+from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.storage.journal import JOURNAL, has_run, latest_unsigned_ballot, latest_writer
 
 
@@ -61,7 +62,9 @@ def claims_about(reader: HistoryReader) -> Claims:
             {"epochs.json": end or Place(cluster.epoch, 0)}, frozenset(), bool(end), limits
         )
     stopped = {number: node for number, node in folders.items() if has_run(node.path)}
-    is_offline = reader.has_only_files and len(stopped) == len(cluster.members)
+    # If the nodes are on several machines, their folders here are only copies.
+    hosts = {host_and_port(member.address)[0] for member in cluster.members}
+    is_offline = reader.has_only_files and (len(hosts), len(stopped)) == (1, len(cluster.members))
     statuses = {} if is_offline else _statuses(reader.folder)
     running = {
         f"node {number}": Place(status.epoch or 0, status.sample)

@@ -45,6 +45,12 @@ class ClusterClock:
         """Whether enough clocks are known to outvote f wrong ones."""
         return bool(self._trusted())
 
+    @property
+    def has_old_peers(self) -> bool:
+        """Whether more than f peers run PoQI 0.4, which signs no times.  Liars can pose as that."""
+        peers, understands = self._connections.connected, self._connections.understands
+        return sum(not understands(peer, FIFTH_FORMAT) for peer in peers) > self._faults
+
     def now(self) -> float:
         """Return the time by this node's clock, unless the other clocks outvote it."""
         own = time.time()
@@ -59,13 +65,9 @@ class ClusterClock:
         return parts if is_recent or not parts else with_time(parts, now)
 
     def accepts(self, parts: tuple[BatchPart, ...]) -> bool:
-        """Return whether this node may vote on a batch with the time that its leader gave it.
-
-        PoQI 0.4 gives none.  A liar can pose as that release, so it takes more than f such peers.
-        """
-        proposed, connections = signed_time(parts), self._connections
-        old = sum(not connections.understands(peer, FIFTH_FORMAT) for peer in connections.connected)
-        if old > self._faults or proposed is None:
-            return old > self._faults
+        """Return whether this node may vote on a batch with the time that its leader gave it."""
+        proposed = signed_time(parts)
+        if self.has_old_peers or proposed is None:
+            return self.has_old_peers
         clocks = [time.time(), *self._trusted()]
         return min(clocks) - TOLERANCE <= proposed <= max(clocks) + TOLERANCE

@@ -135,7 +135,10 @@ class HeadSigning:
     def _count(self, node: int, frame: HeadSignatureFrame) -> None:
         (head, frames), cluster = self._signatures[frame.size], self._folder.cluster
         frames[node], self._signed_at[node] = frame, time.monotonic()
-        if head.size >= self.signed and ledger.is_vouched(cluster.faults, frames):
+        # A liar that left out its cosignature could make checkpoints that other tools refuse.
+        cosigners = [number for number, signed in frames.items() if signed.cosignature]
+        signers = frames if self._clock.has_old_peers else cosigners
+        if head.size >= self.signed and ledger.is_vouched(cluster.faults, signers):
             by_key = {cluster.members[number].key: frames[number] for number in sorted(frames)}
             checkpoint = SignedHead.by(
                 head,

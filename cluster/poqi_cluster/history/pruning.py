@@ -52,6 +52,7 @@ class Pruner:
         self._store, self.limits = store, limits
         self._periods = store.clock_periods()
         self._looked: float | None = None
+        self._size = store.saved
         self._saved = self._next = -math.inf
 
     def prune(self, prunable: int, now: float | None) -> None:
@@ -64,11 +65,11 @@ class Pruner:
         """
         store, age, size = self._store, self.limits.days * DAY, self.limits.gigabytes * GIGABYTE
         store.save()
-        old = -math.inf if now is None else min(now, self._steady(now, age)) - age
+        old, older = (0.0, 0) if now is None else self._old(now, age)
         if time.monotonic() < self._next:
             return
         before = store.first_leaf, store.first_body
-        has_more = now is not None and store.prune_before(old, now + 60 * _MINUTE, prunable)
+        has_more = store.prune_before(old, (now or 0) + 60 * _MINUTE, min(older, prunable))
         by_age = store.first_body
         has_more |= store.prune_to(size, prunable)
         for what, first, end, reason in (
@@ -83,22 +84,24 @@ class Pruner:
                 pause = 0 if has_more else min(_MINUTE, age / 100, size / 1e7)
                 self._next = time.monotonic() + pause
 
-    def _steady(self, now: float, age: float) -> float:
-        """Return the time without the jumps ahead in the last ``age`` seconds that the node ran."""
+    def _old(self, now: float, age: float) -> tuple[float, int]:
+        """Return the time and the position before which entries have this ``age`` in seconds."""
         steady, periods = time.monotonic(), self._periods
         if not periods:  # The cluster's latest word on the time is its latest entry.
             periods.append(ClockPeriod(0, 0, min(now, self._store.last_time() or now)))
-        step = 0 if self._looked is None else min(max(steady - self._looked, 0), _LONGEST_STEP)
-        ran = periods[-1].until + step
+            self._size = self._store.saved
+        size = self._store.saved
+        passed = 0 if self._looked is None else max(steady - self._looked, 0)
+        ran = periods[-1].until + min(passed, _LONGEST_STEP)
         periods[-1], jump = periods[-1]._replace(until=ran), now - ran - periods[-1].offset
         if has_jumped := abs(jump) > max(1, min(_MINUTE, age / 10)):
-            periods.append(ClockPeriod(ran, ran, now - ran))
-            if self._looked is not None and abs(jump) > _MINUTE:
+            periods.append(ClockPeriod(self._size, ran, now - ran))
+            if self._looked is not None and abs(jump) > _MINUTE + passed:
                 LOG.warning("the clock has jumped by %+.0f s; nothing is pruned for that", jump)
         if has_jumped or steady > self._saved + _MINUTE:
             self._store.save_clock_periods(periods)
             self._saved = steady
-        self._looked = steady
-        first, *later = (period for period in periods if period.until >= ran - age)
-        lasting = (period for period in later if period.until - period.since > _MINUTE)
-        return ran + min(period.offset for period in (first, *lasting))
+        self._looked, self._size = steady, size
+        then, *later = (period for period in periods if period.until >= ran - age)
+        # A clock that was behind for a moment has dated later entries too early.
+        return min(now, ran + then.offset) - age, later[0].first if later else size

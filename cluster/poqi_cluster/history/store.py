@@ -111,9 +111,12 @@ class Page(Struct, frozen=True):
 
 
 class ClockPeriod(NamedTuple):
-    """Range of the seconds that a node has run, in which its clock was ``offset`` ahead."""
+    """Range of the seconds that a node has run, in which its clock was ``offset`` ahead.
 
-    since: float
+    It ends at ``until``.  The entries from the position ``first`` on may be from it, or later.
+    """
+
+    first: int
     until: float
     offset: float
 
@@ -335,7 +338,7 @@ class HistoryStore(HistoryFile):
         self._database.execute(f"PRAGMA journal_size_limit = {1 << 22}")
         if is_new:
             self._database.executescript(_TABLES)
-        self._database.execute("CREATE TABLE IF NOT EXISTS clock(since, until, ahead)")
+        self._database.execute("CREATE TABLE IF NOT EXISTS clock(first, until, ahead)")
 
     def _state(self) -> tuple[object, ...]:
         origin, (size, peaks), epoch, sample = self.end
@@ -401,7 +404,9 @@ class HistoryStore(HistoryFile):
         """Return what :meth:`save_clock_periods` has written."""
         with self._errors():
             rows = self._database.execute("SELECT * FROM clock ORDER BY rowid")
-            return [ClockPeriod(*map(float, row)) for row in rows]
+            return [
+                ClockPeriod(int(first), float(until), float(ahead)) for first, until, ahead in rows
+            ]
 
     def save_clock_periods(self, periods: Sequence[ClockPeriod]) -> None:
         """Write how the clock has moved."""

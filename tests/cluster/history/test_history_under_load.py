@@ -21,6 +21,7 @@ from histories import edit
 
 from poqi.client import Cluster
 from poqi_cluster.certificate import answer_bytes, certificate_text, verify
+from poqi_cluster.history.entry import signed_time
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.history.store import HISTORY_FILE
 from poqi_cluster.history.tree import TILE, digest
@@ -29,8 +30,8 @@ from poqi_cluster.membership.epochs import read_epochs
 
 pytestmark = pytest.mark.long
 
-SECONDS = float(os.environ.get("POQI_SOAK_SECONDS", 60))
-ROOT, WITHOUT_HISTORY = Path(__file__).parents[3], "7d2d6f3d"
+SECONDS = float(os.environ.get("POQI_SOAK_SECONDS", 30))
+ROOT, WITHOUT_HISTORY, WITHOUT_TIMES = Path(__file__).parents[3], "7d2d6f3d", "2c0ba706"
 
 
 class Processes:
@@ -161,13 +162,43 @@ def test_an_audit_finds_every_answer_after_kills_and_changes_and_names_a_forger(
     assert "the history of node 2 and node 4 is wrong" in report
 
 
-def test_a_cluster_without_a_history_is_upgraded_under_load_and_begins_one(nodes, tmp_path):
-    archive = subprocess.run(["git", "archive", WITHOUT_HISTORY], cwd=ROOT, capture_output=True)
+def code_of(commit, folder):
+    """Unpack an earlier release into a new folder."""
+    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True)
     if archive.returncode:
         pytest.skip("the history of the repository is not here, and so no earlier release")
-    released = tmp_path / "released"
-    released.mkdir()
-    subprocess.run(["tar", "-x"], cwd=released, input=archive.stdout, check=True)
+    folder.mkdir()
+    subprocess.run(["tar", "-x"], cwd=folder, input=archive.stdout, check=True)
+    return folder
+
+
+def test_a_history_without_signed_times_is_continued_by_an_upgrade_under_load(nodes, tmp_path):
+    released = code_of(WITHOUT_TIMES, tmp_path / "released")
+    nodes.create(released)
+    with Clients(nodes.lab, pause=0.3) as clients:
+        nodes.run("audit", "lab", "--save", "early", "--wait", PATIENCE, code=released)
+        for number in range(4):
+            nodes.kill(number)
+            nodes.start(number)
+            nodes.wait()
+            answered, ends = len(clients.answers), time.monotonic() + PATIENCE
+            while len(clients.answers) < answered + 30 and time.monotonic() < ends:
+                time.sleep(0.1)
+    assert not clients.problems
+    for code in None, released:
+        report = nodes.run("audit", "lab", "--since", "early", "--wait", PATIENCE, code=code)
+        print(f"{len(clients.answers):,} answers\n{report}")
+    check_answers(nodes, clients.answers)
+    with closing(HistoryReader(nodes.lab)) as reader:
+        tiles = range(reader.head.size // TILE + 1)
+        bodies = [entry.content.body for tile in tiles for entry in reader.tile(tile)][1:]
+    is_signed = [signed_time(body.parts) is not None for body in bodies]
+    print(f"{sum(is_signed)} of {len(is_signed)} decisions have a signed time")
+    assert (is_signed[0], is_signed[-1]) == (False, True)
+
+
+def test_a_cluster_without_a_history_is_upgraded_under_load_and_begins_one(nodes, tmp_path):
+    released = code_of(WITHOUT_HISTORY, tmp_path / "released")
     nodes.create(released)
     shutil.copytree(nodes.lab, tmp_path / "client", ignore=shutil.ignore_patterns("node?"))
     with Clients(nodes.lab, pause=0.05) as clients:

@@ -68,7 +68,7 @@ def test_a_decision_has_one_time_although_a_node_was_away_and_a_leader_lies(tmp_
 
 
 class Machine:
-    """A node's history, with clocks that a test moves; it decides once an hour."""
+    """A node's history, with clocks that a test moves; it can decide once an hour."""
 
     def __init__(self, path, monkeypatch):
         self.path, self.true, self.wrong = path, 50.0 * YEAR, 0.0
@@ -83,21 +83,22 @@ class Machine:
         self.store._database.execute("PRAGMA synchronous = OFF")
         self.pruner = Pruner(self.store, Retention(days=1))
 
-    def run(self, hours):
+    def run(self, hours, *, decides=True):
         for _ in range(hours):
             self.true += 3600
             store, size, now = self.store, len(self.decided), self.true + self.wrong
-            leaf = Leaf(0, max(size - 1, 0), size, bytes(32), bytes(32))
-            store.end = ledger.opened(store.end, "origin", leaf, is_first=True)
-            entry = HistoryEntry(leaf_bytes(leaf), b"body", b"", b"index", now)
-            store.append(entry, ledger.appended(SHA256, store.end, leaf))
-            self.decided.append(self.true)
-            self.pruner.prune(size, now)
+            if decides:
+                leaf = Leaf(0, max(size - 1, 0), size, bytes(32), bytes(32))
+                store.end = ledger.opened(store.end, "origin", leaf, is_first=True)
+                entry = HistoryEntry(leaf_bytes(leaf), b"body", b"", b"index", now)
+                store.append(entry, ledger.appended(SHA256, store.end, leaf))
+                self.decided.append(self.true)
+            self.pruner.prune(len(self.decided) - 1, now)
             assert not store.first_body or self.decided[store.first_body - 1] < self.true - DAY
 
 
 @pytest.mark.parametrize("jump", [2 * YEAR, -2 * YEAR, DAY / 2])
-@pytest.mark.parametrize("hours", [1, 60])
+@pytest.mark.parametrize("hours", [3, 60])
 @pytest.mark.parametrize("restarts", [False, True])
 def test_no_jump_of_the_clock_prunes_what_is_young(
     tmp_path, monkeypatch, caplog, jump, hours, restarts
@@ -107,6 +108,7 @@ def test_no_jump_of_the_clock_prunes_what_is_young(
     machine.run(30)
     assert "pruned the votes and labels of entries 0 to 0 for their age" in caplog.text
     assert caplog.text.count("pruned") == machine.store.first_body
+    machine.run(30, decides=False)
     for wrong, lasting in (jump, hours), (0, 90):
         if restarts:
             machine.store.close()

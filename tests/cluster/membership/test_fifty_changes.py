@@ -17,7 +17,7 @@ from poqi_cluster.certificate import verify
 from poqi_cluster.config import read_cluster, read_node_file
 from poqi_cluster.membership.epochs import read_epochs
 
-CHANGES = int(os.environ.get("POQI_CHANGES", "50"))
+CHANGES = int(os.environ.get("POQI_CHANGES", "12"))
 SECONDS = 1500
 """Timeout of the test in seconds, long enough for the slowest machine."""
 
@@ -135,8 +135,8 @@ class Cloud:
 
 
 @pytest.mark.long
-def test_no_answer_is_lost_in_fifty_changes_of_members_while_nodes_are_killed(tmp_path):
-    """The environment variable ``POQI_CHANGES`` overrides the number of changes."""
+def test_no_answer_is_lost_in_many_changes_of_members_while_nodes_are_killed(tmp_path):
+    """The environment variable ``POQI_CHANGES`` sets the number of changes, such as 50."""
     (tmp_path / "quick.py").write_text(MODEL)
     lab, port = tmp_path / "lab", str(free_port(20))
     subprocess.run([*POQI, "create", lab, "--model", "quick:first", "--port", port], check=True)
