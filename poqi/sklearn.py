@@ -20,8 +20,9 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.answers.votes import NodeAnswers
 from poqi_runner.arrays import AnyArray
 from poqi_runner.voting.result import Agreement
+from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
-from poqi_runner.voting.vote import Rules, vote
+from poqi_runner.voting.vote import vote
 from poqi_runner.voting.weights import Floats, GivenWeights, weights_of
 
 _FOLDS = 5

@@ -36,7 +36,7 @@ from poqi_runner.paper.experiments import (
     variant_with,
 )
 from poqi_runner.paper.tables import tables_page
-from poqi_runner.simulation.evaluation import SettingsError
+from poqi_runner.voting.rules import RulesError
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -107,7 +107,7 @@ def _run(arguments: argparse.Namespace) -> int:
             ):
                 finished[seeded] = result
                 progress(len(finished))
-    except (DataError, SettingsError) as error:
+    except (DataError, RulesError) as error:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
         raise CommandError(

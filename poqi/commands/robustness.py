@@ -38,7 +38,6 @@ from poqi_core import ConfigError
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError
 from poqi_runner.loading import guess
-from poqi_runner.simulation.evaluation import SettingsError
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -70,7 +69,7 @@ def run(arguments: argparse.Namespace) -> int:
     warnings = [*all_warnings(reading), *warnings_about_first(arguments.samples, reading)]
     try:
         answer = robustness(outputs, labels, readings)
-    except (ConfigError, QuestionError, SettingsError) as error:
+    except (ConfigError, QuestionError) as error:
         raise CommandError(str(error)) from None
     if answer.faults < MOST_LIARS:
         warnings.append(

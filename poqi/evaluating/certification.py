@@ -35,8 +35,8 @@ from poqi_runner.loading.outputs import Outputs
 from poqi_runner.loading.truth import TrueLabels
 from poqi_runner.report.markup import percent
 from poqi_runner.report.page import ShortAnswer
+from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
-from poqi_runner.voting.vote import Rules
 
 PROFILES_TO_CERTIFY = ("paper", "hardened")
 """Profiles that ``poqi certify`` supports."""
@@ -51,7 +51,7 @@ Method: TypeAlias = Callable[[Liars], Harm]
 """A way to agree, as a function from the liars to the worst that they can do."""
 
 
-class TooLargeError(QuestionError):
+class SearchTooLargeError(QuestionError):
     """Error for rules that need a search, if that search would take too long."""
 
 
@@ -148,10 +148,10 @@ def _check_size(nodes: int, placements: Sequence[Placement]) -> None:
     """Refuse a search with too many nodes, or with too many choices of liars to list.
 
     Raises:
-        TooLargeError: there are too many.
+        SearchTooLargeError: there are too many.
     """
     if nodes > MOST_SEARCHED_NODES or not placements:
-        raise TooLargeError(
+        raise SearchTooLargeError(
             f"these rules need a search, which takes at most {MOST_SEARCHED_NODES} models and "
             f"{MOST_PLACEMENTS:,} choices of liars; the profile hardened takes any number"
         )
@@ -166,7 +166,7 @@ def _searched(
     """Let the checker find the worst case of each pattern of answers, such as ``?AAB``.
 
     Raises:
-        TooLargeError: there are too many patterns.
+        SearchTooLargeError: there are too many patterns.
     """
     # The true label comes last, so that samples with the same pattern share a row.
     named = [
@@ -186,7 +186,7 @@ def _searched(
                 alike[pattern] = protocol.canonical(pattern)
                 asked.add(alike[pattern][0])
             if len(asked) > MOST_PATTERNS:
-                raise TooLargeError(
+                raise SearchTooLargeError(
                     f"these rules need a search, which takes at most {MOST_PATTERNS:,} patterns "
                     "of answers; take fewer samples or models"
                 )
@@ -199,8 +199,8 @@ def _searched(
 
     def harm(liars: Liars) -> Harm:
         each = np.array([*harms.values()] if isinstance(liars, int) else [harms[liars]])
-        columns = each[:, 0].all(axis=0), *each[:, 1:].any(axis=0)
-        return Harm(*(column[row_of_sample.ravel()] for column in columns))
+        columns = np.vstack([each[:, 0].all(axis=0), each[:, 1:].any(axis=0)])
+        return Harm(*columns[:, row_of_sample.ravel()])
 
     return harm
 

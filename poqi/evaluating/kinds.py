@@ -15,7 +15,7 @@ from poqi_runner.loading.outputs import LoadedAnswers
 from poqi_runner.voting.export import check_save_labels, save_labels
 from poqi_runner.voting.kinds import kind_of
 from poqi_runner.voting.numbers import NO_PAGE
-from poqi_runner.voting.vote import Rules
+from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.weights import parse_weights
 
 

@@ -5,7 +5,6 @@ from pathlib import Path
 
 from poqi_runner.errors import DataError
 from poqi_runner.loading.outputs import LoadedAnswers
-from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.known import KnownAnswers, known_labels, read_known
 
 
@@ -27,10 +26,3 @@ def known_answers(
         values[known_labels(known, reading.answers)[0]] = -1
         truth = truth._replace(values=values) if values.max() >= 0 else None
     return known, replace(reading, truth=truth)
-
-
-def known_as_json(vote: VoteFindings) -> dict[str, object]:
-    """Return the field ``known`` of the report, if the vote was given known answers."""
-    if vote.known is None:
-        return {}
-    return {"known": vote.known._asdict() | {"samples": len(vote.known.samples)}}

@@ -13,7 +13,8 @@ from poqi_runner.loading.outputs import LoadedAnswers
 from poqi_runner.report.page import Report
 from poqi_runner.voting.export import PAGES, Results, check_save_labels, save_labels
 from poqi_runner.voting.result import Agreement
-from poqi_runner.voting.vote import Rules, vote
+from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.vote import vote
 
 
 def add_html_option(parser: argparse.ArgumentParser) -> None:

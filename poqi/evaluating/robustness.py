@@ -15,20 +15,21 @@ from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
 from poqi_common.terminal import fitted, table
-from poqi_core import Config
 from poqi_core.readings import HARDENED, Readings
+from poqi_runner.answers.votes import labels_or_abstentions
 from poqi_runner.loading.outputs import Outputs
 from poqi_runner.loading.truth import TrueLabels
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.markup import percent
 from poqi_runner.report.page import Report, ShortAnswer, section
 from poqi_runner.report.vote import vote_report
-from poqi_runner.simulation.aggregation import labels_or_abstentions
-from poqi_runner.simulation.evaluation import Settings, changes_of, simulation_of
+from poqi_runner.simulation.attacks import ATTACKS, NOBODY
+from poqi_runner.simulation.network import NETWORKS
+from poqi_runner.simulation.run import Simulation
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.export import Results, save
 from poqi_runner.voting.findings import VoteFindings
-from poqi_runner.voting.vote import Rules
+from poqi_runner.voting.rules import Rules
 
 MOST_LIARS = 2
 """Maximum number of simultaneous liars that is evaluated."""
@@ -127,7 +128,7 @@ class Robustness:
     def scope(self) -> str:
         """Sentence that states which samples, rules and liars the figures cover."""
         harm = "a majority vote" if self.rows[-1].guaranteed is None else "the guarantee"
-        changed = ", ".join(changes_of(self.readings, HARDENED))
+        changed = ", ".join(Rules(changed_readings=self.readings).changes)
         return (
             f"Scope: {self.samples:,} samples, profile hardened with f = "
             f"{self.faults}{changed and f' and {changed}'}; random lies: one run each; "
@@ -145,11 +146,10 @@ def robustness(outputs: Outputs, labels: TrueLabels, readings: Readings = HARDEN
     Raises:
         ConfigError: the rules cannot be used with this number of models.
         QuestionError: the checker cannot compute the result for these rules.
-        SettingsError: the rules need another kind of network.
     """
     nodes, truth = outputs.nodes, labels.values
-    faults = Rules().tolerated_faults(nodes)
-    support = Config(nodes, faults, readings).support(nodes)
+    config = Rules(changed_readings=readings).config(nodes)
+    faults, support = config.faults, config.support(nodes)
     single, pairs = [(node,) for node in range(nodes)], [*combinations(range(nodes), MOST_LIARS)]
     placements = [(), *single, *pairs]
     tolerable = [liars for liars in placements if len(liars) <= faults]
@@ -177,7 +177,8 @@ def robustness(outputs: Outputs, labels: TrueLabels, readings: Readings = HARDEN
             votes, random = answers.copy(), np.random.default_rng(0)
             votes[[*liars]] = random.integers(outputs.classes, size=(len(liars), len(truth)))
             return float((decide(votes, Gate(0, support)).labels == truth).mean())
-        run = simulation_of(outputs.vectors, Settings(liars, faults, readings, "hardened")).run()
+        attack, network = ATTACKS["random"](liars) if liars else NOBODY, NETWORKS["rounds"](0)
+        run = Simulation(config, outputs.vectors, attack, network).run()
         return float((run.labels == truth).all(axis=0).mean())
 
     chosen, measured = [(), *single, worst], {}

@@ -1,27 +1,15 @@
-"""Bring votes back from the one-hot scores of a simulation; warn about missing and odd ones."""
+"""Warnings about missing and odd votes, about the chosen samples, and about too many liars."""
 
 from collections.abc import Iterator
-from dataclasses import replace
 
 import numpy as np
-from numpy.typing import NDArray
 
-from poqi_core import Config
 from poqi_core.readings import Readings
 from poqi_runner.answers.texts import about_unread
 from poqi_runner.answers.votes import SparseVotes
 from poqi_runner.loading.checks import warnings_about_accuracy
-from poqi_runner.loading.outputs import LoadedAnswers, Outputs, VoteOutputs
-from poqi_runner.simulation.aggregation import labels_or_abstentions
-from poqi_runner.simulation.evaluation import Evaluation
-from poqi_runner.voting.certainty import evidence_of_nodes
-from poqi_runner.voting.result import Agreement
-
-
-def predicted_classes(outputs: Outputs) -> NDArray[np.int64]:
-    """Return each model's class for each sample, or -1 if none; shape (models, samples)."""
-    found = labels_or_abstentions(outputs.vectors)
-    return outputs.scores.classes_at(found) if isinstance(outputs, VoteOutputs) else found
+from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.voting.rules import Rules
 
 
 def warnings_about_missing_votes(reading: LoadedAnswers, readings: Readings) -> Iterator[str]:
@@ -66,36 +54,10 @@ def warnings_about_first(first: int | None, reading: LoadedAnswers) -> Iterator[
         )
 
 
-def with_all_classes(evaluation: Evaluation, outputs: Outputs) -> Evaluation:
-    """Restore the data set's original class numbers in an evaluation.
-
-    To save memory, votes with many classes are evaluated on only a few classes per sample,
-    renumbered from 0.
-    """
-    if not isinstance(outputs, VoteOutputs):
-        return evaluation
-    scores, agreed = outputs.scores, evaluation.agreed
-    return replace(
-        evaluation,
-        classes=outputs.total_classes,
-        agreed=agreed._replace(labels=scores.classes_at(agreed.labels)),
-        signed=scores.classes_at(evaluation.signed),
-    )
-
-
-def agreement_of(outputs: Outputs, evaluation: Evaluation) -> Agreement:
-    """Convert an evaluation to an ``Agreement``, which provides the certainty of each label."""
-    settings, agreed = evaluation.settings, evaluation.agreed
-    config = Config(outputs.nodes, settings.assumed_faults, settings.readings)
-    return Agreement(
-        labels=agreed.labels,
-        votes=predicted_classes(outputs),
-        histories={},
-        disagreements=np.flatnonzero(np.array(agreed.decided_by) == "disagreement"),
-        faulty=settings.faulty_nodes,
-        decided_by=agreed.decided_by,
-        nodes=outputs.names,
-        classes=outputs.class_names,
-        samples=outputs.sample_names,
-        evidence=evidence_of_nodes(config, evaluation.signed),
-    )
+def warnings_about_faults(rules: Rules, nodes: int) -> Iterator[str]:
+    """Yield a warning if more nodes lie than the protocol is configured to tolerate."""
+    if len(rules.faulty) > (faults := rules.config(nodes).faults):
+        yield (
+            f"{len(rules.faulty)} nodes lie, but the quorum tolerates only {faults}; honest nodes "
+            "may decide wrong labels, or none"
+        )

@@ -1,6 +1,7 @@
 """Tests of the results and error messages of ``poqi.agree`` and ``poqi.check``."""
 
 import doctest
+import json
 import re
 import subprocess
 import sys
@@ -18,9 +19,9 @@ from read_files import reading_of
 
 import poqi
 import poqi_traces
+from poqi.main import main
 from poqi_core.readings import PROFILES
 from poqi_runner.loading.bundled import shipped_outputs
-from poqi_runner.simulation.evaluation import Settings, evaluate
 
 ROOT = Path(__file__).parents[2]
 
@@ -84,14 +85,14 @@ def test_arrays_lists_and_tensors_give_the_same() -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("profile", PROFILES)
-def test_the_command_evaluate_finds_the_same(profile: str) -> None:
-    path = shipped_outputs("cifar10")
-    real, labels = reading_of(path, first=60).labelled_outputs()
-    settings = Settings((6,), 2, PROFILES[profile], profile, "rounds", 1.0, 3, "equivocating")
-    evaluation = evaluate(real, labels, settings)
+def test_the_command_evaluate_finds_the_same(profile: str, capsys) -> None:
+    real, labels = reading_of(shipped_outputs("cifar10"), first=60).labelled_outputs()
+    options = "--samples 60 --faulty-nodes 6 --attack equivocating --seed 3 --assumed-faults 2"
+    assert main(["evaluate", *options.split(), "--profile", profile, "--json"]) == 0
+    report = json.loads(capsys.readouterr().out)
     result = poqi.agree(real.vectors, faulty=[6], attack="equivocating", profile=profile, seed=3)
-    assert (result.labels == labels.values).mean() == evaluation.accuracy.poqi
-    assert len(result.disagreements) == evaluation.disagreements
+    assert (result.labels == labels.values).mean() == report["accuracy"]["poqi"]
+    assert len(result.disagreements) == report["disagreements"]
 
 
 ANIMALS = ["cat", "dog", "fox", "owl"]

@@ -16,7 +16,8 @@ from poqi_runner.answers.votes import NodeAnswers, SparseVotes
 from poqi_runner.simulation.attacks import NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
-from poqi_runner.voting.vote import Rules, vote
+from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.vote import vote
 
 
 def agreed(votes, scores=None, *, is_sparse=False, **rules):

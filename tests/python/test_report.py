@@ -17,7 +17,8 @@ from PIL import Image
 
 import poqi
 from poqi_runner.answers.votes import NodeAnswers, SparseVotes
-from poqi_runner.voting.vote import Rules, vote
+from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.vote import vote
 
 VOTES = {
     "ann": ["cat", "dog", "fox", "a"],

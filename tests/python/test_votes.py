@@ -11,7 +11,7 @@ import pytest
 
 import poqi
 from poqi_runner.answers import votes as votes_as_scores
-from poqi_runner.simulation.aggregation import aggregated
+from poqi_runner.voting.baselines import aggregated
 
 NAN = float("nan")
 

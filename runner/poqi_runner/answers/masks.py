@@ -21,11 +21,10 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.answers.containers import as_cells
 from poqi_runner.answers.model import MatchedAnswers
 from poqi_runner.answers.scores import axes_of_probabilities, with_classes_last
-from poqi_runner.answers.votes import NodeAnswers
+from poqi_runner.answers.votes import NodeAnswers, labels_or_abstentions
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
 from poqi_runner.loading.discovery import in_natural_order
-from poqi_runner.simulation.aggregation import labels_or_abstentions
 
 IGNORED = 255
 """Value of a pixel that has no class."""

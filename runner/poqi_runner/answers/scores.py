@@ -8,12 +8,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.answers.votes import labels_or_abstentions
 from poqi_runner.arrays import AnyArray, row_slices
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import decimals
 from poqi_runner.formats.coded import Indices
 from poqi_runner.formats.table import Rows
-from poqi_runner.simulation.aggregation import labels_or_abstentions
 
 KINDS_OF_SCORES = ("probabilities", "logits")
 """Kinds of scores that the user can specify for ambiguous numbers."""

@@ -112,6 +112,17 @@ class NodeAnswers(NamedTuple):
         return None if self.scores is None else self.scores(slice(None))
 
 
+def labels_or_abstentions(vectors: NDArray[np.float64]) -> NDArray[np.int64]:
+    """Return the class with the highest output, or -1 if all classes have the same output."""
+    labels = np.asarray(vectors.argmax(axis=-1), dtype=np.int64)
+    # Fast path: only rows whose first and last class are equal need the full check.
+    tied = vectors[..., 0] == vectors[..., -1]
+    if tied.any() and vectors.shape[-1] > 1:
+        tied[tied] = (vectors[tied] == vectors[tied][:, :1]).all(axis=1)
+        labels[tied] = ABSTAINS
+    return labels
+
+
 _MOST_CLASSES = 100
 """Number of classes up to which one-hot vectors have an entry for every class.
 

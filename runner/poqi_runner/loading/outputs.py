@@ -252,6 +252,15 @@ class LoadedAnswers:
         )
         return outputs, truth and truth._replace(values=scores.indexes_of(truth.values))
 
+    def scores(self) -> VoteScores:
+        """Return the scores of :meth:`outputs`, with the classes that they stand for."""
+        outputs, _ = self.outputs()
+        return (
+            outputs.scores
+            if isinstance(outputs, VoteOutputs)
+            else VoteScores(outputs.vectors, None)
+        )
+
     def labelled_outputs(self) -> tuple[Outputs, TrueLabels]:
         """Return :meth:`outputs` for a simulation that needs the true labels.
 

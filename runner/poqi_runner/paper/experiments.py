@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import NamedTuple, TypeAlias
 
 from poqi_common.fileio import write_file
-from poqi_core.protocols.thresholds import most_faults
 from poqi_core.readings import EXPERIMENTS, HARDENED, PAPER, Readings, with_changes
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError, writing
@@ -25,7 +24,10 @@ from poqi_runner.loading.request import ReadRequest
 from poqi_runner.paper.published import AS_PUBLISHED, DATA_SETS, TABLE_II
 from poqi_runner.provenance import FORMAT, check_format, digest
 from poqi_runner.simulation.attacks import ATTACKS, RANDOM_ATTACKS
-from poqi_runner.simulation.evaluation import Settings, evaluate
+from poqi_runner.voting.accuracy import METHODS
+from poqi_runner.voting.decisions import count_decisions
+from poqi_runner.voting.evaluation import evaluate_by_simulation
+from poqi_runner.voting.rules import Rules
 
 SEEDS = 3
 """Default number of random seeds with which a randomized experiment is repeated."""
@@ -170,7 +172,7 @@ def run_experiment(case: Case, seed: int, folder: Path) -> CaseResult:
 
     Raises:
         DataError: the file of outputs is missing, or the result cannot be written.
-        SettingsError: there are too few nodes.
+        RulesError: there are too few nodes.
     """
     source = case.source
     readings = VARIANTS[case.variant]
@@ -180,29 +182,17 @@ def run_experiment(case: Case, seed: int, folder: Path) -> CaseResult:
     path = folder / f"{sha256(repr(depends_on).encode()).hexdigest()}.json"
     if path.exists():
         return _saved_result(path)
-    evaluation = evaluate(
-        *read(
-            source.path, ReadRequest((OUTPUTS_SCHEMA,), unwanted=(), first=source.samples)
-        ).outputs(),
-        Settings(
-            faulty_nodes=case.faulty,
-            assumed_faults=most_faults(len(source.names)),
-            readings=readings,
-            profile=case.variant,
-            network="rounds",
-            amplitude=1.0,
-            seed=seed,
-            attack=case.attack or None,
-        ),
-    )
-    accuracy = evaluation.accuracy
-    by_node = [asdict(scores) for scores in accuracy.by_node if scores is not None]
-    decided_by = asdict(evaluation.decided_by)
+    request = ReadRequest((OUTPUTS_SCHEMA,), unwanted=(), first=source.samples)
+    attack = case.attack if case.faulty else None
+    rules = Rules(case.faulty, attack=attack, seed=seed, changed_readings=readings)
+    agreement = evaluate_by_simulation(read(source.path, request), rules)
+    accuracy, decided_by = agreement.accuracy, count_decisions(agreement.decided_by)
+    assert accuracy is not None
     result = CaseResult(
-        evaluation.quorum,
-        list(accuracy.nodes),
-        {score: [scores[score] for scores in by_node] for score in by_node[0]},
-        asdict(evaluation.differing),
+        rules.config(len(source.names)).quorum,
+        [*accuracy.of_models],
+        {method: [own[method] for own in accuracy.by_node.values()] for method in METHODS},
+        accuracy.differing,
         {way: decided_by[way] / source.samples for way in WAYS_TO_DECIDE.values()},
     )
     with writing(path):

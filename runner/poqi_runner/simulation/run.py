@@ -25,8 +25,8 @@ from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import Batch
 from poqi_core.node.step_outputs import Decided, DecisionRule
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
+from poqi_runner.answers.votes import labels_or_abstentions
 from poqi_runner.arrays import row_slices
-from poqi_runner.simulation.aggregation import votes_in_protocol
 from poqi_runner.simulation.attacks import Attack, AttackView
 from poqi_runner.simulation.equivalence import SimilarSamples
 from poqi_runner.simulation.network import MessageExchange, SendingOrder
@@ -153,6 +153,17 @@ class SimulatedRun:
             labels.append(found[0])
             decided_by.append(found[1])
         return AgreedLabels(np.array(labels, dtype=np.int64), tuple(decided_by))
+
+
+def votes_in_protocol(config: Config, outputs: NDArray[np.float64]) -> NDArray[np.int64]:
+    """Return the class for which each network votes by the rules of the protocol.
+
+    If all classes have the same output, the network votes for class 0 in the paper (eq. 2, 3).  In
+    the repaired protocols it does not vote, and the result is -1.
+
+    ``outputs`` has the shape (..., classes).
+    """
+    return labels_or_abstentions(outputs) if config.uses_evidence else outputs.argmax(axis=-1)
 
 
 class Simulation:

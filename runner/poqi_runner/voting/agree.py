@@ -27,7 +27,8 @@ from poqi_runner.voting.known import KnownAnswers
 from poqi_runner.voting.masks import AgreedMasks
 from poqi_runner.voting.numbers import AgreedNumbers
 from poqi_runner.voting.result import Agreement
-from poqi_runner.voting.vote import Rules, vote
+from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.vote import vote
 from poqi_runner.voting.weights import GivenWeights
 
 

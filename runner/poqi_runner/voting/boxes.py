@@ -31,8 +31,9 @@ from poqi_runner.voting.comparison import Comparison
 from poqi_runner.voting.export import Columns, Results, save
 from poqi_runner.voting.numbers import medians_of
 from poqi_runner.voting.result import Agreement
+from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.strays import without_strays
-from poqi_runner.voting.vote import Rules, vote
+from poqi_runner.voting.vote import vote
 
 _PRECISIONS = ("mAP", "AP50")
 """Headers of the figures that compare boxes with the true ones."""

@@ -4,6 +4,8 @@ This is :func:`poqi_core.protocols.plurality.plurality` in numpy, and a test com
 messages can be skipped if no node equivocates: all nodes then hold the same signed answers.
 """
 
+from collections import Counter
+from collections.abc import Iterable
 from typing import NamedTuple
 
 import numpy as np
@@ -25,6 +27,7 @@ BY_KNOWN = "known"
 """Name of the rule by which a sample got the answer that the user gave."""
 
 _RULES = ("undecided", DecisionRule.CONSENSUS.value, DecisionRule.TIE_BREAK.value, BY_WEIGHTS)
+_WAYS = ("consensus", "experts", "most honest", "undecided", "tie-break", BY_WEIGHTS, BY_KNOWN)
 _CLEAR, _TIED, _OVERRULED = range(1, len(_RULES))
 
 ROUNDING = 1e-12
@@ -115,6 +118,14 @@ def decide(
         ends = tally.votes.model.searchsorted(np.arange(models + 1))
         earned += np.diff(np.flatnonzero(earns).searchsorted(ends))
     return Decisions(labels, tuple(np.array(_RULES, dtype=np.object_)[rules].tolist()))
+
+
+def count_decisions(decided_by: Iterable[str | None]) -> dict[str, int]:
+    """Count the samples by the way in which they were decided; any other counts as undecided."""
+    counts = dict.fromkeys(_WAYS, 0)
+    for way, samples in Counter(decided_by).items():
+        counts[way if way in _WAYS else "undecided"] += samples
+    return {way.replace(" ", "_").replace("-", "_"): count for way, count in counts.items()}
 
 
 def _stands_alone(ascending: Integers) -> NDArray[np.bool_]:

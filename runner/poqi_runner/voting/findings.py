@@ -10,6 +10,8 @@ from numpy.typing import NDArray
 from poqi_core.history import Entry
 from poqi_core.node.step_outputs import DecisionRule
 from poqi_runner.answers.votes import NodeAnswers
+from poqi_runner.simulation.run import SimulatedRun
+from poqi_runner.voting.accuracy import Accuracy
 from poqi_runner.voting.certainty import Certainty, Evidence, certainty_of
 from poqi_runner.voting.decisions import UNDECIDED, Gate
 from poqi_runner.voting.known import KnownSamples
@@ -52,6 +54,8 @@ class VoteFindings:
         previews: the inputs for the report: name of a sample, or its number as text -> a text, or
             a small picture as PNG, JPEG or WebP.  Only the samples that are shown are looked up.
         known: the samples whose answer the vote was given, and whom it left out; or None.
+        run: what the nodes sent and decided, if their messages were simulated; or None.
+        accuracy: the comparison that ``poqi evaluate`` makes; or None.
     """
 
     labels: NDArray[np.int64]
@@ -70,6 +74,8 @@ class VoteFindings:
     truth: NDArray[np.int64] | None = None
     previews: Mapping[str, str | bytes] | None = None
     known: KnownSamples | None = None
+    run: SimulatedRun | None = None
+    accuracy: Accuracy | None = None
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.

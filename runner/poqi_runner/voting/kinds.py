@@ -9,7 +9,7 @@ from poqi_runner.loading.outputs import LoadedAnswers
 from poqi_runner.voting import boxes, masks, numbers, tags
 from poqi_runner.voting.comparison import Comparison
 from poqi_runner.voting.export import Results
-from poqi_runner.voting.vote import Rules
+from poqi_runner.voting.rules import Rules
 
 _Result = TypeVar("_Result")
 

@@ -16,7 +16,8 @@ from poqi_runner.report.vote import vote_report
 from poqi_runner.voting.comparison import Comparison, accuracies, true_like
 from poqi_runner.voting.export import Results, arrays_of, results_of, save
 from poqi_runner.voting.result import Agreement
-from poqi_runner.voting.vote import Rules, vote
+from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.vote import vote
 
 
 @dataclass(frozen=True, eq=False, repr=False)

@@ -17,8 +17,8 @@ from poqi_runner.loading.outputs import LoadedAnswers
 from poqi_runner.voting.comparison import Comparison, compared, on_samples, true_like
 from poqi_runner.voting.decisions import Gate
 from poqi_runner.voting.export import PAGES, Results, save
+from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import SAMPLE, apart_from, make_frame
-from poqi_runner.voting.vote import Rules
 
 if TYPE_CHECKING:
     from pandas import DataFrame

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import NamedTuple
 from warnings import warn
 
 import numpy as np
@@ -11,86 +10,19 @@ import numpy as np
 from poqi_common.errors import IN_COMMAND
 from poqi_core.history import Entry
 from poqi_core.protocols.thresholds import most_faults
-from poqi_core.readings import Readings, profile_named
 from poqi_runner.answers.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.errors import setting
-from poqi_runner.simulation.evaluation import Settings, check_settings, simulation_of
-from poqi_runner.simulation.run import NodeRun
+from poqi_runner.simulation.attacks import ATTACKS, Attack
+from poqi_runner.simulation.network import NETWORKS
+from poqi_runner.simulation.run import NodeRun, Simulation
 from poqi_runner.voting.blocs import choose_bloc, without_models
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
-from poqi_runner.voting.crowd import is_crowd
-from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, Gate, decide
+from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide
 from poqi_runner.voting.known import KnownAnswers, KnownSamples, known_labels
 from poqi_runner.voting.result import Agreement
-from poqi_runner.voting.tally import Integers, VoteTable
-from poqi_runner.voting.weights import GivenWeights, weights_of
-
-_NODES_FOR_EACH_FAULT = {"hardened": 3, "synchronous": 2}
-"""Profile -> k, where the protocol needs k * f + 1 nodes to tolerate f faulty nodes."""
-
-
-class Rules(NamedTuple):
-    """Rules of a vote, as the user chose them.
-
-    Attributes:
-        faulty: the numbers of the lying models, in ascending order.
-        faults: f, the maximum number of liars to tolerate; None for the largest f with N >= 3f+1,
-            where N counts the models, or in a crowd the votes of each sample.
-        attack: how the models in ``faulty`` lie; None if they only send their own answers.
-        profile: the name of the protocol, such as ``hardened``.
-        seed: the seed of random lies.
-        min_support: the minimum number of models that must support the agreed answer.
-        independent: True to start each sample with the initial rewards; False to carry rewards over
-            from sample to sample.  None means True for masks, and False for other answers.
-        weights: ``learned``, or a number for each model; None to count each vote as one.
-        known: the true answers of some samples, which choose the weights and whom to leave out.
-    """
-
-    faulty: tuple[int, ...] = ()
-    faults: int | None = None
-    attack: str | None = None
-    profile: str = "hardened"
-    seed: int = 0
-    min_support: int = 1
-    independent: bool | None = None
-    weights: GivenWeights | None = None
-    known: KnownAnswers | None = None
-
-    @property
-    def exchanges_messages(self) -> bool:
-        """True if messages must be simulated: for an attack, and for the published protocol."""
-        return self.attack is not None or profile_named(self.profile).agree_on == "label"
-
-    def tolerated_faults(self, nodes: int) -> int:
-        """Return f, the number of lying models that the vote tolerates.
-
-        Raises:
-            ValueError: there are too few models for the f that the user chose.
-        """
-        if self.faults is None:
-            return most_faults(nodes)
-        if self.faults < 0 or self.faults % 1:
-            raise ValueError(
-                f"{setting('faults', self.faults)}: f must be from 0 to {nodes - 1} and whole"
-            )
-        for_each = _NODES_FOR_EACH_FAULT.get(self.profile, 0)
-        if nodes <= for_each * self.faults:
-            raise ValueError(
-                f"the profile {self.profile} needs {for_each * self.faults + 1} models to "
-                f"tolerate {setting('faults', self.faults)}, but there are only {nodes}; use "
-                f"{setting('faults', (nodes - 1) // for_each)}, or add models"
-            )
-        return self.faults
-
-    def gate(self, votes: VoteTable, *, may_be_crowd: bool = False) -> Gate:
-        """Return how many votes an answer needs.  A model that abstains does not lower f.
-
-        Raises:
-            ValueError: there are too few models for the f that the user chose.
-        """
-        is_inferred = may_be_crowd and self.faults is None
-        faults = None if is_inferred and is_crowd(votes) else self.tolerated_faults(votes.shape[0])
-        return Gate(faults, self.min_support, is_inferred)
+from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.tally import Integers
+from poqi_runner.voting.weights import Floats, weights_of
 
 
 class _Histories(Mapping[int, tuple[Entry, ...]]):
@@ -121,24 +53,9 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
     Raises:
         ValueError: the rules contradict each other, or need more models.
     """
-    nodes, readings = answers.votes.shape[0], profile_named(rules.profile)
+    nodes = answers.votes.shape[0]
     faults = rules.tolerated_faults(nodes)
-    if rules.attack is not None and not rules.faulty:
-        raise ValueError(
-            "an attack says how faulty models lie; say which ones do, such as faulty=[2]"
-        )
-    _check_support(rules, nodes, readings)
-    if rules.min_support > 1:
-        readings = replace(readings, support=max(rules.min_support, faults + 1))
-    settings = Settings(
-        faulty_nodes=rules.faulty,
-        assumed_faults=faults,
-        readings=readings,
-        profile=rules.profile,
-        seed=rules.seed,
-        attack=rules.attack,
-    )
-    check_settings(settings, nodes)
+    rules.check(nodes)
     _warn_about_faults(len(rules.faulty), faults, nodes)
     if rules.known is not None:
         return _with_known(answers, rules, rules.known)
@@ -147,7 +64,7 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
             asked = "independent=True needs" if rules.independent else "weights need"
             asked = "--weights needs" if IN_COMMAND.get() else asked
             raise ValueError(f"{asked} the profile hardened or synchronous, and no attack")
-        return _simulated(settings, answers)
+        return simulate(answers, _scores_of(answers, rules), rules)
     gate, weights = rules.gate(answers.votes, may_be_crowd=answers.may_be_crowd), None
     if rules.weights is not None:
         names = answers.nodes or [f"node {node}" for node in range(nodes)]
@@ -200,7 +117,7 @@ def _with_known(answers: NodeAnswers, rules: Rules, known: KnownAnswers) -> Agre
 
 
 def _agreement(
-    answers: NodeAnswers, rules: Rules, decisions: Decisions, evidence: Evidence
+    answers: NodeAnswers, rules: Rules, decisions: Decisions, evidence: Evidence | None
 ) -> Agreement:
     nodes, history = answers.votes.shape[0], partial(_history_of_labels, decisions.labels)
     return Agreement(
@@ -232,55 +149,53 @@ def _history_of_run(run: NodeRun, kept: Integers | None) -> tuple[Entry, ...]:
     return tuple(Entry(one.sample, int(kept[one.sample, one.label])) for one in run.history)
 
 
-def _simulated(settings: Settings, answers: NodeAnswers) -> Agreement:
-    """Simulate all messages between the nodes, and return the labels that the nodes decide.
+def _scores_of(answers: NodeAnswers, rules: Rules) -> VoteScores:
+    """Return the answers as the input of a simulation.
 
     Raises:
         ValueError: a vote is missing under the published protocol, which has no abstentions.
     """
-    labels, vectors = answers.labels, answers.vectors
-    if settings.readings.agree_on == "label" and vectors is None and (labels < 0).any():
+    if (vectors := answers.vectors) is not None:
+        return VoteScores(vectors, None)
+    labels = answers.labels
+    if rules.readings.agree_on == "label" and (labels < 0).any():
         raise ValueError(
-            f"the profile {settings.profile} needs an answer from every model, but some are "
+            f"the profile {rules.profile} needs an answer from every model, but some are "
             f"missing; use {setting('profile', 'hardened')}, or leave these samples out"
         )
-    shape = labels.shape
-    if vectors is None:
-        scores = scores_of_votes(labels.reshape(len(labels), -1))
-    else:
-        scores = VoteScores(vectors, None)
-    simulation = simulation_of(scores.vectors, settings)
-    run = simulation.run()
-    decided_by = run.agreed.decided_by
-    undecided = np.flatnonzero(run.agreed.labels == UNDECIDED)
-    histories = {node.node: partial(_history_of_run, node, scores.kept) for node in run.honest}
-    return Agreement(
-        labels=scores.classes_at(run.agreed.labels).reshape(shape[1:]),
-        votes=scores.classes_at(simulation.predictions).reshape(shape),
-        histories=_Histories(histories),
-        disagreements=undecided[[decided_by[sample] == "disagreement" for sample in undecided]],
-        faulty=settings.faulty_nodes,
-        decided_by=decided_by,
-        nodes=answers.nodes,
-        classes=answers.classes,
-        samples=answers.samples,
-        labels_of_sets=answers.labels_of_sets,
-        evidence=evidence_of_nodes(simulation.config, scores.classes_at(simulation.signed)),
-        guess=answers.guess,
-        unreadable=answers.unreadable,
-    )
+    return scores_of_votes(labels.reshape(len(labels), -1))
 
 
-def _check_support(rules: Rules, nodes: int, readings: Readings) -> None:
-    """Check that ``min_support`` is possible with this number of models and this protocol.
+def simulate(
+    answers: NodeAnswers,
+    scores: VoteScores,
+    rules: Rules,
+    watch: Callable[["slice[int, int, None]", Floats], object] = lambda here, lies: None,
+    progress: Callable[[int], object] = lambda done: None,
+) -> Agreement:
+    """Simulate all messages between nodes that send ``scores``, the form of their ``answers``.
+
+    ``watch`` and ``progress`` are those of :meth:`.Simulation.run`.
 
     Raises:
-        ValueError: ``min_support`` is out of range, or is above 1 with the published protocol.
+        ConfigError: there are too few nodes for f or for the readings.
     """
-    if not 1 <= rules.min_support <= nodes:
-        raise ValueError(f"min_support must be from 1 to {nodes}, the number of models")
-    if rules.min_support > 1 and readings.agree_on == "label":
-        raise ValueError("min_support needs the profile hardened or synchronous")
+    kind = Attack if rules.attack is None else ATTACKS[rules.attack]
+    attack = kind(rules.faulty, rules.seed, rules.amplitude)
+    config, network = rules.config(len(scores.vectors)), NETWORKS[rules.network](rules.seed)
+    simulation = Simulation(config, scores.vectors, attack, network)
+    run = simulation.run(watch, progress)
+    labels, decided_by = run.agreed
+    undecided = np.flatnonzero(labels == UNDECIDED)
+    histories = {node.node: partial(_history_of_run, node, scores.kept) for node in run.honest}
+    decisions = Decisions(scores.classes_at(labels), decided_by)
+    evidence = evidence_of_nodes(config, scores.classes_at(simulation.signed))
+    return replace(
+        _agreement(answers, rules, decisions, evidence),
+        histories=_Histories(histories),
+        disagreements=undecided[[decided_by[sample] == "disagreement" for sample in undecided]],
+        run=run,
+    )
 
 
 def _warn_about_faults(faulty: int, faults: int, nodes: int) -> None:

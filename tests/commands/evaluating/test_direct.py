@@ -8,30 +8,7 @@ import pandas as pd
 import pytest
 
 import poqi
-from poqi.evaluating.direct import evaluate_directly
 from poqi.main import main
-from poqi_core import PROFILES
-from poqi_runner.answers.votes import NodeAnswers
-from poqi_runner.loading.outputs import Outputs, Source
-from poqi_runner.loading.truth import TrueLabels
-from poqi_runner.simulation.evaluation import Settings, as_json, evaluate
-from poqi_runner.voting.vote import Rules
-
-
-@pytest.mark.parametrize("profile", ["hardened", "synchronous"])
-@pytest.mark.parametrize("nodes", [1, 3, 4, 7])
-def test_the_report_is_that_of_a_simulation(profile: str, nodes: int) -> None:
-    random = np.random.default_rng(nodes)
-    true = random.integers(4, size=60)
-    votes = np.where(random.random((nodes, 60)) < 0.4, true, random.integers(4, size=(nodes, 60)))
-    sources = tuple(Source(f"m{node}", Path(f"m{node}"), "votes") for node in range(nodes))
-    outputs, labels = Outputs(sources, np.eye(4)[votes]), TrueLabels(Path("truth"), true)
-    settings = Settings((), (nodes - 1) // 3, PROFILES[profile], profile)
-    answers = NodeAnswers(votes, outputs.names, (), ())
-    direct, _ = evaluate_directly(answers, labels, settings, Rules(profile=profile), outputs)
-    found, wanted = as_json(direct), as_json(evaluate(outputs, labels, settings))
-    for field in wanted.keys() - {"seconds", "protocol_seconds", "warnings"}:
-        assert found[field] == wanted[field], field
 
 
 @pytest.fixture
@@ -96,19 +73,13 @@ def test_scores_keep_the_protocol_of_the_paper_and_classes_have_names(capsys) ->
     assert " instead of horse" in shown
 
 
-@pytest.mark.parametrize("truth", [None, [0, 1, 1, -1]])
-def test_a_voter_of_a_crowd_is_measured_on_the_samples_that_it_answers(truth) -> None:
-    votes = np.array([[0, 1, 1, 0], [0, -1, -1, -1], [-1, -1, -1, 0], [-1] * 4])
-    origin = Outputs(tuple(Source(name, Path(name), "votes") for name in "abcd"), np.eye(2)[votes])
-    labels = truth and TrueLabels(Path("truth"), np.array(truth))
-    settings = Settings((), 1, PROFILES["hardened"], "hardened")
-    answers = NodeAnswers(votes, (), (), ())
-    found, _ = evaluate_directly(answers, labels, settings, Rules(faults=0), origin)
-    if truth is None:
-        assert found.accuracy.nodes[:3] == (1, 1, 1)
-    else:
-        assert as_json(found)["accuracy"]["nodes"] == [1, 1, None, None]
-        assert found.accuracy.poqi == 1
+def test_a_voter_of_a_crowd_is_measured_on_the_samples_that_it_answers(tmp_path, capsys) -> None:
+    rows = "a,b,c,d,truth", "x,x,,,x", "y,,,,y", "y,,,,y", "x,,x,x,", "y,,,,y"
+    (tmp_path / "votes.csv").write_text("\n".join(rows), encoding="utf-8")
+    schema = "--schema", "answer=a,b,c,d", "truth=truth", "--assumed-faults", "0"
+    assert main(["evaluate", "--outputs", str(tmp_path / "votes.csv"), *schema, "--json"]) == 0
+    accuracy = json.loads(capsys.readouterr().out)["accuracy"]
+    assert (accuracy["nodes"], accuracy["poqi"]) == ([1, 1, None, None], 1)
 
 
 def test_the_profile_of_the_experiments_assumes_that_a_minority_lies(capsys) -> None:

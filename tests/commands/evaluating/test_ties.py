@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from poqi.main import main
-from poqi_runner.simulation.aggregation import aggregated, weighted_average
+from poqi_runner.voting.baselines import aggregated, weighted_average
 
 
 @pytest.fixture

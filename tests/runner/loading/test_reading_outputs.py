@@ -24,7 +24,6 @@ from poqi_runner.loading.bundled import (
 )
 from poqi_runner.loading.checks import warnings_about_accuracy
 from poqi_runner.loading.reading import read
-from poqi_runner.simulation.aggregation import argmax_labels
 
 LOGITS = np.array([[2.0, 0.0, -1.0], [0.0, -1.0, 5.0]], dtype=np.float32)
 PROBABILITIES = np.array([[0.7, 0.2, 0.1], [0.25, 0.25, 0.5]], dtype=np.float32)
@@ -199,7 +198,7 @@ def test_twenty_thousand_classes_take_little_memory() -> None:
 @pytest.mark.parametrize("name", SHIPPED)
 def test_real_networks_give_no_warning_however_few_samples(name: str) -> None:
     outputs, labels = reading_of(shipped_outputs(name)).labelled_outputs()
-    answers = argmax_labels(outputs.vectors)
+    answers = outputs.vectors.argmax(axis=2)
     for samples in (1, 2, 5, 10, 30, 100, 1000, 10_000):
         said, true = answers[:, :samples], labels.values[:samples]
         assert warnings_about_accuracy(outputs.names, said, true, outputs.classes) == ()

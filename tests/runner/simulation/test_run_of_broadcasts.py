@@ -1,11 +1,10 @@
 """Tests of simulated runs with the profile ``synchronous``, which broadcasts predictions."""
 
 import pytest
-from made_up_outputs import attack_claiming, outputs_of, simulate
+from made_up_outputs import attack_claiming, simulate
 
 from poqi_core import SYNCHRONOUS
 from poqi_runner.simulation.attacks import RandomOutputs
-from poqi_runner.simulation.evaluation import Settings, SettingsError, evaluate
 
 
 @pytest.mark.parametrize("nodes", [3, 4, 7])
@@ -32,12 +31,6 @@ def test_who_shows_everybody_something_else_is_left_out() -> None:
     assert zero.labels == one.labels == (0, 0, 0, 0)
     assert zero.rewards == one.rewards
     assert list(map(float, zero.rewards)) == [1, 1, 1]
-
-
-def test_a_broadcast_needs_rounds() -> None:
-    asked = Settings((), 1, SYNCHRONOUS, "synchronous", "asynchronous", 1.0, 0)
-    with pytest.raises(SettingsError, match="use the network rounds"):
-        evaluate(outputs_of([[0]] * 3), None, asked)
 
 
 def test_a_node_that_lags_behind_after_more_lies_than_tolerated_ends_no_run() -> None:

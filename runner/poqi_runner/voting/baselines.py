@@ -12,36 +12,8 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_core import Config
-from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.answers.votes import labels_or_abstentions
 from poqi_runner.voting.decisions import ROUNDING, Gate, decide
-
-
-def argmax_labels(vectors: NDArray[np.float64]) -> NDArray[np.int64]:
-    """Return the class with the highest output.  On a tie, the lowest class number wins."""
-    return np.asarray(vectors.argmax(axis=-1), dtype=np.int64)
-
-
-def labels_or_abstentions(vectors: NDArray[np.float64]) -> NDArray[np.int64]:
-    """Return the class with the highest output, or -1 if all classes have the same output."""
-    labels = argmax_labels(vectors)
-    # Fast path: only rows whose first and last class are equal need the full check.
-    tied = vectors[..., 0] == vectors[..., -1]
-    if tied.any() and vectors.shape[-1] > 1:
-        tied[tied] = (vectors[tied] == vectors[tied][:, :1]).all(axis=1)
-        labels[tied] = ABSTAINS
-    return labels
-
-
-def votes_in_protocol(config: Config, outputs: NDArray[np.float64]) -> NDArray[np.int64]:
-    """Return the class for which each network votes by the rules of the protocol.
-
-    If all classes have the same output, the network votes for class 0 in the paper (eq. 2, 3).  In
-    the repaired protocols it does not vote, and the result is -1.
-
-    ``outputs`` has the shape (..., classes).
-    """
-    return labels_or_abstentions(outputs) if config.uses_evidence else argmax_labels(outputs)
 
 
 def received(
@@ -81,8 +53,7 @@ def label_of_greatest(
 
 
 WEIGHTS = "each node's own accuracy on these samples, by the outputs in its file"
-"""Description of the weighted average's weights, for reports.  The weights are computed in
-:func:`~poqi_runner.simulation.evaluation.evaluate`."""
+"""Description of the weighted average's weights, for reports."""
 
 
 def weighted_average(
@@ -173,7 +144,7 @@ def _labels_of_geometric_medians(
     The median is computed only where the nodes disagree.  It is a convex combination of their
     outputs, so a class that wins at every node also wins in the median.
     """
-    labels = argmax_labels(vectors[0])
+    labels = np.asarray(vectors[0].argmax(axis=-1))
     greatest = np.take_along_axis(vectors, labels[np.newaxis, :, np.newaxis], axis=2)
     ahead = np.count_nonzero(vectors < greatest - 2 * _TIE * np.abs(greatest), axis=(0, 2))
     nodes, _, classes = vectors.shape

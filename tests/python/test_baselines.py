@@ -6,9 +6,8 @@ from hypothesis import strategies as st
 from made_up_outputs import vectors_of
 from numpy.typing import NDArray
 
-from poqi_runner.simulation.aggregation import (
+from poqi_runner.voting.baselines import (
     aggregated,
-    argmax_labels,
     geometric_medians,
     majority_vote,
     received,
@@ -26,7 +25,6 @@ def test_the_heavier_node_wins_the_average() -> None:
 def test_ties_go_to_the_lowest_class() -> None:
     vectors = vectors_of([[3, 2], [1, 2], [1, 4], [3, 4]])
     assert majority_vote(vectors).tolist() == [1, 2]
-    assert argmax_labels(np.array([[0.4, 0.4, 0.2]])).tolist() == [0]
 
 
 def test_under_equivocation_each_receiver_aggregates_something_else() -> None:
@@ -36,7 +34,7 @@ def test_under_equivocation_each_receiver_aggregates_something_else() -> None:
     assert majority_vote(received(vectors, shown, [2], 0)).tolist() == [2]
     assert majority_vote(received(vectors, shown, [2], 1)).tolist() == [1]
     assert received(vectors, shown[:0], [], 0) is vectors
-    assert argmax_labels(vectors).tolist() == [[1], [2], [0]], "what was loaded is left as it was"
+    assert vectors.argmax(axis=2).tolist() == [[1], [2], [0]], "what was loaded is left as it was"
 
 
 def one_sample(*vectors: list[float]) -> NDArray[np.float64]:

@@ -1,0 +1,199 @@
+"""The report of ``poqi evaluate`` in the terminal, made from the result of the vote."""
+
+from collections.abc import Iterator, Mapping
+from math import isnan, nan
+from pathlib import Path
+from statistics import fmean
+
+from poqi.evaluating.fields import partly_decided
+from poqi_common.terminal import fitted, printable
+from poqi_runner.layouts.columns import ColumnRole
+from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.report.markup import percent
+from poqi_runner.report.suspicion import outsider_of
+from poqi_runner.simulation.run import SimulatedRun
+from poqi_runner.voting.accuracy import Accuracy
+from poqi_runner.voting.baselines import WEIGHTS
+from poqi_runner.voting.decisions import count_decisions
+from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.table import MODELS_SHOWN, summary_of, suspects_of, table_of_differences
+from poqi_runner.voting.tally import is_mostly_empty
+
+_SHOWN = 5
+"""Maximum number of column names in each list of the report, such as the unused columns."""
+
+_WITHOUT_TRUTH = "agreement with the majority vote in %; there are no true labels"
+
+_METHODS = ("weighted average", "majority", "median", "trimmed mean", "geometric median", "PoQI")
+_COLUMNS = ("    own", "weighted", "majority", "  median", " trimmed", "geometric", "   PoQI")
+
+
+def as_text(vote: VoteFindings, rules: Rules, reading: LoadedAnswers, seconds: float) -> str:
+    """Format the report: what was run, the accuracies, how it ended, and who differs."""
+    assert vote.accuracy is not None
+    spent = vote.accuracy.vote_seconds
+    time = f"time: {seconds:.1f} s, of which the"
+    if vote.run is None:
+        accuracies = _accuracy_of_vote(vote, vote.accuracy)
+        end = [" ".join(summary_of(vote)), f"{time} vote {spent:.1f} s"]
+    else:
+        accuracies = _accuracy_by_node(vote, vote.accuracy)
+        speed = f"{time} protocol {spent:.1f} s: {reading.samples / spent:,.0f} samples a second"
+        end = [*_what_happened(vote, vote.run), speed]
+    begin = map(printable, [*_what_was_run(vote, rules, reading), *_what_was_read(reading)])
+    return "\n".join(
+        [*map(fitted, begin), "", *accuracies, "", *map(fitted, end), "", _about_nodes(vote)]
+    )
+
+
+def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> Iterator[str]:
+    nodes = len(reading.sources)
+    size = f"{reading.samples:,} samples of {reading.classes} classes, {nodes} nodes"
+    if vote.run is None:
+        is_weighted = vote.evidence and vote.evidence.is_weighted
+        rule = "the weights choose" if is_weighted else "most votes win"
+        yield f"{size}, {vote.cast.sum():,} votes"
+        yield f"{rule}; profile {rules.profile}"
+        return
+    config, changes = rules.config(nodes), ", ".join(rules.changes)
+    yield f"{size}, network {rules.network}, seed {rules.seed}"
+    yield (
+        f"quorum {config.quorum} of {nodes} nodes ({config.readings.quorum}), for f = "
+        f"{config.faults} faults; profile {rules.profile}{changes and f' with {changes}'}"
+    )
+    if rules.faulty:
+        who = ", ".join(f"{node} {reading.names[node]}" for node in rules.faulty)
+        yield f"faulty: {who}; attack {rules.attack}, amplitude {rules.amplitude:g}"
+
+
+def _what_was_read(reading: LoadedAnswers) -> Iterator[str]:
+    kinds, truth = " and ".join(sorted({source.kind for source in reading.sources})), reading.truth
+    columns = columns_in_words(reading.columns)
+    if ColumnRole.TRUTH not in reading.columns.values():
+        columns += f"; true labels: {truth.path.name if truth else 'none'}"
+    yield f"outputs: {kinds}{columns}"
+    if truth and 0 < (labelled := (truth.values >= 0).sum()) < reading.samples:
+        yield f"accuracy is measured on the {labelled:,} samples with a true label"
+    files = [source.path.name for source in reading.sources]
+    if len({Path(name).suffix for name in files}) > 1:
+        yield f"files: {', '.join(files)}"
+    if reading.layouts:
+        yield f"layout: {'; '.join(reading.layouts)}"
+    if reading.left_out:
+        yield f"files left out: {', '.join(reading.left_out)}"
+    if reading.other_files:
+        yield f"files without data: {', '.join(reading.other_files)}"
+
+
+def columns_in_words(columns: Mapping[str, str]) -> str:
+    """Describe how the columns of the user's tables were used; "" if there are no tables."""
+    shown, left = [], columns
+    for name, roles in (
+        ("classes", (ColumnRole.CLASS,)),
+        ("names of the samples", (ColumnRole.SAMPLE,)),
+        ("true labels", (ColumnRole.TRUTH,)),
+        ("not used", (*ColumnRole,)),
+    ):
+        found = [column or "first column" for column, role in left.items() if role in roles]
+        left = {column: role for column, role in left.items() if role not in roles}
+        if found:
+            more = f" and {len(found) - _SHOWN} more" if len(found) > _SHOWN else ""
+            shown.append(f"; {name}: {', '.join(found[:_SHOWN])}{more}")
+    return "".join(shown)
+
+
+def _figure(share: float) -> str:
+    return "-" if isnan(share) else percent(share, 2)
+
+
+def _accuracy_by_node(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
+    """Yield the lines of the accuracy table of a simulation, in which nodes can differ."""
+    names = [f"{node:>2}  {printable(name)}" for node, name in enumerate(vote.node_names)]
+    width = max(len("every honest node") + 4, *map(len, names))
+
+    def row(name: str, *shares: float) -> str:
+        cells = (
+            _figure(share).rjust(len(column))
+            for share, column in zip(shares, _COLUMNS, strict=False)
+        )
+        return "  ".join([name.ljust(width), *cells])
+
+    has_truth = vote.truth is not None
+    yield "  ".join(["accuracy in %".ljust(width), *_COLUMNS]) if has_truth else _WITHOUT_TRUTH
+    for node, (name, own) in enumerate(zip(names, accuracy.of_models, strict=True)):
+        shares = (
+            accuracy.by_node.get(node, dict.fromkeys(_METHODS, nan)).values() if has_truth else ()
+        )
+        yield row(name, own, *shares) + ("  faulty" if node in vote.faulty else "")
+    if not has_truth:
+        return
+    yield row("every honest node", nan, *accuracy.of_all.values())
+    yield fitted(
+        "Undecided samples count as wrong.  The last row counts the samples for which every "
+        "honest node has the true label."
+    )
+    yield fitted(f"Weights of the weighted average: {WEIGHTS}.")
+    yield fitted(
+        "Median and trimmed mean are taken class by class; geometric: the geometric median.  "
+        "Each node uses what it has received."
+    )
+
+
+def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
+    """Yield the lines of the accuracy table of a counted vote, in which all nodes decide alike."""
+    yield _WITHOUT_TRUTH if vote.truth is None else "accuracy in %"
+    models = zip(vote.node_names[:MODELS_SHOWN], accuracy.of_models, strict=False)
+    rows = [(f"{node:>2}  {printable(name)}", share) for node, (name, share) in enumerate(models)]
+    notes: list[str] = []
+    if others := accuracy.of_models[MODELS_SHOWN:]:
+        measured = [share for share in others if not isnan(share)]
+        rows.append((f"    mean of {len(others):,} more", fmean(measured or [nan])))
+    if vote.truth is not None:
+        rows += zip(_METHODS, accuracy.of_all.values(), strict=True)
+        notes += "Undecided samples count as wrong.", f"Weights of the weighted average: {WEIGHTS}."
+    width = max(len(name) for name, _ in rows)
+    for name, share in rows:
+        yield f"{name:<{width}}  {_figure(share):>6}"
+    if is_mostly_empty(vote.votes):
+        notes.append("Each model is measured on the samples that it answers.")
+    if notes:
+        yield fitted("  ".join(notes))
+
+
+def _what_happened(vote: VoteFindings, run: SimulatedRun) -> Iterator[str]:
+    """Yield lines that say how the simulated nodes have decided."""
+    if run.has_one_history:
+        yield f"histories: identical at every honest node ({len(run.honest)})"
+    else:
+        yield (
+            f"histories: not identical at the honest nodes ({len(run.honest)}); samples with "
+            f"different labels: {len(vote.disagreements):,}, undecided at some of the nodes: "
+            f"{partly_decided(vote):,}"
+        )
+    counts = count_decisions(vote.decided_by)
+    otherwise = f"experts {counts['experts']:,}, most honest {counts['most_honest']:,}"
+    if vote.evidence is not None:
+        otherwise = f"tie-break {counts['tie_break']:,}"
+    yield (
+        f"decided by every honest node: consensus {counts['consensus']:,}, {otherwise}, "
+        f"undecided {counts['undecided']:,}"
+    )
+    yield f"interventions: {len(run.interventions):,} samples given up"
+    rewards, *others = dict.fromkeys((*map(float, node.rewards),) for node in run.honest)
+    remark = " (other nodes have recorded other rewards)" if others else ""
+    yield f"rewards: {', '.join(f'{reward:.6g}' for reward in rewards)}{remark}"
+    sent, decided = sum(run.sent_by_kind.values()), len(vote.labels) - counts["undecided"]
+    faulty = f", {run.sent_by_faulty:,} by faulty nodes" if run.sent_by_faulty else ""
+    each = f"; {sent / decided:.1f} for each decided sample" if sent and decided else ""
+    yield f"messages: {sent:,}{faulty}{each}"
+
+
+def _about_nodes(agreement: VoteFindings) -> str:
+    """Describe which models probably lie, and how often each disagrees with the vote."""
+    sentences = suspects_of(agreement)
+    if outsider := outsider_of(agreement):
+        model, clause = outsider
+        sentences.append(f"{agreement.node_names[model]}{clause}.")
+    suspects = [fitted(printable(sentence)) for sentence in sentences]
+    return "\n".join([*suspects, *([""] if suspects else []), table_of_differences(agreement)])

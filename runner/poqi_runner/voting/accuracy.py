@@ -1,0 +1,72 @@
+"""Accuracy of a vote, beside that of each model and of the baselines.
+
+An accuracy is a share of the samples with a true label, and an undecided sample counts as wrong.
+"""
+
+from typing import NamedTuple, TypeAlias
+
+import numpy as np
+
+from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.voting.tally import Integers, VoteTable, is_mostly_empty, matches_of
+from poqi_runner.voting.weights import Floats
+
+METHODS = ("weighted_average", "majority", "median", "trimmed_mean", "geometric_median", "poqi")
+"""The baselines in the order of :func:`.aggregated`, and the vote."""
+
+Shares: TypeAlias = dict[str, float]
+"""Each of :data:`METHODS` -> a share of the samples, from 0 to 1."""
+
+
+class Accuracy(NamedTuple):
+    """How often the models and the methods give the true label, or else that of the majority.
+
+    Attributes:
+        of_models: the accuracy of each model, which is also its weight in the weighted average.
+            NaN if a voter of a crowd answers no sample with a true label.
+        of_all: the shares for which every honest node gets the true label.
+        by_node: honest node -> its own accuracies.
+        differing: the shares of all samples for which two honest nodes get different labels.
+        vote_seconds: the time of the vote, without this comparison.
+    """
+
+    of_models: tuple[float, ...]
+    of_all: Shares
+    by_node: dict[int, Shares]
+    differing: Shares
+    vote_seconds: float
+
+
+def accuracy_of_models(votes: VoteTable, wanted: Integers, *, is_truth: bool) -> Floats:
+    """Return how often each model gives the ``wanted`` labels, which are -1 where unknown.
+
+    A missing answer counts as wrong only against the truth, and only if most answers are there.
+    """
+    right, asked = matches_of(votes, wanted)
+    if is_truth and not is_mostly_empty(votes):
+        asked[:] = np.count_nonzero(wanted != ABSTAINS)
+    return right / np.where(asked > 0, asked, np.nan)
+
+
+def accuracy_of(
+    decided: Integers, wanted: Integers, honest: list[int], of_models: Floats, vote_seconds: float
+) -> Accuracy:
+    """Compare the labels that the ``honest`` nodes have ``decided`` with the ``wanted`` ones.
+
+    ``decided`` has the shape (methods, honest nodes, samples), with one node if all decide alike.
+    """
+
+    def shares(flags: Floats) -> Shares:
+        means = flags.sum(axis=1) / max(flags.shape[1], 1)
+        return dict(zip(METHODS, means.tolist(), strict=True))
+
+    is_right, greatest = (decided == wanted)[..., wanted != ABSTAINS], decided.max(axis=1)
+    least = np.where(decided < 0, greatest[:, np.newaxis], decided).min(axis=1)
+    each = [shares(own) for own in is_right.swapaxes(0, 1)]
+    return Accuracy(
+        tuple(of_models.tolist()),
+        shares(is_right.all(axis=1)),
+        dict(zip(honest, each * (len(honest) // len(each)), strict=True)),
+        shares(least < greatest),
+        vote_seconds,
+    )

@@ -1,0 +1,113 @@
+"""Evaluate a vote: count or simulate it, and add its accuracy beside the baselines."""
+
+from collections.abc import Callable
+from dataclasses import replace
+from time import perf_counter
+
+import numpy as np
+
+from poqi_core.protocols.thresholds import most_faults
+from poqi_runner.answers.votes import NodeAnswers
+from poqi_runner.arrays import row_slices
+from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.simulation.attacks import ATTACKS
+from poqi_runner.voting.accuracy import METHODS, accuracy_of, accuracy_of_models
+from poqi_runner.voting.baselines import aggregated, received
+from poqi_runner.voting.certainty import Evidence, certainty_of
+from poqi_runner.voting.decisions import Gate, decide
+from poqi_runner.voting.result import Agreement
+from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.tally import Integers
+from poqi_runner.voting.vote import simulate, vote
+from poqi_runner.voting.weights import Floats, Weights
+
+
+def needs_no_messages(rules: Rules, nodes: int) -> bool:
+    """Return whether counting the votes gives what a simulation would, in far less time."""
+    return (
+        not (rules.changes or rules.faulty)
+        and rules.readings.outcome == "plurality"
+        and rules.network == Rules().network
+        and (rules.faults or 0) <= most_faults(nodes)
+    )
+
+
+def evaluate_by_counting(reading: LoadedAnswers, rules: Rules) -> Agreement:
+    """Count the votes, in time that grows with them, and add the accuracy.
+
+    Raises:
+        ValueError: the rules do not fit the models.
+    """
+    began, answers = perf_counter(), reading.answers
+    agreement = vote(answers, rules)
+    seconds = perf_counter() - began
+    majority, wanted, of_models = _standards(reading)
+    decided = np.tile(agreement.labels, (len(METHODS), 1, 1))
+    if reading.truth is not None:  # Without it, nothing is reported of the baselines.
+        decided[:-1, 0] = _baselines(answers, majority, np.nan_to_num(of_models), agreement.faults)
+    accuracy = accuracy_of(decided, wanted, [*agreement.histories], of_models, seconds)
+    return replace(agreement, accuracy=accuracy)
+
+
+def evaluate_by_simulation(
+    reading: LoadedAnswers, rules: Rules, progress: Callable[[int], object] = lambda done: None
+) -> Agreement:
+    """Simulate all messages, and add the accuracy; ``progress`` gets the finished samples.
+
+    For the baselines, each honest node aggregates what it has received.
+
+    Raises:
+        ValueError: the rules do not fit the models, or the scores would need too much memory.
+    """
+    nodes, scores = len(reading.sources), reading.scores()
+    rules.check(nodes)
+    faults, (_, wanted, of_models) = rules.config(nodes).faults, _standards(reading)
+    honest = [node for node in range(nodes) if node not in rules.faulty]
+    weights, deceives = np.nan_to_num(of_models), rules.attack and ATTACKS[rules.attack].deceives
+    decided = np.empty((len(METHODS), len(honest), reading.samples), dtype=np.int64)
+    aggregating = 0.0
+
+    def aggregate(here: "slice[int, int, None]", lies: Floats) -> None:
+        nonlocal aggregating
+        started, own = perf_counter(), scores.vectors[:, here].astype(np.float64)
+        if not deceives:  # All nodes have received the same outputs.
+            decided[:-1, :, here] = aggregated(own, weights, faults)[:, np.newaxis]
+        for row, node in enumerate(honest if deceives else ()):
+            seen = received(own, lies, rules.faulty, node)
+            decided[:-1, row, here] = aggregated(seen, weights, faults)
+        aggregating += perf_counter() - started
+
+    began = perf_counter()
+    agreement = simulate(reading.answers, scores, rules, aggregate, progress)
+    seconds = perf_counter() - began - aggregating
+    assert agreement.run is not None
+    decided[-1] = agreement.run.labels
+    accuracy = accuracy_of(scores.classes_at(decided), wanted, honest, of_models, seconds)
+    return replace(agreement, accuracy=accuracy)
+
+
+def _standards(reading: LoadedAnswers) -> tuple[Integers, Integers, Floats]:
+    """Return the majority's labels, the true ones or else those, and each model's accuracy."""
+    votes, truth = reading.answers.votes, reading.truth
+    majority = decide(votes, Gate(0), independent=True).labels
+    wanted = majority if truth is None else truth.values
+    return majority, wanted, accuracy_of_models(votes, wanted, is_truth=truth is not None)
+
+
+def _baselines(
+    answers: NodeAnswers, majority: Integers, weights: Floats, faults: int | None
+) -> Integers:
+    """Return the labels of the simpler rules, in the order of :func:`aggregated`."""
+    nodes, samples = answers.votes.shape[:2]
+    if answers.scores is not None:
+        trimmed = most_faults(nodes) if faults is None else faults
+        pieces = row_slices(samples, answers.scores(slice(0, 1)).size // 8)
+        scores = (answers.scores(here).astype(np.float64) for here in pieces)
+        return np.hstack([aggregated(some, weights, trimmed) for some in scores])
+    # Of votes, each of these means favours the majority's label, unless it drops all of its votes.
+    # Then all classes are tied, and the first wins.
+    cast, support, *_ = certainty_of(Evidence(answers.votes, Gate()), majority)
+    weighted = decide(answers.votes, Gate(0), weights=Weights(weights), independent=True).labels
+    median = np.where(2 * support >= cast, majority, 0)
+    trimmed_mean = np.where(support >= Gate(faults).support(cast), majority, 0)
+    return np.stack([weighted, majority, median, trimmed_mean, majority])
