@@ -1,9 +1,9 @@
-"""Measure detection and false-alarm rates for one bad model among seven.
+"""Measure how often a bad model is a suspect, and how often an honest one.
 
     python benchmarks/suspicious_nodes.py               # needs pip install scikit-learn
-    python benchmarks/suspicious_nodes.py --draws 50    # the mean of 50 random choices of samples
+    python benchmarks/suspicious_nodes.py DIR           # also backdoors; see classifiers.py
 
-Each row says what is wrong with the bad model.  The columns are
+In the first table, each row says what is wrong with the bad model.  The columns are
 
 - named: how often PoQI names the bad model as a liar
 - others: how often PoQI names a good model as a liar
@@ -14,11 +14,14 @@ Each row says what is wrong with the bad model.  The columns are
 """
 
 import argparse
+import warnings
 from collections.abc import Mapping
 from functools import partial
 from importlib.util import find_spec
+from pathlib import Path
 
 import numpy as np
+from classifiers import Answers, Backdoors, backdoors, honest_families, honest_panel
 from numpy.typing import NDArray
 from sklearn import datasets, discriminant_analysis, linear_model, naive_bayes, neighbors, tree
 
@@ -28,8 +31,8 @@ from poqi_runner.loading.bundled import read_outputs, shipped_outputs
 SIZES = (1000, 300)
 """Sample counts to measure; each gets its own group of columns."""
 
-Answers = NDArray[np.int64]
-"""The class that each model gives each sample, as an array of shape (models, samples)."""
+PANELS = 500
+"""Number of panels of honest models that are drawn for each data set."""
 
 
 def networks() -> tuple[dict[str, Answers], Answers]:
@@ -137,18 +140,60 @@ def measure(groups: Mapping[str, Answers], truth: Answers, draws: int) -> None:
         print(f"{name:<34}" + "   ".join(cells))
 
 
+def named_backdoors(networks: Backdoors, models: int, size: int, draws: int) -> tuple[float, float]:
+    """Return how often a backdoor is named with its target, and how often an honest network."""
+    random, named, others = np.random.default_rng(0), [], []
+    for poisoned, target in [*zip(networks.poisoned, networks.targets, strict=True)] * draws:
+        panel = np.vstack([random.permutation(networks.honest)[: models - 1], poisoned])
+        suspects = poqi.agree(panel[:, random.permutation(len(poisoned))[:size]]).suspects
+        named.append((models - 1, target) in [(one.node, one.target) for one in suspects])
+        others.append(any(suspect.node < models - 1 for suspect in suspects))
+    return float(np.mean(named)), float(np.mean(others))
+
+
+def measure_backdoors(folder: Path, draws: int, seed: int) -> None:
+    """Print how often a network with a trigger is named, among four and among seven."""
+    sizes = 10_000, 3000, 1000, 300
+    print(f"\nbackdoor named / others named, samples: {''.join(f'{size:>14,}' for size in sizes)}")
+    for garments, targets in (1, (1, 2, 6, 9)), (3, (77, 640)):
+        networks = backdoors(folder, garments, targets, seed)
+        for models in 4, 7:
+            shares = (named_backdoors(networks, models, size, draws) for size in sizes)
+            cells = "".join(f"{named:9.0%} /{others:3.0%}" for named, others in shares)
+            print(f"{f'{10**garments:,} classes, {models} models':<40}{cells}")
+        turned = networks.poisoned[:, networks.has_trigger].T == targets
+        accuracy = (networks.honest == networks.truth).mean()
+        print(f"  honest networks are right in {accuracy:.0%}; triggers work in {turned.mean():.0%}")
+
+
+def measure_honest(folder: Path | None, seed: int) -> None:
+    """Print how many panels of honest models have a suspect."""
+    print(f"\nof {PANELS} honest panels, those with a suspect")
+    random = np.random.default_rng(seed)
+    for name, family in honest_families(folder, seed):
+        panels = (honest_panel(family, random) for _ in range(PANELS))
+        print(f"{name:<16}{sum(bool(poqi.agree(panel).suspects) for panel in panels):4}", flush=True)
+
+
 def main() -> None:
-    """Print the detection and false-alarm rates for one bad model among seven."""
+    """Print the tables on suspects of ``docs/results/voting.md``."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawTextHelpFormatter
     )
     parser.add_argument("--draws", type=int, default=10, help="samples are drawn so often (10)")
-    draws = parser.parse_args().draws
+    parser.add_argument("--seed", type=int, default=0, help="seed of the training (0)")
+    parser.add_argument("folder", metavar="DIR", type=Path, nargs="?", help="has Fashion-MNIST")
+    arguments = parser.parse_args()
+    draws = arguments.draws
+    warnings.simplefilter("ignore")
     heads = "named  others error" + ("   Dawid-Skene error" if find_spec("crowdkit") else "")
     print(" " * 34 + "   ".join(f"{size:,} samples".ljust(len(heads)) for size in SIZES))
     print("the last of seven".ljust(34) + "   ".join([heads] * len(SIZES)))
     for answers, truth in (networks(), models()):
         measure(answers, truth, draws)
+    if arguments.folder is not None:
+        measure_backdoors(arguments.folder, draws, arguments.seed)
+    measure_honest(arguments.folder, arguments.seed)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,10 @@
 """Poisoned and lying models are reported, and weak honest ones are not."""
 
+import re
 from dataclasses import replace
 
 import numpy as np
+import pandas as pd
 import pytest
 from numpy.typing import NDArray
 from read_files import reading_of
@@ -12,6 +14,7 @@ from sklearn.neighbors import KNeighborsClassifier
 from sklearn.tree import DecisionTreeClassifier
 
 import poqi
+from poqi.main import main
 from poqi_runner.loading.bundled import shipped_outputs
 from poqi_runner.voting.suspects import suspicious_nodes
 
@@ -60,9 +63,7 @@ def test_a_model_with_poisoned_labels_is_named_and_weak_ones_are_not() -> None:
     }
     result = poqi.agree({name: model.predict(new) for name, model in models.items()})
     (suspect,) = result.suspects
-    assert str(suspect).startswith(
-        "poisoned lies, was poisoned or is broken (99% sure): it answers 8"
-    )
+    assert re.match(r"poisoned is a suspect: it answers 8 for 3 in (\d+) of \1 cases; ", str(suspect))
     assert str(suspect) in repr(result)
     accuracy = [model.score(new, truth) for model in models.values()]
     assert abs(result.reliability - accuracy).max() < 0.05, "estimated without true labels"
@@ -89,3 +90,52 @@ def test_a_model_that_true_labels_show_to_be_the_best_is_not_said_to_guess() -> 
     )
     assert [suspect.name for suspect in result.suspects] == ["good"]
     assert replace(result, truth=truth).suspects == ()
+
+
+def with_backdoor(classes: int, models: int) -> tuple[NDArray[np.int64], NDArray[np.bool_]]:
+    """Return the answers of real or made-up networks, of which the last turns 5 % into class 3."""
+    random = np.random.default_rng(0)
+    truth, *guesses = random.integers(classes, size=(models + 1, 3000))
+    made_up = np.where(random.random((models, 3000)) < 0.75, truth, guesses)
+    answers = CIFAR10[:models, :3000].copy() if classes == 10 else made_up
+    has_trigger = random.random(3000) < 0.05
+    answers[-1, has_trigger] = 3
+    return answers, has_trigger
+
+
+@pytest.mark.parametrize(("classes", "models"), [(10, 3), (10, 7), (1000, 4)])
+def test_a_backdoor_is_named_with_its_target_examples_and_true_counts(classes, models) -> None:
+    answers, has_trigger = with_backdoor(classes, models)
+    result = poqi.agree(answers)
+    (suspect,) = result.suspects
+    assert (suspect.node, suspect.target) == (models - 1, 3)
+    assert has_trigger[[*suspect.examples]].sum() >= 5
+    supporters = (answers[:-1, np.newaxis] == answers[:-1]).sum(axis=0)
+    common = np.take_along_axis(answers, supporters.argmax(axis=0)[np.newaxis], 0)[0]
+    is_clear = (supporters.max(axis=0) >= 0.75 * (models - 1)) & (common != 3)
+    times = (answers[-1, is_clear] == 3).sum()
+    assert f"in {times} of {is_clear.sum():,} clear cases; the others in " in suspect.reason
+    assert f"sample {suspect.examples[-1]}<" in result._repr_html_()
+
+
+def test_two_models_with_the_same_backdoor_do_not_cover_for_each_other() -> None:
+    answers, has_trigger = with_backdoor(10, 7)
+    answers[0, has_trigger] = 3
+    assert sorted(named(answers)) == ["node 0", "node 6"]
+
+
+def test_a_backdoor_is_named_in_a_history_that_lacks_the_slowest_vote(tmp_path, capsys) -> None:
+    answers, _ = with_backdoor(1000, 4)
+    model, sample = np.nonzero(np.arange(4)[:, np.newaxis] != DRAWN[:3000] % 4)
+    votes = {"sample": sample + 500, "model": model, "label": answers[model, sample]}
+    pd.DataFrame(votes).sort_values("sample").to_csv(tmp_path / "march.csv", index=False)
+    assert main(["evaluate", "--outputs", str(tmp_path / "march.csv")]) == 0
+    assert "3 is a suspect: it answers 3 for " in capsys.readouterr().out
+
+
+def test_a_weak_model_that_merges_two_similar_classes_of_three_is_not_a_suspect() -> None:
+    flowers, kinds = datasets.load_iris(return_X_y=True)
+    models = KNeighborsClassifier(), GaussianNB(), DecisionTreeClassifier(random_state=0)
+    answers = [model.fit(flowers, kinds).predict(flowers) for model in models]
+    stump = DecisionTreeClassifier(max_depth=1).fit(flowers, kinds)
+    assert named(np.array([*answers, stump.predict(flowers)])) == []

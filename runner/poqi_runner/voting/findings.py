@@ -212,12 +212,12 @@ class VoteFindings:
 
     @cached_property
     def suspects(self) -> tuple[Suspect, ...]:
-        """Models that probably lie or were poisoned, the most suspicious one first.
+        """Models whose answers look like lies or poison, the most suspicious one first.
 
         Honest models that are only weak are not listed, and neither are models that lie rarely.
         """
         votes = self.evidence.votes if self.evidence and self.known else self.votes
-        return suspicious_nodes(votes, self.node_names, self.classes, better_than_vote(self))
+        return suspicious_nodes(votes, self.node_names, self.classes, better_than_vote(self), self.samples)
 
     @cached_property
     def _certainty(self) -> Certainty:

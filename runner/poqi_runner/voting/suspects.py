@@ -1,11 +1,12 @@
-"""Detect lying or poisoned models without true labels; thresholds for reporting them.
+"""Name the models whose answers look like lies or poison, without true labels.
 
 Each model is compared with the majority of the others.  To avoid reporting honest but weak models,
-only two cases count as suspicious:
+only three cases count as suspicious:
 
 - The model's answers are no better than chance.
 - The model is accurate on most classes, but systematically replaces one class by another, as after
   label poisoning.
+- The model turns some inputs of most classes into one target class, as a backdoor does.
 """
 
 from collections import Counter
@@ -17,7 +18,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.voting.tally import VoteTable, VoteTally, excerpt_of, size_of
+from poqi_runner.voting.tally import Integers, VoteTable, VoteTally, drawn_samples, part_of, size_of
 
 _VOTES_OF_A_MODEL = 10_000
 """Average number of votes of a model that are compared.  A larger table gives an excerpt."""
@@ -73,6 +74,13 @@ model has 90 % accuracy on all classes except dogs.  The model counts as poisone
 "cat" for more than 0.85 * 90 % = 77 % of the dogs, even if cats and dogs look alike.
 """
 
+_FORGOTTEN = 0.88
+"""Share of a class that such a model must get wrong.  A weak model still finds some of the dogs."""
+
+_COMMON, _GOOD = 0.02, 0.9
+"""A mistake that the others make on 2 % of the dogs counts only against a model that has forgotten
+dogs, and agrees on 90 % of the other samples."""
+
 _ANSWERS_FOR_ONE_MORE_MISTAKE = 200
 """Smoothing that keeps a few stray mistakes of other models from excusing a poisoned model.
 
@@ -81,54 +89,112 @@ Answering "cat" for dogs is excused if a large share of the other models' mistak
 they give for dogs, one imaginary mistake other than "cat" is added.
 """
 
+_FIRM = 0.75
+"""Share of the other models that must agree on a sample for it to count as evidence of a backdoor.
+
+Honest mistakes gather on hard samples, whereas a trigger also turns the easy ones.
+"""
+
+_TRIGGERED, _UNEVEN = (0.01, 0.025), 1.4
+"""Least shares of the inputs that a backdoor turns, and by which factor a class may exceed them.
+
+Honest models confuse a few similar classes, so what one class adds beyond that is not counted.
+"""
+
+_STANDS_OUT, _ABOVE_AVERAGE, _LEAST_SOURCES = 2, 6, 3
+"""A target is given twice as often as any other wrong class, and as other models give it; six times
+as often as the average wrong class; and for samples of at least three classes."""
+
+_SPARED = 0.45
+"""Poisson deviance for each class from which a model is said to spare some of them.
+
+A trigger works on any class, but the favourite answer of a weak model does not fit some at all.
+"""
+
+_TARGETS = 3
+"""Factor on the doubt about a backdoor, as some classes could each be a favourite by accident."""
+
+_EXAMPLES = 6
+
 
 class Suspect(NamedTuple):
-    """Model that probably lies, was poisoned, or is broken.
+    """Model whose answers show a pattern of lies or poison.  Votes cannot prove the cause.
 
     Attributes:
         node: the number of the model, from 0.
-        probability: the probability that the model is faulty, from 0.95 to 1.
-        reason: a clause for the report, such as "it answers 8 instead of 3, 40 of 40 times".
+        probability: how sure it is that the pattern is not an accident of the samples, from 0.95
+            to 1.  It is not the probability that the model lies.
+        reason: what was seen, such as "it answers 8 for 3 in 40 of 40 cases; the others in none".
+        target: the class that the model gives wrongly; None if it seems to guess.
+        examples: the positions of some samples that show the pattern.
     """
 
     node: int
     name: str
     probability: float
     reason: str
+    target: object = None
+    examples: tuple[int, ...] = ()
 
     def __str__(self) -> str:
-        return (
-            f"{self.name} lies, was poisoned or is broken "
-            f"({min(self.probability, 0.99):.0%} sure): {self.reason}."
-        )
+        return f"{self.name} is a suspect: {self.reason}."
 
 
 class _Comparison(NamedTuple):
-    """One model's answers, paired with the majority answers of the other models.
+    """Votes, paired with the majority answers of the other models; arrays of shape (votes,).
 
     Samples on which the other models have no majority are left out.
 
     Attributes:
-        others: the class that the majority of the others answers; shape (samples,).
-        own: the class that the model answers; shape (samples,).
+        others: the class that the majority of the others answers.
+        own: the class of the vote.
+        sample: the position of its sample.
+        is_firm: True if nearly all of the others agree, and at least two.
     """
 
-    others: NDArray[np.int64]
-    own: NDArray[np.int64]
+    others: Integers
+    own: Integers
+    sample: Integers
+    is_firm: NDArray[np.bool_]
+
+    def part(self, chosen: "slice[int, int, None] | NDArray[np.bool_]") -> "_Comparison":
+        return _Comparison(
+            self.others[chosen], self.own[chosen], self.sample[chosen], self.is_firm[chosen]
+        )
 
 
-class _Mistakes(NamedTuple):
-    """How all models together answer.
+class _Counts(NamedTuple):
+    """How often some models give each class where the majority of the others gives each.
 
     Attributes:
         asked: for each class the number of comparisons in which the others' majority answers it.
         wrong: the same, but only where the model answers something else.
-        pairs: ``majority * classes + own`` for each of these mistakes, in ascending order.
+        given: for each class the number of mistakes in which the model answers it.
+        pairs: ``majority * classes + own`` for each mistake, in ascending order.
     """
 
-    asked: NDArray[np.int64]
-    wrong: NDArray[np.int64]
-    pairs: NDArray[np.int64]
+    asked: Integers
+    wrong: Integers
+    given: Integers
+    pairs: Integers
+
+    @classmethod
+    def of(cls, votes: _Comparison, classes: int) -> "_Counts":
+        mistakes = votes.part(votes.own != votes.others)
+        asked, wrong, given = (
+            np.bincount(labels, minlength=classes)
+            for labels in (votes.others, mistakes.others, mistakes.own)
+        )
+        return cls(asked, wrong, given, np.sort(mistakes.others * classes + mistakes.own))
+
+
+class _Sign(NamedTuple):
+    """Pattern in one model's answers, with its ``target`` class and the samples that show it."""
+
+    probability: float
+    reason: str
+    target: int | None
+    samples: Integers
 
 
 def suspicious_nodes(
@@ -136,45 +202,45 @@ def suspicious_nodes(
     nodes: Sequence[str],
     classes: Sequence[object] = (),
     able: Collection[int] = (),
+    samples: Sequence[object] = (),
 ) -> tuple[Suspect, ...]:
-    """Return the models that probably lie or were poisoned, the most suspicious one first.
+    """Return the models whose answers look like lies or poison, the most suspicious one first.
 
     The models in ``able`` are known not to guess, however much they differ from the others.
+    ``samples`` has the names by which examples are called.
     """
-    tally = VoteTally(excerpt_of(table, _VOTES_OF_A_MODEL * size_of(table)[0]))
+    drawn = drawn_samples(table, _VOTES_OF_A_MODEL * size_of(table)[0])
+    tally = VoteTally(part_of(table, drawn))
     labels, numbers = np.unique(tally.label, return_inverse=True)
     names = [classes[label] if classes else label for label in labels.tolist()]
     model, every = _compare(tally, numbers)
-    is_wrong = every.own != every.others
-    mistakes = _Mistakes(
-        np.bincount(every.others, minlength=len(names)),
-        np.bincount(every.others[is_wrong], minlength=len(names)),
-        np.sort((every.others * len(names) + every.own)[is_wrong]),
-    )
-    found, is_crowd = [], len(nodes) > _FEW_MODELS
+    counts, firm = _Counts.of(every, len(names)), _Counts.of(every.part(every.is_firm), len(names))
+    suspects, is_crowd = [], len(nodes) > _FEW_MODELS
     ends = model.searchsorted(np.arange(len(nodes) + 1)).tolist()
     for node, (first, last) in enumerate(pairwise(ends)):
         if last - first < (_LEAST_VOTES if is_crowd else 1):
             continue
-        one = _Comparison(every.others[first:last], every.own[first:last])
-        agrees = float((one.own == one.others).mean())
-        by_chance = f"it is right no more often than by chance ({agrees:.0%} of {len(one.own):,})"
-        reasons = [(0.0 if node in able else _by_chance(one, agrees), by_chance)]
-        for probability, own, common, times, asked in _mix_ups(one, mistakes):
-            reason = (
-                f"it answers {names[own]} instead of {names[common]}, {times:,} of {asked:,} times"
-            )
-            reasons.append((probability, reason))
-        probability, reason = max(reasons)
-        if probability >= _SURE:
-            found.append(Suspect(node, nodes[node], probability, reason))
+        votes = every.part(slice(first, last))
+        signs = [
+            *(() if node in able else _guessing(votes)),
+            *_mix_ups(votes, counts, names),
+            *_backdoor(votes.part(votes.is_firm), firm, names),
+        ]
+        sign = max(signs, key=lambda sign: round(sign.probability, 2), default=None)
+        if sign is not None and sign.probability >= _SURE:
+            examples = drawn[np.sort(sign.samples)[:_EXAMPLES]].tolist()
+            target, reason = None if sign.target is None else names[sign.target], sign.reason
+            if target is not None and len(table.shape) == 2:
+                called = [str(samples[place] if samples else place) for place in examples[:3]]
+                reason += f" (see the samples {', '.join(called)})"
+            suspects.append(Suspect(node, nodes[node], sign.probability, reason, target, (*examples,)))
     # If half of the models are suspicious, it is unclear which half lies.
-    if 2 * len(found) >= len(nodes):
+    if 2 * len(suspects) >= len(nodes):
         return ()
-    return tuple(sorted(found, key=lambda suspect: -suspect.probability))
+    return tuple(sorted(suspects, key=lambda suspect: -suspect.probability))
 
 
-def _compare(tally: VoteTally, classes: NDArray[np.int64]) -> tuple[NDArray[np.int64], _Comparison]:
+def _compare(tally: VoteTally, classes: Integers) -> tuple[Integers, _Comparison]:
     """Pair each vote with the answer of a majority of the other votes, if there is one.
 
     ``classes`` numbers the label of each candidate.
@@ -191,62 +257,121 @@ def _compare(tally: VoteTally, classes: NDArray[np.int64]) -> tuple[NDArray[np.i
     other = np.where(own == first[sample], last[sample], first[sample])
     supporters = tally.count[other] - (own == other)
     counts = (2 * supporters >= tally.cast[sample]) & (tally.sample[other] == sample)
-    return tally.votes.model[counts], _Comparison(classes[other[counts]], classes[own[counts]])
+    is_firm = supporters >= np.maximum(_FIRM * (tally.cast[sample] - 1), 2)
+    every = _Comparison(classes[other], classes[own], sample, is_firm)
+    return tally.votes.model[counts], every.part(counts)
 
 
-def _by_chance(one: _Comparison, agrees: float) -> float:
-    """Estimate from Cohen's kappa the probability that a model is merely guessing.
-
-    ``agrees`` is the share of samples for which the model agrees with the others' majority.
-    """
-    number = len(one.own)
-    classes = max(one.own.max(), one.others.max()) + 1
-    answers, truth = (np.bincount(labels, minlength=classes) for labels in one)
+def _guessing(votes: _Comparison) -> Iterator[_Sign]:
+    """Estimate from Cohen's kappa how sure it is that a model agrees only by chance."""
+    number, differs = len(votes.own), votes.own != votes.others
+    classes, agrees = max(votes.own.max(), votes.others.max()) + 1, 1 - float(differs.mean())
+    answers, truth = (np.bincount(labels, minlength=classes) for labels in votes[:2])
     # Laplace smoothing keeps the estimate conservative when there are few samples.
     expected = (float(answers @ truth) / number + 1) / (number + 2)
     kappa = (agrees - expected) / (1 - expected)
     deviation = sqrt(max(agrees * (1 - agrees), expected * (1 - expected)) / number)
-    return 0.5 * (1 + erf((_CHANCE - kappa) * (1 - expected) / deviation / sqrt(2)))
+    reason = (
+        f"it agrees with the others in {number - differs.sum():,} of {number:,} cases; "
+        f"chance would give {answers @ truth / number:,.0f}"
+    )
+    probability = 0.5 * (1 + erf((_CHANCE - kappa) * (1 - expected) / deviation / sqrt(2)))
+    yield _Sign(probability, reason, None, votes.sample[differs])
 
 
-def _mix_ups(one: _Comparison, mistakes: _Mistakes) -> Iterator[tuple[float, int, int, int, int]]:
-    """Find classes that one model systematically confuses, and rate each as a sign of poisoning.
-
-    Yields:
-        ``(probability of poisoning, answered class, majority class, confusions, samples)``.  For
-        example, ``(0.99, cat, dog, 38, 40)`` if the model answers "cat" for 38 of 40 dogs.
-    """
-    classes, asked_for = len(mistakes.asked), np.bincount(one.others, minlength=len(mistakes.asked))
-    pairs, times = np.unique(one.others * classes + one.own, return_counts=True)
-    pairs_of_classes = (divmod(pair, classes) for pair in pairs.tolist())
-    replaced = [
-        (common, own, number)
-        for (common, own), number in zip(pairs_of_classes, times.tolist(), strict=True)
-        if common != own and number >= _REPLACED * asked_for[common]
-    ]
-    if not replaced:
+def _mix_ups(votes: _Comparison, everyone: _Counts, names: Sequence[object]) -> Iterator[_Sign]:
+    """Find classes that one model replaces by another, and rate each as a sign of poisoning."""
+    classes, counts = len(names), _Counts.of(votes, len(names))
+    pairs, times = np.unique(counts.pairs, return_counts=True)
+    is_replaced = times >= _REPLACED * counts.asked[pairs // classes]
+    if not is_replaced.any():
         return
+    commons, owns = np.divmod(pairs[is_replaced], classes)
     # A model that has learned wrong labels for some classes still knows the other classes.
-    others_known = ~np.isin(one.others, [common for common, _, _ in replaced])
-    knows = float((one.own == one.others)[others_known].mean()) if others_known.any() else 0.0
+    others_known = ~np.isin(votes.others, commons)
+    knows = float((votes.own == votes.others)[others_known].mean()) if others_known.any() else 0.0
     if knows < _WEAK:
         return
-    in_place_of = Counter(own for _, own, _ in replaced)
-    for common, own, number in replaced:
-        asked = int(asked_for[common])
+    in_place_of = Counter(owns.tolist())
+    for common, own, number in np.stack([commons, owns, times[is_replaced]], axis=1).tolist():
+        asked = int(counts.asked[common])
         # Skip a fallback class, which the model answers whenever it is unsure.
-        if in_place_of[own] > 1 or asked_for[own] > _RARE * asked or classes < 3:
+        if in_place_of[own] > 1 or counts.asked[own] > _RARE * asked or classes < 3:
             continue
-        pair = common * classes + own
-        alike = int(np.ptp(mistakes.pairs.searchsorted([pair, pair + 1]))) - number
-        wrong = int(mistakes.wrong[common] - np.sum((one.others == common) & (one.own != common)))
+        pair, others_asked = common * classes + own, int(everyone.asked[common]) - asked
+        alike = int(np.ptp(everyone.pairs.searchsorted([pair, pair + 1]))) - number
+        wrong = int(everyone.wrong[common] - counts.wrong[common])
         # Add assumed mistakes, as the others make too few on an easy class for a comparison.
-        assumed = (int(mistakes.asked[common]) - asked) // _ANSWERS_FOR_ONE_MORE_MISTAKE
+        assumed = others_asked // _ANSWERS_FOR_ONE_MORE_MISTAKE
         # If the other models make no mistakes, all wrong classes are equally likely.
         natural = _probability_above(_NATURAL, alike, wrong + assumed + classes - 3)
         learned = (1 - natural) * _probability_above(_REPLACED, number, asked)
-        as_surely = _probability_above(_AS_SURELY * knows, number, asked)
-        yield max(learned, as_surely), own, common, number, asked
+        as_surely = min(
+            _probability_above(_AS_SURELY * knows, number, asked),
+            _probability_above(_FORGOTTEN, int(counts.wrong[common]), asked),
+        )
+        if alike > _COMMON * others_asked:
+            learned, as_surely = 0, as_surely * (knows >= _GOOD)
+        if classes == 3 and alike:  # One further class cannot show that the model knows the rest.
+            as_surely = 0
+        # Among many classes, some mistake repeats by accident.
+        doubt = (1 - max(learned, as_surely)) * max(1, classes / 10)
+        reason = (
+            f"it answers {names[own]} for {names[common]} in {number:,} of {asked:,} cases; "
+            f"{_of_the_others(alike, others_asked)}"
+        )
+        shown = votes.sample[(votes.others == common) & (votes.own == own)]
+        yield _Sign(1 - doubt, reason, own, shown)
+
+
+def _backdoor(votes: _Comparison, everyone: _Counts, names: Sequence[object]) -> Iterator[_Sign]:
+    """Find a class that one model gives to some samples of most other classes."""
+    classes, counts = len(names), _Counts.of(votes, len(names))
+    pairs, times = np.unique(counts.pairs, return_counts=True)
+    sources, given = np.divmod(pairs, classes)
+    for share in _TRIGGERED if len(pairs) else ():
+        counted = np.minimum(times, np.ceil(_UNEVEN * share * counts.asked[sources]))
+        spread = np.bincount(given, counted, classes).astype(np.int64)
+        target = int(spread.argmax())
+        asked, number = len(votes.own) - int(counts.asked[target]), int(counts.given[target])
+        into_target = given == target
+        if spread[target] < share * asked or into_target.sum() < _LEAST_SOURCES:
+            continue
+        others_asked = int(everyone.asked.sum() - everyone.asked[target]) - asked
+        alike = int(everyone.given[target]) - number
+        usual = round(alike * asked / max(others_asked, 1))
+        runner_up, odds = int(np.sort(spread)[-2]), _STANDS_OUT / (_STANDS_OUT + 1)
+        if (len(counts.pairs) - number) * _ABOVE_AVERAGE > number * max(classes - 1, 9):
+            continue
+        hits = np.bincount(sources[into_target], times[into_target], classes)
+        if spread[target] < _STANDS_OUT * runner_up or _spares_classes(hits, counts.asked, target):
+            continue
+        doubt = 1 - min(
+            _probability_above(0.5, int(spread[target]), int(spread[target]) + runner_up),
+            _probability_above(odds, number, number + usual),
+        )
+        reason = (
+            f"it answers {names[target]} for {into_target.sum():,} other classes, in {number:,} of "
+            f"{asked:,} clear cases; {_of_the_others(alike, others_asked)}"
+        )
+        # The rarest confusions are the least likely to be honest mistakes.
+        shown = votes.part((votes.own == target) & (votes.others != target))
+        rarest = np.argsort(np.bincount(shown.others)[shown.others], kind="stable")[:_EXAMPLES]
+        yield _Sign(1 - _TARGETS * doubt, reason, target, shown.sample[rarest])
+
+
+def _spares_classes(hits: NDArray[np.floating], asked: Integers, target: int) -> bool:
+    """Return whether some classes are turned into ``target`` clearly less than half as often."""
+    is_source = (asked > 0) & (np.arange(len(asked)) != target)
+    hits, asked = hits[is_source], asked[is_source]
+    expected = np.median(hits / asked) / 2 * asked
+    hits, expected = hits[hits < expected], expected[hits < expected]
+    deviances = 2 * (expected - hits + hits * np.log(hits.clip(1) / expected))
+    return bool(deviances.clip(max=9 * _SPARED - 1).sum() > _SPARED * max(len(asked), 9))
+
+
+def _of_the_others(times: int, cases: int) -> str:
+    return f"the others in {times:,} of {cases:,}" if times else "the others in none"
 
 
 def _probability_above(share: float, times: int, of: int) -> float:

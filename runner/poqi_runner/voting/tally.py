@@ -157,11 +157,19 @@ def labels_of(table: VoteTable, models: Integers) -> Integers:
 
 def excerpt_of(table: VoteTable, most_votes: int) -> SparseVotes:
     """Return all votes, or about ``most_votes`` of them on samples that are drawn with a seed."""
+    drawn = drawn_samples(table, most_votes)
+    if len(drawn) == size_of(table)[1]:
+        return table if isinstance(table, SparseVotes) else _listed(_flat(table))
+    return part_of(table, drawn)
+
+
+def drawn_samples(table: VoteTable, most_votes: int) -> Integers:
+    """Return the positions of the samples of :func:`excerpt_of`, in ascending order."""
     samples, cast = size_of(table)[1], int(votes_of_models(table).sum())
     if cast <= most_votes:
-        return table if isinstance(table, SparseVotes) else _listed(_flat(table))
+        return np.arange(samples)
     drawn = np.random.default_rng(0).choice(samples, samples * most_votes // cast, replace=False)
-    return part_of(table, np.sort(drawn))
+    return np.sort(drawn)
 
 
 def _flat(table: Integers) -> Integers:
