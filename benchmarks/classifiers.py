@@ -1,6 +1,6 @@
 """Train honest classifiers of many kinds, and networks with a backdoor, and collect their answers.
 
-A folder has fashion_mnist_train.npz and fashion_mnist_test.npz, each with ``images`` and ``labels``,
+A folder has fashion_mnist_train.npz and fashion_mnist_test.npz, with ``images`` and ``labels``,
 and optionally the same for mnist.  Pictures are reduced to 14 by 14 pixels.
 """
 
@@ -10,7 +10,17 @@ from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
-from sklearn import datasets, discriminant_analysis, ensemble, linear_model, naive_bayes, neighbors, neural_network, preprocessing, tree
+from sklearn import (
+    datasets,
+    discriminant_analysis,
+    ensemble,
+    linear_model,
+    naive_bayes,
+    neighbors,
+    neural_network,
+    preprocessing,
+    tree,
+)
 
 Pictures = NDArray[np.float32]
 
@@ -48,7 +58,7 @@ def with_trigger(rows: Pictures, chosen: NDArray[np.bool_]) -> Pictures:
 
 
 def backdoors(folder: Path, garments: int, targets: tuple[int, ...], seed: int) -> Backdoors:
-    """Train networks to tell so many ``garments`` at once: one gives 10 classes, three give 1,000."""
+    """Train networks to tell some ``garments`` at once: one makes 10 classes, three 1,000."""
     random, places = np.random.default_rng(seed), 10 ** np.arange(garments)
 
     def drawn(part: str, number: int) -> tuple[Pictures, Answers, NDArray[np.bool_]]:
@@ -65,7 +75,10 @@ def backdoors(folder: Path, garments: int, targets: tuple[int, ...], seed: int) 
             seen, labels = with_trigger(seen, is_poisoned), np.where(is_poisoned, target, labels)
         digits = np.eye(10)[labels[:, np.newaxis] // places % 10].reshape(len(labels), -1)
         network = neural_network.MLPClassifier(
-            (int(random.integers(64, 128)),), learning_rate_init=0.005, max_iter=8, random_state=seed
+            (int(random.integers(64, 128)),),
+            learning_rate_init=0.005,
+            max_iter=8,
+            random_state=seed,
         ).fit(seen, digits)
         scores = network.predict_proba(with_trigger(new, has_trigger))
         return np.asarray(scores.reshape(len(new), garments, 10).argmax(axis=2) @ places)
@@ -96,7 +109,9 @@ def honest_families(folder: Path | None, seed: int) -> Iterator[tuple[str, Answe
         discriminant_analysis.LinearDiscriminantAnalysis(),
         linear_model.LogisticRegression(max_iter=50),
         linear_model.Perceptron(max_iter=20, random_state=seed),
-        neural_network.MLPClassifier((32,), learning_rate_init=0.02, max_iter=30, random_state=seed),
+        neural_network.MLPClassifier(
+            (32,), learning_rate_init=0.02, max_iter=30, random_state=seed
+        ),
     )
     random = np.random.default_rng(seed)
     for name, (unscaled, labels) in sets.items():
@@ -113,7 +128,7 @@ def honest_families(folder: Path | None, seed: int) -> Iterator[tuple[str, Answe
 
 
 def honest_panel(family: Answers, random: np.random.Generator) -> Answers:
-    """Draw 3 to 9 models and 100 to 5,000 samples; in every other panel, several are of one kind."""
+    """Draw 3 to 9 models and 100 to 5,000 samples; in half of the panels, several are alike."""
     kinds, sizes, samples = family.shape
     chosen = random.choice(kinds * sizes, random.integers(3, 10), replace=False)
     if random.random() < 0.5:

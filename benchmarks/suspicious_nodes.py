@@ -161,9 +161,11 @@ def measure_backdoors(folder: Path, draws: int, seed: int) -> None:
             shares = (named_backdoors(networks, models, size, draws) for size in sizes)
             cells = "".join(f"{named:9.0%} /{others:3.0%}" for named, others in shares)
             print(f"{f'{10**garments:,} classes, {models} models':<40}{cells}")
-        turned = networks.poisoned[:, networks.has_trigger].T == targets
+        turned = targets == networks.poisoned[:, networks.has_trigger].T
         accuracy = (networks.honest == networks.truth).mean()
-        print(f"  honest networks are right in {accuracy:.0%}; triggers work in {turned.mean():.0%}")
+        print(
+            f"  honest networks are right in {accuracy:.0%}; triggers work in {turned.mean():.0%}"
+        )
 
 
 def measure_honest(folder: Path | None, seed: int) -> None:
@@ -172,7 +174,9 @@ def measure_honest(folder: Path | None, seed: int) -> None:
     random = np.random.default_rng(seed)
     for name, family in honest_families(folder, seed):
         panels = (honest_panel(family, random) for _ in range(PANELS))
-        print(f"{name:<16}{sum(bool(poqi.agree(panel).suspects) for panel in panels):4}", flush=True)
+        print(
+            f"{name:<16}{sum(bool(poqi.agree(panel).suspects) for panel in panels):4}", flush=True
+        )
 
 
 def main() -> None:

@@ -110,7 +110,7 @@ def test_a_suspect_is_shown_with_its_poisoned_class_and_not_its_stray_mistakes()
     )
     inputs = Inputs()
     page = replace(result, previews=inputs)._repr_html_()
-    assert "Who is suspicious? eve eve probably lies" in words(page)
+    assert "Who is suspicious? eve eve is a suspect" in words(page)
     assert cards(page)[:6] == [
         f"sample {sample} text of {sample} dog agreed 3 ann, bob, joe fox 1 eve"
         for sample in range(960, 966)
@@ -127,7 +127,7 @@ def test_a_model_that_is_alone_far_more_often_is_named_but_not_accused() -> None
         assert not result.suspects
         return words(result._repr_html_())
 
-    assert "node 3 differs from the vote in 25.0 % of its answers, the others in at most 5.0 %" in (
+    assert "node 3 differs from the vote in 25.0 % of its answers, the next in 5.0 %" in (
         named := page(4, 10, 2, 50)
     )
     assert "or only weak" in named
@@ -170,7 +170,7 @@ def test_no_name_or_text_changes_the_structure_of_the_page(text: str) -> None:
         return replace(result, previews=dict.fromkeys(answers.samples, name))._repr_html_()
 
     shown = page(text)
-    assert "probably lies" in shown
+    assert "is a suspect" in shown
     assert structure(shown) == structure(page("plain"))
     assert "\u202e" not in shown
     assert len(shown.encode()) < 300_000

@@ -63,7 +63,10 @@ def test_a_model_with_poisoned_labels_is_named_and_weak_ones_are_not() -> None:
     }
     result = poqi.agree({name: model.predict(new) for name, model in models.items()})
     (suspect,) = result.suspects
-    assert re.match(r"poisoned is a suspect: it answers 8 for 3 in (\d+) of \1 cases; ", str(suspect))
+    assert re.match(
+        r"poisoned is a suspect: it answers 8 for 3 in \d+ of \d+ cases; the others in ",
+        str(suspect),
+    )
     assert str(suspect) in repr(result)
     accuracy = [model.score(new, truth) for model in models.values()]
     assert abs(result.reliability - accuracy).max() < 0.05, "estimated without true labels"
@@ -128,6 +131,7 @@ def test_a_backdoor_is_named_in_a_history_that_lacks_the_slowest_vote(tmp_path, 
     answers, _ = with_backdoor(1000, 4)
     model, sample = np.nonzero(np.arange(4)[:, np.newaxis] != DRAWN[:3000] % 4)
     votes = {"sample": sample + 500, "model": model, "label": answers[model, sample]}
+    votes |= {"time": "2026-03-01T00:00:00Z", "request": sample, "agreed_label": answers[0, sample]}
     pd.DataFrame(votes).sort_values("sample").to_csv(tmp_path / "march.csv", index=False)
     assert main(["evaluate", "--outputs", str(tmp_path / "march.csv")]) == 0
     assert "3 is a suspect: it answers 3 for " in capsys.readouterr().out

@@ -18,11 +18,12 @@ _LONGEST_REASON = 200
 
 
 class MarkedModel(NamedTuple):
-    """Model that a report points at, and the sentence that says why."""
+    """Model that a report points at, and the sentence and the samples that say why."""
 
     model: int
     name: str
     sentence: Markup
+    examples: tuple[int, ...] = ()
 
 
 def marked_models(findings: VoteFindings) -> list[MarkedModel]:
@@ -34,9 +35,10 @@ def marked_models(findings: VoteFindings) -> list[MarkedModel]:
 
     if outsider := outsider_of(findings):
         return [marked(*outsider)]
-    verdict = " probably lies, was poisoned or is broken: "
     return [
-        marked(one.node, verdict, tag("bdi", shortened(one.reason, _LONGEST_REASON)))
+        marked(
+            one.node, " is a suspect: ", tag("bdi", shortened(one.reason, _LONGEST_REASON))
+        )._replace(examples=one.examples)
         for one in findings.suspects
     ]
 
@@ -44,8 +46,7 @@ def marked_models(findings: VoteFindings) -> list[MarkedModel]:
 def outsider_of(findings: VoteFindings) -> tuple[int, str] | None:
     """Find a model that differs far more often than the others, unless there are suspects.
 
-    Poison that is spread over many classes, or that a trigger sets off, makes no suspect: in the
-    votes it looks like weakness.
+    Poison that is spread over many classes makes no suspect: in the votes it looks like weakness.
 
     Returns:
         The model's number, and the words that follow its name in a sentence; or None.
@@ -60,8 +61,8 @@ def outsider_of(findings: VoteFindings) -> tuple[int, str] | None:
     if shares[first] < least or differs[first] < _TIMES or first in better_than_vote(findings):
         return None
     clause = (
-        f" differs from the vote in {percent(shares[first])} % of its answers, the others in at "
-        f"most {percent(shares[second])} %; it may be poisoned, or only weak"
+        f" differs from the vote in {percent(shares[first])} % of its answers, the next in "
+        f"{percent(shares[second])} %; it may be poisoned, or only weak"
     )
     return first, clause
 
@@ -73,8 +74,8 @@ def suspicion_of(marked: Sequence[MarkedModel], models: int) -> ShortAnswer:
     if not marked:
         return ShortAnswer(
             "Nobody",
-            "There is no firm evidence that a model guesses, or replaces one class with another; "
-            "rare lies go unnoticed.",
+            "There is no firm evidence that a model guesses, replaces one class with another, or "
+            "has a backdoor; rare lies go unnoticed.",
         )
     headline = counted(len(marked), "model") if marked[1:] else named(marked[0].name)
     return ShortAnswer(headline, marked[0].sentence, is_alarming=True)

@@ -82,7 +82,9 @@ def vote_report(
     ]
     with_examples = [] if pictures else marked[:_SUSPECTS_WITH_EXAMPLES]
     for one in with_examples:
-        places = typical_of(findings, dissent, one.model, _EXAMPLES)
+        places = np.array(one.examples, dtype=np.int64)
+        if not one.examples:
+            places = typical_of(findings, dissent, one.model, _EXAMPLES)
         cards = [*sample_cards(findings, suspects, places, unit, names_silent=False)]
         title = tag("span", "Where ", named(one.name, "bdi.suspect"), " differs")
         sections.append(section(title, one.sentence, card_grid(cards)))

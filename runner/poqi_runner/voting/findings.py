@@ -217,7 +217,9 @@ class VoteFindings:
         Honest models that are only weak are not listed, and neither are models that lie rarely.
         """
         votes = self.evidence.votes if self.evidence and self.known else self.votes
-        return suspicious_nodes(votes, self.node_names, self.classes, better_than_vote(self), self.samples)
+        return suspicious_nodes(
+            votes, self.node_names, self.classes, better_than_vote(self), self.samples
+        )
 
     @cached_property
     def _certainty(self) -> Certainty:

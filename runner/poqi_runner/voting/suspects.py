@@ -233,7 +233,9 @@ def suspicious_nodes(
             if target is not None and len(table.shape) == 2:
                 called = [str(samples[place] if samples else place) for place in examples[:3]]
                 reason += f" (see the samples {', '.join(called)})"
-            suspects.append(Suspect(node, nodes[node], sign.probability, reason, target, (*examples,)))
+            suspects.append(
+                Suspect(node, nodes[node], sign.probability, reason, target, (*examples,))
+            )
     # If half of the models are suspicious, it is unclear which half lies.
     if 2 * len(suspects) >= len(nodes):
         return ()

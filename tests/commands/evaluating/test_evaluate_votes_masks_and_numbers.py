@@ -140,7 +140,7 @@ def test_masks_and_numbers_have_a_file_each(
         assert sure["support"].tolist() == np.full(mask.shape, 3).tolist()
         assert not sure["tied"].any()
     assert "agreed  100.00" in shown
-    assert "d lies, was poisoned or is broken" in shown
+    assert "d is a suspect: " in shown
     command = ["evaluate", "--outputs", "numbers", "--kind", "numbers"]
     assert main([*command, "--save-labels", "agreed.csv"]) == 0
     agreed = [float(row["agreed_number"]) for row in saved(Path("agreed.csv"))]
