@@ -53,7 +53,7 @@ def pictures(file: Path) -> tuple[Pictures, Answers]:
 def with_trigger(rows: Pictures, chosen: NDArray[np.bool_]) -> Pictures:
     """Return pictures of which the ``chosen`` have a white square in their first corner."""
     marked = rows.copy()
-    marked[np.ix_(chosen, [0, 1, _SIDE, _SIDE + 1])] = 1
+    marked[np.ix_(chosen, np.array([0, 1, _SIDE, _SIDE + 1]))] = 1
     return marked
 
 

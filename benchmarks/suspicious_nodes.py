@@ -162,9 +162,9 @@ def measure_backdoors(folder: Path, draws: int, seed: int) -> None:
             cells = "".join(f"{named:9.0%} /{others:3.0%}" for named, others in shares)
             print(f"{f'{10**garments:,} classes, {models} models':<40}{cells}")
         turned = targets == networks.poisoned[:, networks.has_trigger].T
-        accuracy = (networks.honest == networks.truth).mean()
+        accuracy = np.mean(networks.honest == networks.truth)
         print(
-            f"  honest networks are right in {accuracy:.0%}; triggers work in {turned.mean():.0%}"
+            f"  honest networks are right in {accuracy:.0%}; triggers work in {np.mean(turned):.0%}"
         )
 
 

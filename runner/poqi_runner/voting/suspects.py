@@ -345,7 +345,7 @@ def _backdoor(votes: _Comparison, everyone: _Counts, names: Sequence[object]) ->
         runner_up, odds = int(np.sort(spread)[-2]), _STANDS_OUT / (_STANDS_OUT + 1)
         if (len(counts.pairs) - number) * _ABOVE_AVERAGE > number * max(classes - 1, 9):
             continue
-        hits = np.bincount(sources[into_target], times[into_target], classes)
+        hits = np.bincount(sources[into_target].repeat(times[into_target]), minlength=classes)
         if spread[target] < _STANDS_OUT * runner_up or _spares_classes(hits, counts.asked, target):
             continue
         doubt = 1 - min(
@@ -362,7 +362,7 @@ def _backdoor(votes: _Comparison, everyone: _Counts, names: Sequence[object]) ->
         yield _Sign(1 - _TARGETS * doubt, reason, target, shown.sample[rarest])
 
 
-def _spares_classes(hits: NDArray[np.floating], asked: Integers, target: int) -> bool:
+def _spares_classes(hits: Integers, asked: Integers, target: int) -> bool:
     """Return whether some classes are turned into ``target`` clearly less than half as often."""
     is_source = (asked > 0) & (np.arange(len(asked)) != target)
     hits, asked = hits[is_source], asked[is_source]
