@@ -23,10 +23,10 @@ from time import process_time
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.answers.schema import schemas_of
-from poqi_runner.loading.bundled import read_outputs, shipped_outputs
-from poqi_runner.loading.reading import read
-from poqi_runner.loading.request import ReadRequest
+from poqi_runner.load import read
+from poqi_runner.reading.bundled import read_outputs, shipped_outputs
+from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.schema import schemas_of
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.simulation.network import NETWORKS
 

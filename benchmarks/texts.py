@@ -19,8 +19,8 @@ from time import process_time
 from zipfile import ZipFile
 
 from poqi import match_option
-from poqi_runner.answers.replies import extracted
-from poqi_runner.answers.statements import TextType, read_text
+from poqi_runner.kinds.statements import TextType, read_text
+from poqi_runner.reading.replies import extracted
 
 
 def texts_in(path: Path) -> Iterator[tuple[str, str | None]]:

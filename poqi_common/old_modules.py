@@ -37,8 +37,16 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     "poqi_core.outputs": ("poqi_core.node.step_outputs",),
     "poqi_core.run": ("poqi_core.runs.run",),
     "poqi_core.state": ("poqi_core.node.state", "poqi_core.node.counted_messages"),
+    **{
+        f"poqi_runner.answers.{kind}": (f"poqi_runner.kinds.{kind}",)
+        for kind in ("boxes", "masks", "options", "votes")
+    },
+    "poqi_runner.answers.model": ("poqi_runner.reading.answers",),
+    "poqi_runner.layouts.layout": ("poqi_runner.guessing.layout",),
+    "poqi_runner.loading.bundled": ("poqi_runner.reading.bundled",),
+    "poqi_runner.loading.outputs": ("poqi_runner.kinds.outputs",),
     "poqi_runner.run_over_data_set": ("poqi_runner.simulation.run",),
-    "runner.outputs_file": ("poqi_runner.loading.bundled",),
+    "runner.outputs_file": ("poqi_runner.reading.bundled",),
 }
 """Old module -> the modules that have its classes and functions today."""
 

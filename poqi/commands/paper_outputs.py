@@ -18,8 +18,8 @@ from poqi_common.output import check_writable
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError
-from poqi_runner.loading.bundled import write_outputs
 from poqi_runner.paper.datasets import data_set, load_samples
+from poqi_runner.reading.bundled import write_outputs
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

@@ -22,7 +22,6 @@ from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
 from poqi_common.terminal import print_warnings
 from poqi_runner.errors import DataError
-from poqi_runner.loading.bundled import SHIPPED, shipped_outputs
 from poqi_runner.paper.experiments import (
     SEEDS,
     VARIANTS,
@@ -36,6 +35,7 @@ from poqi_runner.paper.experiments import (
     variant_with,
 )
 from poqi_runner.paper.tables import tables_page
+from poqi_runner.reading.bundled import SHIPPED, shipped_outputs
 from poqi_runner.voting.rules import RulesError
 
 

@@ -37,7 +37,7 @@ from poqi_common.terminal import print_warnings
 from poqi_core import ConfigError
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError
-from poqi_runner.loading import guess
+from poqi_runner.guessing import guess
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

@@ -20,13 +20,12 @@ from poqi.evaluating.robustness import Robustness
 from poqi.evaluating.robustness import robustness as robustness_of
 from poqi_common.resources import cores
 from poqi_core.readings import profile_named
-from poqi_runner.answers.classes import GivenClasses
-from poqi_runner.answers.containers import Networks, as_cells
-from poqi_runner.answers.schema import GivenSchema
-from poqi_runner.loading.outputs import LoadedAnswers
-from poqi_runner.loading.reading import read
-from poqi_runner.loading.request import python_request
+from poqi_runner.kinds.classes import GivenClasses
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.load import Networks, python_request, read
 from poqi_runner.models.result import AskedModels
+from poqi_runner.reading.containers import as_cells
+from poqi_runner.reading.schema import GivenSchema
 from poqi_runner.report.page import Report, ShortAnswer
 from poqi_runner.report.vote import vote_report
 from poqi_runner.voting.export import Results, save

@@ -31,8 +31,8 @@ from poqi_common.progress import StepProgress, TaskProgress
 from poqi_core import Config
 from poqi_core.readings import Readings
 from poqi_runner.errors import setting
-from poqi_runner.loading.outputs import Outputs
-from poqi_runner.loading.truth import TrueLabels
+from poqi_runner.kinds.outputs import Outputs
+from poqi_runner.kinds.truth import TrueLabels
 from poqi_runner.report.markup import percent
 from poqi_runner.report.page import ShortAnswer
 from poqi_runner.voting.rules import Rules

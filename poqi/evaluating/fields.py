@@ -8,8 +8,8 @@ import numpy as np
 from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.version import format_fields
-from poqi_runner.loading import guess
-from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.guessing import guess
+from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.decisions import count_decisions
 from poqi_runner.voting.findings import VoteFindings

@@ -6,20 +6,19 @@ from pathlib import Path
 
 from poqi_common.errors import CommandError
 from poqi_common.progress import StepProgress
-from poqi_runner.answers.masks import hold_pictures
-from poqi_runner.answers.schema import SCHEMA_FILE, Schema, keys_in, schemas_of
-from poqi_runner.answers.scores import KINDS_OF_SCORES
-from poqi_runner.answers.statements import TEXT_TYPES
 from poqi_runner.errors import DataError, NoFilesError
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.table import NO_HEADER
-from poqi_runner.layouts.boxes import FORMS
-from poqi_runner.loading.bundled import OUTPUTS_SCHEMA, SHIPPED, shipped_outputs
-from poqi_runner.loading.guess import understood
-from poqi_runner.loading.models import EXCLUDED_BY_DEFAULT
-from poqi_runner.loading.outputs import LoadedAnswers
-from poqi_runner.loading.reading import read
-from poqi_runner.loading.request import ReadRequest
+from poqi_runner.guessing.guess import understood
+from poqi_runner.kinds.masks import hold_pictures
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.scores import KINDS_OF_SCORES
+from poqi_runner.kinds.statements import TEXT_TYPES
+from poqi_runner.load import read
+from poqi_runner.reading.bundled import OUTPUTS_SCHEMA, SHIPPED, shipped_outputs
+from poqi_runner.reading.models import EXCLUDED_BY_DEFAULT
+from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.schema import FORMS, SCHEMA_FILE, Schema, keys_in, schemas_of
 
 VOTES = ("votes", "texts")
 """Values of ``--kind`` for answers that are votes for classes."""

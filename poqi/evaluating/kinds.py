@@ -10,8 +10,8 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.output import print_answer
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import fitted, print_warnings, table
-from poqi_runner.loading.models import faulty_numbers
-from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.reading.models import faulty_numbers
 from poqi_runner.voting.export import check_save_labels, save_labels
 from poqi_runner.voting.kinds import kind_of
 from poqi_runner.voting.numbers import NO_PAGE

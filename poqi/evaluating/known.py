@@ -4,7 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from poqi_runner.errors import DataError
-from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.voting.known import KnownAnswers, known_labels, read_known
 
 

@@ -8,8 +8,8 @@ from pathlib import Path
 from poqi_common.errors import CommandError
 from poqi_common.progress import TaskProgress
 from poqi_core.protocols.thresholds import most_faults
-from poqi_runner.loading.bundled import CLASS_NAMES, SHIPPED
-from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.reading.bundled import CLASS_NAMES, SHIPPED
 from poqi_runner.report.page import Report
 from poqi_runner.voting.export import PAGES, Results, check_save_labels, save_labels
 from poqi_runner.voting.result import Agreement

@@ -16,9 +16,9 @@ from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
 from poqi_common.terminal import fitted, table
 from poqi_core.readings import HARDENED, Readings
-from poqi_runner.answers.votes import labels_or_abstentions
-from poqi_runner.loading.outputs import Outputs
-from poqi_runner.loading.truth import TrueLabels
+from poqi_runner.kinds.outputs import Outputs
+from poqi_runner.kinds.truth import TrueLabels
+from poqi_runner.kinds.votes import labels_or_abstentions
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.markup import percent
 from poqi_runner.report.page import Report, ShortAnswer, section

@@ -5,10 +5,10 @@ from collections.abc import Iterator
 import numpy as np
 
 from poqi_core.readings import Readings
-from poqi_runner.answers.texts import about_unread
-from poqi_runner.answers.votes import SparseVotes
-from poqi_runner.loading.checks import warnings_about_accuracy
-from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.kinds.checks import warnings_about_accuracy
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.texts import about_unread
+from poqi_runner.kinds.votes import SparseVotes
 from poqi_runner.voting.rules import Rules
 
 

@@ -21,7 +21,7 @@ import poqi
 import poqi_traces
 from poqi.main import main
 from poqi_core.readings import PROFILES
-from poqi_runner.loading.bundled import shipped_outputs
+from poqi_runner.reading.bundled import shipped_outputs
 
 ROOT = Path(__file__).parents[2]
 
@@ -346,9 +346,9 @@ def test_import_poqi_loads_no_other_package() -> None:
         "poqi_runner.voting.agree",
         "poqi.evaluating.api",
         "poqi.checking.api",
-        "poqi_runner.answers.options",
-        "poqi_runner.answers.statements",
-        "poqi_runner.answers.formulas",
+        "poqi_runner.kinds.options",
+        "poqi_runner.kinds.statements",
+        "poqi_runner.kinds.formulas",
         "poqi.sklearn",
     ],
 )

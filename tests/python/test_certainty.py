@@ -12,7 +12,7 @@ import pytest
 import poqi
 from poqi_core import HARDENED, Config
 from poqi_core.protocols.plurality import plurality
-from poqi_runner.answers.votes import NodeAnswers, SparseVotes
+from poqi_runner.kinds.votes import NodeAnswers, SparseVotes
 from poqi_runner.simulation.attacks import NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation

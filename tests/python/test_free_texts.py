@@ -12,7 +12,7 @@ import pandas as pd
 import pytest
 
 import poqi
-from poqi_runner.answers.statements import TextType, read_text
+from poqi_runner.kinds.statements import TextType, read_text
 
 CAPITALS = ["Paris", "Rome", "New York", "St. Petersburg"]
 SENTENCES = [

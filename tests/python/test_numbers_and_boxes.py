@@ -8,7 +8,7 @@ import pandas as pd
 import pytest
 
 import poqi
-from poqi_runner.answers.overlaps import Boxes, grouped_boxes
+from poqi_runner.kinds.overlaps import Boxes, grouped_boxes
 from poqi_runner.voting.numbers import medians_of
 
 

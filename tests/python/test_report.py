@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from PIL import Image
 
 import poqi
-from poqi_runner.answers.votes import NodeAnswers, SparseVotes
+from poqi_runner.kinds.votes import NodeAnswers, SparseVotes
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.vote import vote
 

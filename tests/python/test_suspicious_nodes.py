@@ -15,7 +15,7 @@ from sklearn.tree import DecisionTreeClassifier
 
 import poqi
 from poqi.main import main
-from poqi_runner.loading.bundled import shipped_outputs
+from poqi_runner.reading.bundled import shipped_outputs
 from poqi_runner.voting.suspects import suspicious_nodes
 
 CIFAR10 = reading_of(shipped_outputs("cifar10")).answers.labels

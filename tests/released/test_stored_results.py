@@ -11,8 +11,8 @@ import pytest
 from poqi.main import main
 from poqi_core.version import __version__
 from poqi_runner.errors import DataError
-from poqi_runner.loading.bundled import read_outputs
 from poqi_runner.paper.experiments import VARIANTS, experiments, run_experiment, source_of
+from poqi_runner.reading.bundled import read_outputs
 
 STORED = Path(__file__).parent / "d83d1e6"
 

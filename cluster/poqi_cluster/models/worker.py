@@ -30,7 +30,6 @@ from poqi_cluster.inputs import Inputs, values_of
 from poqi_cluster.models.labels import Labels as Labels
 from poqi_cluster.models.labels import ModelAnswer, labels_from_numbers, read_answer
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.answers.spelling import classes_of_labels
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import (
     MODEL_SECONDS,
@@ -43,6 +42,7 @@ from poqi_runner.models.model import (
     listed,
     reason_of,
 )
+from poqi_runner.reading.spelling import classes_of_labels
 
 _LATE_CALLS = 0.1
 """Seconds by which :meth:`FunctionProcess.retire` delays stopping the process.

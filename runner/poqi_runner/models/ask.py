@@ -15,12 +15,11 @@ from warnings import warn
 import numpy as np
 
 from poqi_common.progress import StepProgress, TaskProgress
-from poqi_runner.answers.classes import GivenClasses, class_names
-from poqi_runner.answers.containers import answers_of
-from poqi_runner.answers.options import match_option
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Coded, text_of
+from poqi_runner.kinds.classes import GivenClasses, class_names
+from poqi_runner.kinds.options import match_option
 from poqi_runner.models.cache import CachedAnswers, Said, ScoreRow, best_of, rows_of
 from poqi_runner.models.checks import Outlook, check_classes, identity_of, module_of, outlook_of
 from poqi_runner.models.functions import FreshImport, model_of_object
@@ -46,6 +45,7 @@ from poqi_runner.models.onnx import companions_of
 from poqi_runner.models.preparation import Preparation
 from poqi_runner.models.reads import Dependencies, Reads
 from poqi_runner.models.result import AskedModels
+from poqi_runner.reading.containers import answers_of
 
 GivenModels: TypeAlias = Iterable[object] | Mapping[str, object]
 """Models in a list, or in a dict by name: each a name, a function, a network or an estimator."""

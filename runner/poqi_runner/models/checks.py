@@ -4,7 +4,6 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from poqi_runner.answers.spelling import classes_of_labels
 from poqi_runner.errors import DataError, setting
 from poqi_runner.models.functions import (
     FreshImport,
@@ -23,6 +22,7 @@ from poqi_runner.models.preparation import Preparation
 from poqi_runner.models.prompts import filled, prompt_of
 from poqi_runner.models.torch import torch_device
 from poqi_runner.provenance import Note
+from poqi_runner.reading.spelling import classes_of_labels
 
 _OWN_DECISION = 2
 """Version of how estimators and ONNX files answer; release 0.4.0 took the highest score."""

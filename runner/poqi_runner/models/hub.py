@@ -9,8 +9,8 @@ from typing import NamedTuple, Protocol, Self, cast
 
 import numpy as np
 
-from poqi_runner.answers.scores import softmax
 from poqi_runner.arrays import AnyArray
+from poqi_runner.kinds.scores import softmax
 from poqi_runner.models.model import (
     AnswerKind,
     InputBatch,

@@ -25,11 +25,11 @@ from poqi_runner.formats.cells import as_text, to_numbers
 from poqi_runner.formats.numpy import read_arrays
 from poqi_runner.formats.registry import READ, ending_of, read_tables
 from poqi_runner.formats.table import Table, TableOptions
-from poqi_runner.layouts.columns import ColumnRole, role_by_name
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.files import READERS, lines_of, naming_file, values_in
 from poqi_runner.models.model import Inputs, TableRow, listed
 from poqi_runner.models.pictures import ENDINGS, is_picture, pixels_in, thumbnail_of, with_pixels
+from poqi_runner.reading.names import ColumnRole, role_by_name
 
 GivenInputs: TypeAlias = str | os.PathLike[str] | Iterable[object]
 """A folder or a file; or a list, an array, a data frame, or a dict of inputs by their names."""

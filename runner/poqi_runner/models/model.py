@@ -13,8 +13,8 @@ from typing import Literal, NamedTuple, TypeAlias, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.answers.options import match_option
 from poqi_runner.errors import DataError
+from poqi_runner.kinds.options import match_option
 
 Inputs: TypeAlias = (
     NDArray[np.uint8]

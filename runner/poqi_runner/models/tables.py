@@ -12,20 +12,20 @@ from zipfile import BadZipFile
 
 import numpy as np
 
-from poqi_runner.answers.options import match_option
-from poqi_runner.answers.schema import Schema
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.numpy import table_of_arrays
 from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import Table
-from poqi_runner.loading.discovery import GivenFiles, in_natural_order
-from poqi_runner.loading.request import ReadRequest
+from poqi_runner.kinds.options import match_option
 from poqi_runner.models.cache import UNANSWERED, hashes_in
 from poqi_runner.models.load import kind_of_digest
 from poqi_runner.models.result import AskedModels
 from poqi_runner.provenance import Note
+from poqi_runner.reading.files import GivenFiles, in_natural_order
+from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.schema import Schema
 
 _OF_ROWS = {"samples", "scores", "answers", "truth"}
 

@@ -18,11 +18,11 @@ from poqi_common.fileio import write_file
 from poqi_core.readings import EXPERIMENTS, HARDENED, PAPER, Readings, with_changes
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError, writing
-from poqi_runner.loading.bundled import OUTPUTS_SCHEMA, read_outputs
-from poqi_runner.loading.reading import read
-from poqi_runner.loading.request import ReadRequest
+from poqi_runner.load import read
 from poqi_runner.paper.published import AS_PUBLISHED, DATA_SETS, TABLE_II
 from poqi_runner.provenance import FORMAT, check_format, digest
+from poqi_runner.reading.bundled import OUTPUTS_SCHEMA, read_outputs
+from poqi_runner.reading.request import ReadRequest
 from poqi_runner.simulation.attacks import ATTACKS, RANDOM_ATTACKS
 from poqi_runner.voting.accuracy import METHODS
 from poqi_runner.voting.decisions import count_decisions

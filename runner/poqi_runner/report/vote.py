@@ -6,7 +6,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.answers.texts import about_unread
+from poqi_runner.kinds.texts import about_unread
 from poqi_runner.report.cards import card_grid
 from poqi_runner.report.charts import Bar, bar_chart, matrix_chart
 from poqi_runner.report.examples import (

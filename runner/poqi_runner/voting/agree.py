@@ -9,18 +9,16 @@ from warnings import warn
 import numpy as np
 
 from poqi_common.deprecation import renamed
-from poqi_runner.answers.classes import GivenClasses
-from poqi_runner.answers.containers import Networks
-from poqi_runner.answers.options import match_option
-from poqi_runner.answers.schema import SCHEMA_FILE, GivenSchema, SchemaKeys, schemas_of
-from poqi_runner.answers.statements import TextType
-from poqi_runner.answers.texts import Match, Options
-from poqi_runner.layouts.boxes import not_for_boxes
-from poqi_runner.loading.discovery import root_of
-from poqi_runner.loading.models import matching
-from poqi_runner.loading.reading import paths_in, read
-from poqi_runner.loading.request import python_request
+from poqi_runner.kinds.box_tables import not_for_boxes
+from poqi_runner.kinds.classes import GivenClasses
+from poqi_runner.kinds.options import match_option
+from poqi_runner.kinds.statements import TextType
+from poqi_runner.load import Networks, paths_in, python_request, read
 from poqi_runner.models.result import AskedModels
+from poqi_runner.reading.files import root_of
+from poqi_runner.reading.models import matching
+from poqi_runner.reading.request import Match, Options
+from poqi_runner.reading.schema import SCHEMA_FILE, GivenSchema, SchemaKeys, schemas_of
 from poqi_runner.voting.boxes import AgreedBoxes
 from poqi_runner.voting.kinds import kind_of
 from poqi_runner.voting.known import KnownAnswers

@@ -16,14 +16,14 @@ from numpy.typing import NDArray
 from poqi_common.output import AGREEING_MODELS
 from poqi_common.terminal import table
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.answers.boxes import Detected
-from poqi_runner.answers.overlaps import Boxes, are_firm, boxes_in, grouped_boxes
-from poqi_runner.answers.true_boxes import TrueBoxes
-from poqi_runner.answers.votes import NodeAnswers
 from poqi_runner.errors import DataError
-from poqi_runner.layouts.boxes import BoxColumns, from_corners
-from poqi_runner.layouts.columns import words_of
-from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.kinds.box_tables import BoxColumns, from_corners
+from poqi_runner.kinds.boxes import Detected
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.overlaps import Boxes, are_firm, boxes_in, grouped_boxes
+from poqi_runner.kinds.true_boxes import TrueBoxes
+from poqi_runner.kinds.votes import NodeAnswers
+from poqi_runner.reading.names import words_of
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.page import Report, section
 from poqi_runner.report.vote import vote_report

@@ -7,9 +7,9 @@ from time import perf_counter
 import numpy as np
 
 from poqi_core.protocols.thresholds import most_faults
-from poqi_runner.answers.votes import NodeAnswers
 from poqi_runner.arrays import row_slices
-from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.votes import NodeAnswers
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.voting.accuracy import METHODS, accuracy_of, accuracy_of_models
 from poqi_runner.voting.baselines import aggregated, received

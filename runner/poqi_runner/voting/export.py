@@ -24,7 +24,7 @@ from poqi_common.terminal import print_warnings
 from poqi_core.readings import Readings
 from poqi_runner.arrays import AnyArray
 from poqi_runner.formats.header import is_unnamed
-from poqi_runner.layouts.columns import ColumnRole
+from poqi_runner.reading.names import ColumnRole
 from poqi_runner.report.page import Report
 from poqi_runner.report.vote import vote_report
 from poqi_runner.voting.findings import VoteFindings

@@ -5,7 +5,7 @@ Each is read by the one reader, and has a module with the three functions of :cl
 
 from typing import Protocol, TypeVar, cast
 
-from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.voting import boxes, masks, numbers, tags
 from poqi_runner.voting.comparison import Comparison
 from poqi_runner.voting.export import Results

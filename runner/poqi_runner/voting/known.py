@@ -6,13 +6,13 @@ from typing import NamedTuple, TypeAlias
 
 import numpy as np
 
-from poqi_runner.answers.spelling import same_samples
-from poqi_runner.answers.statements import read_text
-from poqi_runner.answers.votes import NodeAnswers, SparseVotes
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.registry import table_in, with_fitting_rows
 from poqi_runner.formats.table import TableOptions
+from poqi_runner.kinds.statements import read_text
+from poqi_runner.kinds.votes import NodeAnswers, SparseVotes
+from poqi_runner.reading.spelling import same_samples
 from poqi_runner.voting.tally import Integers
 
 KnownAnswers: TypeAlias = (

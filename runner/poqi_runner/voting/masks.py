@@ -7,9 +7,9 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.answers.masks import Shape, counted_pixels, split_pixels
 from poqi_runner.arrays import AnyArray
-from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.kinds.masks import Shape, counted_pixels, split_pixels
+from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.report.masks import MaskPictures
 from poqi_runner.report.page import Report
 from poqi_runner.report.vote import vote_report

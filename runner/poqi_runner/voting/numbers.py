@@ -13,7 +13,7 @@ from poqi_common.terminal import table
 from poqi_core.protocols.median import middle
 from poqi_core.protocols.thresholds import most_faults
 from poqi_runner.errors import setting
-from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.voting.comparison import Comparison, compared, on_samples, true_like
 from poqi_runner.voting.decisions import Gate
 from poqi_runner.voting.export import PAGES, Results, save

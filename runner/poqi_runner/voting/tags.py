@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from poqi_runner.loading.outputs import LoadedAnswers
+from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.voting.comparison import Comparison, accuracies, on_samples, true_like
 from poqi_runner.voting.export import Results, results_of
 from poqi_runner.voting.result import Agreement

@@ -10,8 +10,8 @@ import numpy as np
 from poqi_common.errors import IN_COMMAND
 from poqi_core.history import Entry
 from poqi_core.protocols.thresholds import most_faults
-from poqi_runner.answers.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.errors import setting
+from poqi_runner.kinds.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.simulation.attacks import ATTACKS, Attack
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import NodeRun, Simulation

@@ -22,8 +22,8 @@ from poqi_runner.errors import DataError
 from poqi_runner.formats import arrow
 from poqi_runner.formats.registry import read_tables
 from poqi_runner.formats.table import TableOptions
-from poqi_runner.loading.outputs import Outputs
-from poqi_runner.loading.truth import TrueLabels
+from poqi_runner.kinds.outputs import Outputs
+from poqi_runner.kinds.truth import TrueLabels
 
 NAMES = ["cat", "dog", "fox"]
 TRUE = np.random.default_rng(1).integers(3, size=12)

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_core import Config, Readings
-from poqi_runner.loading.outputs import Outputs, Source
+from poqi_runner.kinds.outputs import Outputs, Source
 from poqi_runner.simulation.attacks import NOBODY, Attack, AttackView
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import SimulatedRun, Simulation

@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
-from poqi_runner.answers.schema import schemas_of
-from poqi_runner.loading.outputs import LoadedAnswers, Outputs
-from poqi_runner.loading.reading import read
-from poqi_runner.loading.request import ReadRequest
+from poqi_runner.kinds.outputs import LoadedAnswers, Outputs
+from poqi_runner.load import read
+from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.schema import schemas_of
 
 
 def reading_of(*paths: Path, **settings: object) -> LoadedAnswers:

@@ -7,7 +7,7 @@ from made_up_outputs import expected_without_faults, simulate
 from read_files import outputs_in
 
 from poqi_core.node.step_outputs import DecisionRule
-from poqi_runner.loading.bundled import shipped_outputs
+from poqi_runner.reading.bundled import shipped_outputs
 
 SIZES = [(4, 1), (5, 1), (6, 2), (7, 2)]
 

@@ -11,7 +11,7 @@ from read_files import outputs_in
 from poqi_checker.poqi_protocol.worst_case import PublishedProtocol, RepairedProtocol
 from poqi_core import Config
 from poqi_core.readings import HARDENED, PAPER, Readings
-from poqi_runner.loading.bundled import shipped_outputs
+from poqi_runner.reading.bundled import shipped_outputs
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation

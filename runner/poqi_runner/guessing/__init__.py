@@ -1,0 +1,1 @@
+"""Guessing: propose a schema for tables that have none, check it, or ask the user."""

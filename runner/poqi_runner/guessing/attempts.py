@@ -1,0 +1,114 @@
+"""Read tables without a schema: propose one, check what it reads, and else ask the user."""
+
+from dataclasses import replace
+
+from poqi_runner.errors import DataError
+from poqi_runner.formats.coded import text_of
+from poqi_runner.guessing.evidence import checked
+from poqi_runner.guessing.guess import understood
+from poqi_runner.guessing.layout import Hints, LayoutError
+from poqi_runner.guessing.plain import plain_schemas
+from poqi_runner.guessing.proposal import propose
+from poqi_runner.guessing.questions import asked, with_other_kinds
+from poqi_runner.guessing.truth import find_truth
+from poqi_runner.kinds.assembly import Found, assembled
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.reading.answers import ModelAnswers
+from poqi_runner.reading.containers import value_column
+from poqi_runner.reading.fields import select
+from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.request import ReadRequest
+
+
+def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedAnswers:
+    """Read tables by an inferred schema; ``unread`` rows were skipped at the end of each.
+
+    Raises:
+        DataError: no schema fits, or only the user can choose one.
+    """
+
+    def attempt(decided: LayoutError | None, kind: str | None) -> LoadedAnswers:
+        if kind is not None and request.kind is not None:
+            raise DataError("the user has named the kind")
+        settings = request.settings._replace(kind=kind or request.settings.kind)
+        return _inferred(files, request._replace(settings=settings), unread, decided)
+
+    try:
+        return attempt(None, None)
+    except LayoutError as question:
+        is_frame = not question.table.is_file and len(files.models) == 1
+        if not (is_frame and question.layouts and question.layouts[0].models_in == "columns"):
+            raise asked(question, files, attempt) from None
+        first = question
+    except DataError as error:
+        raise with_other_kinds(error, files, attempt) from None
+    # By the convention of data frames each column is a variable, so the doubt is only a warning.
+    try:
+        reading = attempt(first, None)
+    except LayoutError as doubt:
+        raise asked(doubt, files, attempt) from None
+    except DataError as error:
+        raise with_other_kinds(error, files, attempt) from None
+    others = " or ".join(one.description for one in first.layouts[1:])
+    warning = (
+        f"each column is a model, but the table could also have {others}; if so, give a schema"
+    )
+    return reading.with_warning(warning)
+
+
+def _inferred(
+    files: GivenFiles, request: ReadRequest, unread: int = 0, decided: LayoutError | None = None
+) -> LoadedAnswers:
+    """Read tables by the schemas that inference proposes.
+
+    Raises:
+        LayoutError: only the user can settle the layout.
+    """
+    settings, kind = request.parts[0], request.kind
+    # One list or array for each model leaves nothing to infer but its kind.
+    plain = [
+        table
+        for table in files.tables
+        if (kind == "masks" or not table.is_file)
+        and (len(files.models) > 1 or not table.given_names)
+        and value_column(table)
+    ]
+    own = {
+        table.place: select([settings._replace(sample=()).over(schema)], [table]).models
+        for table, schema in zip(plain, plain_schemas(plain, kind), strict=True)
+    }
+    rest = {name: tables for name, tables in files.models.items() if tables[0].place not in own}
+    if all(tables[0].place in files.failed for tables in rest.values()):
+        own |= {
+            place: [ModelAnswers(place, fault=str(error))] for place, error in files.failed.items()
+        }
+        models = [model for table in files.tables for model in own[table.place]]
+        return assembled(Found(models, {}, files), request)
+    hints = Hints(
+        next(iter(settings.sample), None),
+        settings.truth,
+        request.usecols,
+        request.models_in or next(iter(settings.model), None),
+        kind,
+        tuple(map(text_of, request.classes or settings.classes)),
+    )
+    try:
+        proposal = propose(replace(files, models=rest), settings, hints, decided)
+    except DataError as error:
+        if len(own) <= len(rest):
+            raise
+        # The few tables among the lists of most models cannot stop the vote.
+        return _inferred(replace(files, failed=dict.fromkeys(rest, error) | files.failed), request)
+    failed = {place: str(error) for place, error in proposal.files.failed.items()}
+    models, used = select(proposal.schemas, proposal.files.tables, failed)
+    if own:
+        own |= {model.name: [model] for model in models}
+        for place in rest.keys() - own.keys():
+            own[place] = [ModelAnswers(place, fault=f"{place} has several answers for each sample")]
+        models = [model for table in files.tables for model in own.get(table.place, ())]
+    found = Found(
+        models, used, proposal.files, proposal.schemas, proposal.layouts, find_truth, unread
+    )
+    is_said = request.usecols or len(own) > len(rest)
+    reading = assembled(found, request) if is_said else checked(found, request)
+    return replace(reading, answers=reading.answers._replace(guess=understood(reading)))

@@ -1,0 +1,132 @@
+"""Show what was understood of the user's data: the schema, three samples, and what is left out."""
+
+from collections.abc import Hashable, Iterator, Sequence
+
+import numpy as np
+
+from poqi_common.errors import IN_COMMAND
+from poqi_common.terminal import printable, table
+from poqi_runner.formats.coded import text_of
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.votes import SparseVotes
+from poqi_runner.reading.schema import SCHEMA_FILE, Schema, as_keys, as_toml
+from poqi_runner.reading.spelling import without_common_parts
+
+_SAMPLES = 3
+"""Number of samples that are shown."""
+
+_MODELS = 6
+"""Maximum number of models whose answers are shown."""
+
+_WIDTH = 18
+"""Number of characters to which a name or an answer is cut."""
+
+
+def written(schemas: Sequence[Schema]) -> list[str]:
+    """Write schemas for the user to edit: as TOML in a command, and else as an argument."""
+    if IN_COMMAND.get():
+        return as_toml(schemas)
+    return [f"schema={as_keys(schemas)!r}"]
+
+
+def how_to_give() -> str:
+    """Say how the user gives a schema that :func:`written` has shown."""
+    if IN_COMMAND.get():
+        return f"save its lines as {SCHEMA_FILE} beside the data, or in a file for --schema"
+    return "pass it as an argument"
+
+
+def understood(reading: LoadedAnswers) -> str:
+    """Describe how the data was read."""
+    title = "The data was read by this schema:"
+    if reading.is_guess:
+        title = f"This schema is a guess; to correct it, {how_to_give()}:"
+    lines = [*(written(reading.schemas) if reading.schemas else ()), "", *first_samples(reading)]
+    for what, names in (
+        ("fields not used", reading.unused),
+        ("files not used", (*reading.left_out, *reading.other_files)),
+    ):
+        lines += [f"{what}: {', '.join(names)}"] if names else []
+    return "\n".join([title, *(printable(f"  {line}".rstrip()) for line in lines)])
+
+
+def as_json(reading: LoadedAnswers) -> dict[str, object]:
+    """Say in a JSON report how the data was read."""
+    return {
+        "schema": as_keys(reading.schemas or (Schema(),)),
+        "is_guess": reading.is_guess,
+        "first_samples": first_samples(reading),
+        "fields_not_used": reading.unused,
+        "files_not_used": [*reading.left_out, *reading.other_files],
+    }
+
+
+def first_samples(reading: LoadedAnswers) -> list[str]:
+    """Return the lines of a table with the answers to the first samples."""
+    answers, truth = reading.answers, reading.truth
+    count = min(_SAMPLES, reading.samples)
+    cells = dict(_first_answers(reading, count))
+    more = len(reading.sources) - len(cells)
+    rows = [
+        [
+            "sample",
+            *_short_names([*cells]),
+            *["truth"] * (truth is not None),
+            *[f"{more:,} more"] * (more > 0),
+        ]
+    ]
+    for sample in range(count):
+        true = [] if truth is None else [_named(reading, truth.values[sample])]
+        name = answers.samples[sample] if answers.samples else sample
+        rows.append(
+            [text_of(name), *(own[sample] for own in cells.values()), *true, *["..."] * (more > 0)]
+        )
+    return table([[printable(shortened(cell)) for cell in row] for row in rows]).splitlines()
+
+
+def _short_names(names: Sequence[str]) -> Sequence[str]:
+    """Drop what all names share, if they are too long to be shown whole."""
+    short = without_common_parts(names)
+    return short if max(map(len, names)) > _WIDTH and all(short) else names
+
+
+def shortened(text: str) -> str:
+    """Cut the middle out of a long name or answer."""
+    text = " ".join(f"{text[: 4 * _WIDTH]}{text[4 * _WIDTH :][-4 * _WIDTH :]}".split())
+    return text if len(text) <= _WIDTH else f"{text[: _WIDTH // 2 - 1]}..{text[1 - _WIDTH // 2 :]}"
+
+
+def _first_answers(reading: LoadedAnswers, count: int) -> Iterator[tuple[str, list[str]]]:
+    """Yield the names of some models that answer the first samples, with these answers."""
+    votes, names = reading.answers.votes, [one.name for one in reading.sources]
+    if reading.numbers is not None:
+        for name, own in [*reading.numbers.nodes.items()][:_MODELS]:
+            yield (
+                name,
+                [
+                    text_of(one) if np.ndim(one) == 0 else f"shape {one.shape}"
+                    for one in own[:count]
+                ],
+            )
+        return
+    if isinstance(votes, SparseVotes):
+        is_first = votes.sample < count
+        first = np.full((len(names), count), -1)
+        first[votes.model[is_first], votes.sample[is_first]] = votes.label[is_first]
+    else:
+        first = votes[:, :count]
+    is_silent = (first.reshape(len(names), -1) < 0).all(axis=1) & (len(names) > _MODELS)
+    for model in np.argsort(is_silent, kind="stable")[:_MODELS]:
+        yield names[model], [_named(reading, label) for label in first[model]]
+
+
+def _named(
+    reading: LoadedAnswers, label: "np.int64 | np.ndarray[tuple[int, ...], np.dtype[np.int64]]"
+) -> str:
+    """Write one answer: a class, some tags, or the size of a mask."""
+    classes: Sequence[Hashable] = reading.answers.classes
+    if tags := reading.answers.labels_of_sets:
+        return "{" + ", ".join(str(tags[n]) for n in np.flatnonzero(label == 1)) + "}"
+    if np.ndim(label) or reading.numbers is not None:
+        return f"shape {np.shape(label)}" if np.ndim(label) else text_of(label)
+    return "" if label < 0 else text_of(classes[int(label)] if classes else label)

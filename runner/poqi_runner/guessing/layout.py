@@ -1,0 +1,219 @@
+"""Candidate layouts of a table, and the facts that support them.
+
+A table can often be read in several ways.  For example, each column can be a class or a model.
+Facts about the numbers decide first, and hints in the column names break ties.  A layout only
+proposes a schema; :mod:`poqi_runner.reading.fields` does the reading.
+"""
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import takewhile
+from typing import NamedTuple
+
+from poqi_runner.arrays import AnyArray
+from poqi_runner.errors import AmbiguousFileError
+from poqi_runner.formats.cells import as_text, is_missing
+from poqi_runner.formats.table import Rows, Table, thinned
+from poqi_runner.guessing.groups import Grouping
+from poqi_runner.guessing.statistics import argmax_of, constant_sum
+from poqi_runner.reading.paths import captured, is_pattern, path_of
+from poqi_runner.reading.schema import Paths, Schema
+from poqi_runner.reading.spelling import classes_of_labels
+
+_MOST_LISTED = 8
+"""Number of columns up to which a proposed schema lists them, and does not use a pattern."""
+
+
+class Hints(NamedTuple):
+    """What the user has said about tables, short of where the answers are.
+
+    Attributes:
+        index_col: the column with the sample names.
+        label_col: the column with the true labels.
+        usecols: the columns with outputs.
+        models_in: how the models are told apart.  ``files``, ``columns`` or ``rows`` means that
+            each model has its own files, columns or rows.  ``folder`` means that all files belong
+            to one model.  Any other value is the name of a column that contains the models' names.
+        kind: the kind of the answers, such as ``votes``.
+        labels: the possible labels.
+    """
+
+    index_col: str | None = None
+    label_col: str | None = None
+    usecols: tuple[str, ...] = ()
+    models_in: str | None = None
+    kind: str | None = None
+    labels: tuple[str, ...] = ()
+
+    @property
+    def model_col(self) -> str | None:
+        """The column with the models' names."""
+        return None if self.models_in in ("files", "columns", "rows", "folder") else self.models_in
+
+
+class TableLayout(NamedTuple):
+    """Candidate layout of a table: where its models, samples and classes are.
+
+    Attributes:
+        description: a phrase for the user, such as ``a column for each class``.
+        schemas: the proposal; several if the columns of the models follow no one pattern.
+        outcome: stands for the votes under this layout.  Layouts with equal ones are alike.
+        facts: observations about the data that support this layout, such as ``rows sum up``.
+        hints: the number of clues in the names that support this layout; used to break ties.
+        models_in: ``columns`` if each model has its own columns, ``rows`` if each model has its own
+            row, ``files`` if no column may name the models, or else empty.
+        width: the number of scores that a model has for a sample.
+        is_one_sample: True if the whole table is about one sample, with a row for each class.
+    """
+
+    description: str
+    schemas: tuple[Schema, ...]
+    outcome: object = None
+    facts: frozenset[str] = frozenset()
+    hints: int = 0
+    models_in: str = ""
+    width: int = 0
+    is_one_sample: bool = False
+
+    @classmethod
+    def of_scores(
+        cls,
+        what: str,
+        schema: Schema,
+        scores: Sequence[Rows],
+        facts: Iterable[str] = (),
+        hints: int = 0,
+    ) -> "TableLayout":
+        """Create a layout from some rows of each model's scores."""
+        outcome = b"|".join(argmax_of(rows).tobytes() for rows in scores)
+        return cls(what, (schema,), outcome, frozenset(facts), hints, width=scores[0].shape[1])
+
+    @property
+    def key(self) -> tuple[str, tuple[Schema, ...]]:
+        """Key that identifies this layout across tables."""
+        return self.description, self.schemas
+
+
+class LayoutError(AmbiguousFileError):
+    """Error for tables whose layout only the user can settle.
+
+    Attributes:
+        table: one of the tables.
+        layouts: the layouts among which the user can choose.
+        kinds: further kinds of answers that the tables may have.
+    """
+
+    def __init__(
+        self,
+        message: str,
+        table: Table,
+        layouts: Sequence[TableLayout] = (),
+        kinds: Sequence[str] = (),
+    ) -> None:
+        super().__init__(message)
+        self.table, self.layouts, self.kinds = table, layouts, kinds
+
+
+@dataclass(frozen=True, eq=False)
+class SharedColumns:
+    """What is known about a group of tables with the same columns, for inferring their layout.
+
+    Attributes:
+        group: the tables.
+        tables: the number of tables in all groups.
+        labels: the names of the true labels, such as ``cat``; empty if the true labels are numbers.
+        label_count: the number of distinct true labels; 0 if there is no file of true labels.
+        equal_columns: the columns that are identical in all files, and so cannot be a model's
+            answers.
+        cell_kinds: the kind of cells in each column, as
+            :func:`~poqi_runner.guessing.statistics.kind_of_cells` returns it.
+        fractional: the columns that contain non-integers, and so can be scores.
+        groupings: the candidate ways to group the columns by model.
+    """
+
+    options: Hints
+    group: Sequence[Table] = ()
+    tables: int = 1
+    labels: tuple[str, ...] = ()
+    label_count: int = 0
+    equal_columns: frozenset[str] = frozenset()
+    cell_kinds: Mapping[str, str] = field(default_factory=dict)
+    fractional: tuple[str, ...] = ()
+    groupings: tuple[Grouping, ...] = ()
+    _texts: dict[str, frozenset[str]] = field(default_factory=dict, init=False)
+
+    def texts(self, name: str) -> frozenset[str]:
+        """Return the distinct texts of a column across all tables, excluding missing values."""
+        if name not in self._texts:
+            columns = (one for table in self.group for one in table.columns if one.name == name)
+            texts = {str(text) for one in columns for text in one.texts.values}
+            self._texts[name] = frozenset(
+                text for text in texts if not is_missing(text) or text in self.options.labels
+            )
+        return self._texts[name]
+
+
+def paths_of(*names: str) -> Paths:
+    """Return the paths of columns."""
+    return tuple(map(path_of, names))
+
+
+def pattern_for(
+    names: Sequence[str], table: Table, placeholder: str, *, is_cut: bool = False
+) -> tuple[Paths, Paths]:
+    """Return ``(paths, ignore)`` that select columns, each of which is a model, sample or class.
+
+    With ``is_cut``, words at the beginning or end of all names are left out of what is captured.
+    """
+    paths, before, after = paths_of(*names), "", ""
+    if is_cut:
+        before = re.sub(r"[^\W_]+$", "", _common_start(paths))
+        after = re.sub(r"[^\W_]+$", "", _common_start([one[::-1] for one in paths]))[::-1]
+    pattern = f"{before}{{{placeholder}}}{after}"
+    if is_pattern(before + after) or any(captured(pattern, one) is None for one in paths):
+        pattern = f"{{{placeholder}}}"
+    others = [path_of(one.name) for one in table.columns if one.name and one.name not in names]
+    ignore = tuple(one for one in others if captured(pattern, one) is not None)
+    is_listed = (
+        not is_cut and placeholder != "sample" and len(names) <= max(_MOST_LISTED, len(ignore))
+    )
+    return (paths, ()) if is_listed else ((pattern,), ignore)
+
+
+def _common_start(texts: Sequence[str]) -> str:
+    columns = takewhile(lambda marks: len({*marks}) == 1, zip(*texts, strict=False))
+    return "".join(marks[0] for marks in columns)
+
+
+def facts_about(
+    rows: Rows, classes: Sequence[str], other_columns: Mapping[str, AnyArray], shared: SharedColumns
+) -> frozenset[str]:
+    """Return the facts that support reading each column of ``rows`` as a class.
+
+    For example, each row sums to 1, or the columns are named after the true labels.  ``rows`` is a
+    subset of the table; shape (samples, classes).  ``classes`` contains the column names, if any.
+    """
+    found = set()
+    if constant_sum(rows):
+        found.add("rows sum up")
+    if shared.labels and classes_of_labels(shared.labels, classes):
+        found.add("the true labels are classes")
+        if len(shared.labels) == len(classes):
+            found.add("all classes are true labels")
+    answers = argmax_of(rows)
+    for name, cells in other_columns.items():
+        labels = as_text(thinned(cells))
+        if len(labels) != len(rows) or not 1 < len({*labels}) <= max(rows.shape[1], 2):
+            continue
+        indices = classes_of_labels({*labels}, classes) or _numbers(labels, rows.shape[1])
+        if indices and (answers == [indices[label] for label in labels]).mean() > 0.995:
+            found.add(f"{name} has the class with the greatest number")
+    return frozenset(found)
+
+
+def _numbers(labels: Sequence[str], classes: int) -> dict[str, int]:
+    """Map labels such as ``"3"`` to class indices; return {} unless all are valid indices."""
+    found = {label: int(label) for label in {*labels} if label.isdecimal()}
+    fits = len(found) == len({*labels}) and max(found.values(), default=classes) < classes
+    return found if fits else {}

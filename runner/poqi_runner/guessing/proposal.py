@@ -1,0 +1,559 @@
+"""Propose a schema for tables whose meaning the user has not said, or ask her."""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple, cast
+
+import numpy as np
+
+from poqi_runner.errors import DataError, setting
+from poqi_runner.formats.cells import POSSIBLE_LABELS
+from poqi_runner.formats.coded import Coded
+from poqi_runner.formats.header import is_unnamed
+from poqi_runner.formats.table import Table, some_rows, thinned
+from poqi_runner.guessing.infer import chosen_layout
+from poqi_runner.guessing.keys import (
+    key_columns,
+    possible_samples,
+    sample_columns,
+    texts_of,
+    with_model_column,
+)
+from poqi_runner.guessing.layout import Hints, LayoutError, SharedColumns, TableLayout
+from poqi_runner.guessing.parts import (
+    answer_same_samples,
+    are_classes,
+    pattern_of,
+    reason_to_leave_out,
+    sample_names,
+    shards,
+    unlike_the_others,
+    with_ignored,
+)
+from poqi_runner.guessing.statistics import argmax_of
+from poqi_runner.kinds.box_tables import has_boxes, not_for_boxes
+from poqi_runner.kinds.checks import SAME_LABELS
+from poqi_runner.kinds.classes import is_sentence
+from poqi_runner.kinds.statements import is_refusal
+from poqi_runner.reading.answers import ModelAnswers, most, usual
+from poqi_runner.reading.fields import select
+from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.names import names_samples, true_columns, words_of
+from poqi_runner.reading.paths import fields_at
+from poqi_runner.reading.schema import Schema
+
+_MANY_FILES = 10
+"""Number of files with one sample each from which they are the samples of one model."""
+
+
+class ProposedSchemas(NamedTuple):
+    """Inferred schemas, and what was found on the way.
+
+    Attributes:
+        files: the files, of which some are now left out or known to have the true labels.
+        layouts: how the tables are arranged, such as ``a column for each model``.
+    """
+
+    schemas: tuple[Schema, ...]
+    files: GivenFiles
+    layouts: tuple[str, ...] = ()
+
+
+@dataclass(eq=False)
+class _Group:
+    """Tables with the same columns, and so with the same layout."""
+
+    tables: list[Table]
+    layout: TableLayout
+
+    @property
+    def has_models(self) -> bool:
+        """True if each table names its own models, and so can have several."""
+        first, *others = self.layout.schemas
+        is_turned = first.role != "scores" and "{sample}" in "".join(first.values)
+        is_listed = first.role in ("answer", "number") and len(first.values) > 1
+        return bool(
+            others or first.model or "{model}" in "".join(first.values) or is_listed or is_turned
+        )
+
+
+def propose(
+    given: GivenFiles, settings: Schema, hints: Hints, decided: LayoutError | None = None
+) -> ProposedSchemas:
+    """Infer where models, samples and answers are; the keys in ``settings`` stay as they are.
+
+    ``decided`` answers an earlier question: its table has the first of its layouts.
+
+    Raises:
+        LayoutError: only the user can settle the layout.
+        DataError: no layout fits.
+    """
+    lists = {name: [*getattr(given, name)] for name in ("left_out", "warnings")}
+    files = replace(
+        given, failed={**given.failed}, left_out=lists["left_out"], warnings=lists["warnings"]
+    )
+    for table in files.tables:
+        if not table.rows and not table.is_file:
+            files.failed.setdefault(table.place, DataError(f"{table.path} has no answers"))
+        elif has_boxes(table):  # Their edges would pass for the scores of classes.
+            files.failed[table.place] = not_for_boxes(table.path)
+    tables = [table for table in files.tables if table.place not in files.failed]
+    if not tables:
+        raise next(iter(files.failed.values()))
+    _check_named_columns([*tables, *filter(None, [files.truth])], hints)
+    for table in [*tables]:
+        if table.is_file and (reason := reason_to_leave_out(table, files)):
+            files.leave_out(table.path, reason)
+            tables = [one for one in tables if one is not table]
+    if not tables:
+        raise DataError(f"{files.warnings[-1]}; save the outputs of models")
+    groups = _groups(tables, files, settings, hints, decided)
+    if tables[0].is_file:
+        _sort_out_files(groups, files)
+    _fail_those_with_several(groups, files)
+    groups = [group for group in groups if group.tables]
+    _add_failed(groups, files)
+    schemas = [*_with_files(groups, files, hints)]
+    schemas = [(group, _with_settings(settings, schema, files)) for group, schema in schemas]
+    found = _with_samples(schemas, files, hints, is_decided=decided is not None)
+    layouts = tuple(dict.fromkeys(group.layout.description for group in groups))
+    return ProposedSchemas(
+        tuple(_with_missing(one, group, files, hints) for group, one in found), files, layouts
+    )
+
+
+def _with_settings(settings: Schema, schema: Schema, files: GivenFiles) -> Schema:
+    labels = None if files.truth is None else files.place_of(files.truth.path)
+    known = settings._replace(ignore=(*settings.ignore, *schema.ignore)).over(schema)
+    # Beside a row for each class, the samples can be named by more columns than the user's one.
+    known = known._replace(sample=schema.sample or settings.sample)
+    return known.over(Schema(labels=labels, classes=files.classes))
+
+
+def _check_named_columns(tables: Sequence[Table], hints: Hints) -> None:
+    """Check that every column that the user names exists.
+
+    Raises:
+        DataError: a column does not exist.
+    """
+    for key, wanted in (
+        ("sample", (hints.index_col,)),
+        ("truth", (hints.label_col,)),
+        ("usecols", hints.usecols),
+        ("models_in", (hints.model_col,)),
+    ):
+        for name in filter(None, wanted):
+            if not any(fields_at(table, name, Schema()) for table in tables):
+                raise DataError(
+                    f"{setting(key, name)}: no such column; the columns of {tables[0].path} are "
+                    f"{', '.join(one.name for one in tables[0].columns[:20])}"
+                )
+
+
+def _groups(
+    tables: Sequence[Table],
+    files: GivenFiles,
+    settings: Schema,
+    hints: Hints,
+    decided: LayoutError | None,
+) -> list[_Group]:
+    """Find the layout of each table.  One without any is left out, or becomes a failed model.
+
+    Raises:
+        DataError: half of the tables have no layout.
+    """
+    alike: dict[tuple[object, ...], list[Table]] = {}
+    for table in tables:
+        names = tuple((one.name, len(one.shape), one.is_nested) for one in table.columns)
+        is_float = len(names) == 1 and table.columns[0].cells.dtype.kind == "f"
+        alike.setdefault((names, is_float), []).append(table)
+    shared = SharedColumns(hints, (), len(tables), *_labels_in(files.truth), _equal_columns(tables))
+    groups, failed = [], []
+    for own in alike.values():
+        try:
+            if decided is not None and any(decided.table is one for one in own):
+                layout = decided.layouts[0]
+            else:
+                layout = chosen_layout(replace(shared, group=own))
+            if not settings.model and layout.schemas[0].model == ():
+                layout = _with_model_column(layout, own, hints, is_alone=len(tables) < 2)
+            groups.append(_Group(own, layout))
+        except DataError as error:
+            failed += [(table, error) for table in own]
+    scored = {
+        one.path for group in groups if group.layout.schemas[0].scores for one in group.tables
+    }
+    for group in [group for group in groups if group.layout.schemas[0].role == "answer"]:
+        if all(one.sheet and one.path in scored for one in group.tables):  # A legend beside scores.
+            groups.remove(group)
+            failed += [(table, DataError("it has no scores")) for table in group.tables]
+    read = [table for group in groups for table in group.tables]
+    models = []
+    for table, fault in failed:
+        if table.sheet and any(table.path == one.path for one in read):
+            files.warnings.append(f"{table.path}: the sheet {table.sheet} is left out")
+        elif read and files.in_folder and not _is_like(table, read):
+            files.leave_out(table.path, str(fault))
+        else:
+            models.append(fault)
+            files.failed[table.place] = fault
+    if models and len(files.failed) >= len({table.place for table in read}):
+        raise models[0]
+    return groups
+
+
+def _with_model_column(
+    layout: TableLayout, tables: Sequence[Table], hints: Hints, *, is_alone: bool
+) -> TableLayout:
+    """Add the column that names the models, if most of the first tables have one."""
+    found: list[TableLayout | DataError] = []
+    for table in tables[:3]:
+        try:
+            found.append(with_model_column(layout, table, hints, is_alone=is_alone))
+        except DataError as error:
+            found.append(error)
+    layouts = [one for one in found if isinstance(one, TableLayout)]
+    if 2 * len(layouts) <= len(found):
+        raise next(one for one in found if isinstance(one, DataError))
+    return usual(layouts)
+
+
+def _labels_in(truth: Table | None) -> tuple[tuple[str, ...], int]:
+    """Return ``(class names, number of classes)`` for a table of true labels.
+
+    If the labels are numbers, such as ``3``, the tuple of class names is empty.
+    """
+    columns = [] if truth is None else [one.texts for one in truth.scalars.values()]
+    texts = [values for values, codes in columns if 1 < len(values) < max(len(codes), 3)]
+    labels = sorted({*map(str, next(iter(sorted(texts, key=lambda one: len(one))), ()))} - {""})
+    return () if any(one[:1].isdigit() for one in labels) else tuple(labels), len(labels)
+
+
+def _equal_columns(tables: Sequence[Table]) -> frozenset[str]:
+    """Return the names of the non-constant columns that are identical in all tables.
+
+    Such columns describe the samples, because the answers of different models would differ
+    somewhere.  The result is empty if all columns are identical, or if there is only one table.
+    """
+    if len(tables) < 2:
+        return frozenset()
+    keys = [
+        name
+        for name, one in tables[0].scalars.items()
+        if names_samples(name) and not is_unnamed(name)
+    ]
+    keys = [
+        k
+        for k in keys
+        if all(k in t.scalars and len(t.scalars[k].coded.values) == t.rows for t in tables)
+    ]
+    columns = []
+    for table in tables:
+        rows = np.argsort(table.scalars[keys[0]].cells) if keys else np.arange(table.rows)
+        rows = rows[:: max(1, len(rows) // 500)]
+        columns.append(
+            {
+                one.name: one.cells[rows]
+                for one in table.columns
+                if one.shape[0] == table.rows and not one.is_nested
+            }
+        )
+    first, *others = columns
+    same = {
+        name
+        for name, cells in first.items()
+        if all(name in one and np.array_equal(one[name], cells) for one in others)
+        and (cells != cells[:1]).any()
+    }
+    return frozenset(same if len(same) < len(tables[0].columns) else ())
+
+
+def _is_like(table: Table, others: Sequence[Table]) -> bool:
+    """Return whether a table has the suffix of another, and its rows or one of its columns."""
+    names = {one.name for one in table.columns if not is_unnamed(one.name)}
+    return any(
+        table.path.suffix == other.path.suffix
+        and (table.rows == other.rows or not names or names & {one.name for one in other.columns})
+        for other in others
+    )
+
+
+def _tried(group: _Group, table: Table) -> list[ModelAnswers]:
+    """Return the models in one table."""
+    return select(group.layout.schemas, [table]).models
+
+
+def _single_models(
+    groups: Sequence[_Group], files: GivenFiles
+) -> dict[str, tuple[ModelAnswers, Table]]:
+    """Return name of a file -> its model and table, for the files with one of each."""
+    names = {id(own[0]): name for name, own in files.models.items() if len(own) == 1}
+    found = {
+        names[id(table)]: (_tried(group, table)[0], table)
+        for group in groups
+        if not group.has_models and len(files.models) > 1
+        for table in group.tables
+        if id(table) in names and table.place not in files.failed
+    }
+    return {name: one for name, one in found.items() if not one[0].fault}
+
+
+def _sort_out_files(groups: Sequence[_Group], files: GivenFiles) -> None:
+    """Take out of ``groups`` the files that are not models, such as true labels or a mean."""
+    singles = _single_models(groups, files)
+    reasons = (
+        unlike_the_others({name: one for name, (one, _) in singles.items()})
+        if files.in_folder
+        else {}
+    )
+    scores = {name: one for name, (one, _) in singles.items() if one.role == "scores"}
+    votes = {name: one for name, (one, _) in singles.items() if one.role == "answer"}
+    has_scores = bool(scores) or any(g.has_models and g.layout.schemas[0].scores for g in groups)
+    series = {re.sub("[0-9]+", "0", name) for name in scores if re.search("[0-9]", name)}
+    dropped = [singles[name][1] for name in reasons]
+    for name, reason in reasons.items():
+        files.leave_out(singles[name][1].path, reason)
+    for name, one in votes.items():
+        table = singles[name][1]
+        is_alone = (
+            any(len(g.tables) == 1 and g.tables[0] is table for g in groups) and len(votes) > 2
+        )
+        is_called = is_alone and {"labels", "truth", "gold"} & {*words_of(name).split()}
+        is_odd = has_scores and len(votes) == 1 and re.sub("[0-9]+", "0", name) not in series
+        if is_odd and (files.truth is not None or _repeats_a_model(one, [*scores.values()])):
+            files.leave_out(table.path, "it has only labels")
+        elif (is_odd or is_called) and files.truth is None:
+            files.truth, files.is_truth_sure = table, False
+        else:
+            continue
+        dropped.append(table)
+    for group in groups:
+        group.tables = [table for table in group.tables if all(table is not one for one in dropped)]
+
+
+def _fail_those_with_several(groups: Sequence[_Group], files: GivenFiles) -> None:
+    """Keep a table from giving itself more votes than the others have."""
+    singles = sum(len(group.tables) for group in groups if not group.has_models)
+    for group in groups:
+        are_scores = group.layout.width > 1 or group.layout.schemas[0].scores
+        if group.has_models and singles > max(len(group.tables), 2):
+            for table in group.tables:
+                if not (are_scores and table.is_file) and (count := len(_tried(group, table))) > 1:
+                    files.failed[table.place] = DataError(
+                        f"{table.path} has {count} models, but the others have one each"
+                    )
+            group.tables = [one for one in group.tables if one.place not in files.failed]
+
+
+def _repeats_a_model(votes: ModelAnswers, others: Sequence[ModelAnswers]) -> bool:
+    """Return whether votes are a copy, or nearly so, of the best classes of one of ``others``."""
+    texts = thinned(np.array(texts_of(cast("Coded", votes.values))))
+    labels = np.unique(texts, return_inverse=True)[1]
+    answers = [argmax_of(some_rows(one.array)) for one in others if one.rows == votes.rows]
+    return any((one == labels).mean() > SAME_LABELS for one in answers)
+
+
+def _add_failed(groups: Sequence[_Group], files: GivenFiles) -> None:
+    """Count the files that could not be read as models with the most common layout."""
+    failed = {table.place: table for table in files.tables if table.place in files.failed}
+    if failed:
+        single = [group for group in groups if not group.has_models]
+        if not single:
+            raise next(iter(files.failed.values()))
+        max(single, key=lambda group: len(group.tables)).tables += failed.values()
+
+
+def _with_files(
+    groups: Sequence[_Group], files: GivenFiles, hints: Hints
+) -> Iterator[tuple[_Group, Schema]]:
+    """Yield the schemas of each group, with the patterns of its files and sheets.
+
+    Raises:
+        LayoutError: it is unclear whether the files are models, or parts of the same models.
+    """
+    names = {id(table): name for name, own in files.models.items() for table in own}
+    if not groups[0].tables[0].is_file:
+        for group in groups:
+            if group.has_models and len(files.models) > 1:
+                raise _several_in_each(group)
+            own = tuple(table.place for table in group.tables) if len(groups) > 1 else ()
+            yield from ((group, one._replace(files=own)) for one in group.layout.schemas)
+        return
+    folder = files.root.absolute().name
+    singles = _single_models(groups, files) if hints.models_in in (None, "folder") else {}
+    inner, joined = "*", shards(singles)
+    if len(singles) == len(files.models) and are_classes([one for one, _ in singles.values()]):
+        inner = "{class}"
+    elif hints.models_in == "folder":
+        joined = dict.fromkeys(files.models, "")
+    for group in groups:
+        tables, own_inner, keys = group.tables, inner, Schema()
+        if group.layout.is_one_sample:
+            is_parts = tables[0].place in files.folders or hints.models_in == "folder"
+            if is_parts or (len(tables) >= _MANY_FILES and hints.models_in is None):
+                own_inner = "{sample}"
+            elif len(tables) > 1 and hints.models_in is None and group.layout.models_in != "files":
+                raise LayoutError(
+                    f"{tables[0].path} and the other files have a row for each class, but no "
+                    f"samples; if each file is one sample, add {setting('models_in', 'folder')}",
+                    tables[0],
+                    [group.layout._replace(description="a model in each file", models_in="files")],
+                )
+            else:
+                keys = Schema(width=tables[0].rows)
+        called = [joined.get(names[id(table)], names[id(table)]) for table in tables]
+        if group.has_models and (hints.models_in == "columns" or group.layout.hints < 0):
+            called = [""] * len(tables)
+        elif group.has_models and len({table.place for table in tables} - files.folders) > 1:
+            if len({tuple(one.name for one in _tried(group, table)) for table in tables[:3]}) == 1:
+                if (
+                    len(_tried(group, tables[0])) > 1
+                    and not hints.usecols
+                    and group.layout.models_in != "files"
+                ):
+                    raise _several_in_each(group)
+        elif own_inner != "*" or "" in called:
+            keys = keys._replace(name=None if tables[0].place in files.folders else folder)
+        patterns = [
+            pattern_of(t, name, files, own_inner) for t, name in zip(tables, called, strict=True)
+        ]
+        if len(files.models) == 1 and own_inner == "*" and (group.has_models or not files.folders):
+            patterns = [
+                table.place if not files.folders else f"*/*{table.path.suffix}" for table in tables
+            ]
+        paths, ignore = with_ignored(tuple(dict.fromkeys(patterns)), tables, files)
+        keys = keys._replace(files=paths, sheet=_sheets(group, groups))
+        for schema in group.layout.schemas:
+            yield group, keys.over(schema)._replace(ignore=(*schema.ignore, *ignore))
+
+
+def _several_in_each(group: _Group) -> LayoutError:
+    """Return the question for files that all have several answers to each sample."""
+    table, (schema, *_) = group.tables[0], group.layout.schemas
+    names = [one.name for one in _tried(group, table)]
+    layouts = [
+        TableLayout(f"the answers in {name}", (Schema(answer=(name,)),))
+        for name in names[:3]
+        if schema.role == "answer" and name in table.scalars
+    ]
+    if table.is_file:
+        layouts.append(
+            group.layout._replace(description="each file has models of its own", models_in="files")
+        )
+        layouts.append(group.layout._replace(description="each file has other samples", hints=-1))
+    return LayoutError(
+        f"{table.path} has several answers for each sample, called {', '.join(names[:5])}, and so "
+        "have the other files",
+        table,
+        layouts,
+    )
+
+
+def _sheets(group: _Group, groups: Sequence[_Group]) -> tuple[str, ...]:
+    """Return ``{model}`` if each sheet of a workbook is a model, and nothing if they are parts.
+
+    Raises:
+        DataError: the sheets have several models each, and it is unclear how to combine them.
+    """
+    path = group.tables[0].path
+    sheets = [
+        (each, table)
+        for each in groups
+        for table in each.tables
+        if table.path == path and table.sheet
+    ]
+    if len(sheets) < 2:
+        return ()
+    models = [_tried(*sheet) for sheet in sheets]
+    names = [{*sample_names(own[0], table)} for own, (_, table) in zip(models, sheets, strict=True)]
+    are_same = all(one == names[0] for one in names) or answer_same_samples(
+        [own[0] for own in models]
+    )
+    called = [
+        tuple(one.name for one in own)
+        for own, (each, _) in zip(models, sheets, strict=True)
+        if each.has_models
+    ]
+    if not called:
+        return ("{model}",) if are_same else ()
+    if len({name for own in called for name in own}) == sum(map(len, called)):
+        return () if group.has_models else ("{model}",)
+    if are_same or len({*called}) > 1:
+        raise DataError(
+            f"{path} has models with the same name in several sheets; if these are different "
+            "models, rename their columns, and if the sheets contain different samples, put all "
+            "rows into one sheet"
+        )
+    return ()
+
+
+def _with_samples(
+    schemas: Sequence[tuple[_Group, Schema]], files: GivenFiles, hints: Hints, *, is_decided: bool
+) -> list[tuple[_Group, Schema]]:
+    """Add to each schema the columns that name the samples."""
+    tried: dict[_Group, tuple[list[ModelAnswers], list[str]]] = {}
+    for group, _ in schemas:
+        own = [schema for each, schema in schemas if each is group]
+        is_named = (
+            own[0].sample or own[0].width or "{sample}" in "".join((*own[0].values, *own[0].files))
+        )
+        if group not in tried and not is_named:
+            tables = [table for table in group.tables if table.place not in files.failed]
+            selected = select(own, tables)
+            used = {**selected.columns, **dict.fromkeys(filter(None, [hints.label_col]), "truth")}
+            tried[group] = selected.models, key_columns(tables[0], used)
+    samples = {}
+    for group, (models, names) in tried.items():
+        others = [
+            possible_samples(own[0], keys)
+            for each, (own, keys) in tried.items()
+            if each is not group and not own[0].fault
+        ]
+        try:
+            samples[group] = sample_columns(models, names, others)
+        except DataError:
+            if not is_decided and most(
+                each is group for each, (own, _) in tried.items() for _ in own
+            ):
+                raise
+    found = [(group, one._replace(sample=samples.get(group, one.sample))) for group, one in schemas]
+    # A pattern skips the columns of other keys anyway.
+    return [
+        (group, one._replace(ignore=tuple(path for path in one.ignore if path not in one.keys)))
+        for group, one in found
+    ]
+
+
+def _with_missing(schema: Schema, group: _Group, files: GivenFiles, hints: Hints) -> Schema:
+    """Add the texts with which language models refuse to answer, and warn of doubtful blanks."""
+    if schema.role != "answer" or hints.labels or hints.kind == "texts":
+        return schema
+    said: set[str] = set()
+    true = {
+        text
+        for one in (files.truth.scalars if files.truth else {}).values()
+        for text in one.texts.values
+    }
+    for table in group.tables:
+        own = {
+            str(text)
+            for path in schema.answer
+            for one in fields_at(table, path, schema)
+            for text in one.column.texts.values
+        }
+        true.update(*(table.scalars[name].texts.values for name in true_columns([*table.scalars])))
+        said |= own
+        files.warnings += [
+            f"{table.place}: {word} counts as no answer; if it is a label, name all labels with "
+            f"{setting('classes')}"
+            for word in sorted(own & POSSIBLE_LABELS)
+            if table.is_file
+        ]
+    refusals = sorted(text for text in said - true if is_sentence(text) and is_refusal(text))
+    files.warnings += [
+        f"{text[:60]!r} counts as no answer; if it is a label, name them all with "
+        f"{setting('classes')}"
+        for text in refusals[:1]
+    ]
+    return schema._replace(missing=(*schema.missing, *refusals))

@@ -1,0 +1,113 @@
+"""Ask the user where the evidence is thin.  Every schema that is offered has passed the check."""
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from itertools import islice
+from typing import TypeAlias
+
+from poqi_common.terminal import table as text_table
+from poqi_runner.arrays import TooLargeError
+from poqi_runner.errors import AmbiguousKindError, DataError, setting
+from poqi_runner.formats.registry import stem_of
+from poqi_runner.formats.table import Table
+from poqi_runner.guessing.guess import first_samples, how_to_give, shortened, written
+from poqi_runner.guessing.layout import LayoutError
+from poqi_runner.guessing.parts import pattern_of
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.scores import ONE_NUMBER
+from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.paths import values_by_path
+from poqi_runner.reading.schema import Schema
+
+Attempt: TypeAlias = Callable[[LayoutError | None, str | None], LoadedAnswers]
+"""Function that reads the data with the first layout of a question, or with a kind of answers."""
+
+_MOST_FIELDS = 40
+"""Maximum number of fields that a question lists."""
+
+_HINTS = (
+    '# For a column for each model, leave out model, and let answer be "{model}" or their list.',
+    '# For a list of votes in each cell, let answer be "FIELD/{model}".',
+    "# For scores of classes or for plain numbers, write scores or number in place of answer.",
+)
+"""Lines below the schema that the user can fill in."""
+
+_KINDS = {
+    "multilabel": "a sample can have any number of tags",
+    "probabilities": "a sample has one class",
+    "numbers": "the models give plain numbers",
+    "texts": "the texts state the answers",
+    "votes": "the whole texts are the answers",
+}
+
+
+def _offer(title: str, reading: LoadedAnswers) -> Iterator[str]:
+    """Yield lines that show a schema and what it has read; none if that is a single model."""
+    if (models := len(reading.sources)) < 2:
+        return
+    yield ""
+    yield f"# {title}: {models:,} models, {reading.samples:,} samples"
+    yield from written(reading.schemas)
+    yield from (f"#   {line}" for line in first_samples(reading))
+
+
+def _offers_of_kinds(kinds: Sequence[str], attempt: Attempt) -> Iterator[str]:
+    for kind in kinds:
+        with suppress(DataError):
+            yield from _offer(f"if {_KINDS[kind]}", attempt(None, kind))
+
+
+def _has_marks(table: Table) -> bool:
+    """Return whether several columns of a table have nothing but 0 and 1."""
+    columns = [one for one in table.scalars.values() if len(one.coded.values) <= 3]
+    return sum({*one.texts.values} <= {"0", "1", ""} for one in columns) > 1
+
+
+def _fields(table: Table) -> list[str]:
+    """List the fields of a table, each with its number of values and the first of them."""
+    fields = [*islice(values_by_path(table), _MOST_FIELDS + 1)]
+    rows = [["field", "values", "examples"]]
+    for path, values in fields[:_MOST_FIELDS]:
+        rows.append([path, f"{len(values):,}", ", ".join(map(shortened, values[:3]))])
+    rows += [["...", "", ""]] * (len(fields) > _MOST_FIELDS)
+    lines = text_table(rows).splitlines()
+    return ["", *(f"  {line}".rstrip() for line in lines), ""] if fields else []
+
+
+def asked(question: LayoutError, files: GivenFiles, attempt: Attempt) -> DataError:
+    """Complete a question with the schemas that work, and with one to fill in if they are few."""
+    table = question.table
+    kinds = [*question.kinds, *["multilabel"] * (len(files.models) > 1 and _has_marks(table))]
+    offers = [lines for kind in kinds if (lines := [*_offers_of_kinds([kind], attempt)])]
+    for layout in question.layouts:
+        with suppress(DataError):
+            reading = attempt(LayoutError("", table, [layout]), None)
+            offers += filter(None, [[*_offer(layout.description, reading)]])
+    if len(offers) < 2:
+        is_alone = len(files.models) == 1
+        place = table.place if is_alone else pattern_of(table, stem_of(table.place), files)
+        blank = Schema(
+            (place,) * table.is_file, sample=("?",), model=("?",) * is_alone, answer=("?",)
+        )
+        offers.append(["", "# to fill in, for a row for each answer", *written([blank]), *_HINTS])
+    lines = [f"{question}.", *_fields(table), f"Choose or edit a schema, and {how_to_give()}:"]
+    return LayoutError("\n".join([*lines, *(line for offer in offers for line in offer)]), table)
+
+
+def with_other_kinds(error: DataError, files: GivenFiles, attempt: Attempt) -> DataError:
+    """Add to an error the kinds of answers as which the data can be read."""
+    if isinstance(error, TooLargeError):  # To try another kind would read all the numbers.
+        return error
+    tables = [table for table in files.tables if table.columns]
+    if isinstance(error, AmbiguousKindError):
+        advice = ", or ".join(f"{setting('kind', kind)} if {_KINDS[kind]}" for kind in error.kinds)
+        has_fields = any(table.is_file or table.given_names for table in tables)
+        # The other kind is the one that has raised the doubt.
+        offers = _offers_of_kinds(error.kinds[:1], attempt) if has_fields else ()
+        return DataError("\n".join([f"{error}; use {advice}", *offers]))
+    are_masks = all(table.is_file and len(table.columns[-1].shape) > 2 for table in tables)
+    kind = "masks" if are_masks else "numbers" if ONE_NUMBER in str(error) else None
+    with suppress(DataError):
+        if tables and kind is not None and len(attempt(None, kind).sources) > 1:
+            return DataError(f"{error}; if these are {kind}, use {setting('kind', kind)}")
+    return error

@@ -1,0 +1,504 @@
+"""Layouts of votes without scores: which columns vote, and which only describe the samples.
+
+Models share a vocabulary of answers, such as cat and dog.  A column such as age or subject has
+values that no other column has, so it does not vote, whatever its name.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import combinations
+from string import ascii_lowercase
+
+import numpy as np
+
+from poqi_runner.formats.cells import is_missing
+from poqi_runner.formats.coded import Coded, are_distinct
+from poqi_runner.formats.header import is_unnamed
+from poqi_runner.formats.table import Column, Table, thinned
+from poqi_runner.guessing.layout import (
+    LayoutError,
+    SharedColumns,
+    TableLayout,
+    paths_of,
+    pattern_for,
+)
+from poqi_runner.guessing.statistics import agreement_of_models, one_hot
+from poqi_runner.kinds.checks import SIGNIFICANT
+from poqi_runner.reading.names import (
+    ALL_LABELS,
+    COMPUTED,
+    MODEL_LABELS,
+    has_answers,
+    has_options,
+    is_model,
+    is_name,
+    marks_right_answers,
+    names_samples,
+    role_by_name,
+    true_columns,
+    words_of,
+)
+from poqi_runner.reading.schema import Schema
+from poqi_runner.reading.spelling import (
+    are_consecutive,
+    are_consecutive_in_any_order,
+    without_common_parts,
+)
+
+ONLY_LABELS = "labels without numbers"
+"""The description that the user sees for a table that has labels but no scores."""
+
+_MOST_MODELS = 100
+"""Number of full columns, and of distinct values, above which they are measurements like pixels."""
+
+_MANY = 20
+"""Number of rows above which labels must repeat, and of answers above which they vary widely."""
+
+_FEW_SAMPLES = 7
+"""Number of contested samples above which a column that is always the majority does not vote."""
+
+_LONG_TABLE = 10_000
+"""Number of rows above which the names of columns settle that each row has one answer."""
+
+_MOST_COMPARED = 30
+"""Maximum number of columns of which all pairs are compared."""
+
+
+def can_be_answers(name: str, shared: SharedColumns) -> bool:
+    """Return whether a column may contain a model's answers, judging by its name and values.
+
+    A column with a different text in each row contains sample names instead.
+    """
+    role = role_by_name(name)
+    if is_model(name) or (role is not None and role not in MODEL_LABELS):
+        return False
+    labels, rows = len(shared.texts(name)), max(one.rows for one in shared.group)
+    rows = rows if rows > _MANY else sum(one.rows for one in shared.group)
+    if not 1 < labels <= max(2, rows // 2 if rows > _MANY else rows):
+        return False
+    return role in MODEL_LABELS or (name not in shared.equal_columns and labels < max(rows, 3))
+
+
+def are_shared(
+    answers: Collection[str], common: Collection[str], *, are_free: bool = False
+) -> bool:
+    """Return whether a column has enough answers in common with other columns to be a model.
+
+    ``answers`` are the column's distinct answers, and ``common`` the subset that also occurs in
+    other columns.  At least half of the answers must be in ``common``.  A tenth suffices if there
+    are more than 20 answers, or if they are free text (``are_free``).
+    """
+    few = len(answers) <= _MANY and not are_free
+    return 0 < len(answers) <= len(common) * (2 if few else 10)
+
+
+def columns_that_vote(
+    texts: Mapping[str, Collection[str]], *, are_free: bool = False
+) -> list[list[str]]:
+    """Return groups of at least two columns that have answers in common, and so can be models.
+
+    ``are_free`` is True if the answers are free text.  Then single words are compared instead of
+    whole answers.
+    """
+    answers = {name: {text.casefold() for text in own} for name, own in texts.items()}
+    if are_free:
+        answers = {
+            name: {*re.findall(r"[^\W\d_]+", " ".join(own))} for name, own in answers.items()
+        }
+    known = Counter(text for own in answers.values() for text in own)
+    groups: list[list[str]] = []
+    for name, own in answers.items():
+        if not are_shared(own, {text for text in own if known[text] > 1}, are_free=are_free):
+            continue
+        near = [
+            group
+            for group in groups
+            if any(
+                are_shared(min(own, answers[one], key=len), own & answers[one], are_free=are_free)
+                for one in group
+            )
+        ]
+        groups = [group for group in groups if group not in near]
+        groups.append([*(one for group in near for one in group), name])
+    order = {name: index for index, name in enumerate(texts)}
+    return [sorted(group, key=order.__getitem__) for group in groups if len(group) > 1]
+
+
+def _cells(column: Column) -> list[str]:
+    """Return up to 1,000 cells of a column in lower case, and "" for each missing one."""
+    texts = (str(column.texts.values[code]) for code in thinned(column.texts.codes).tolist())
+    return ["" if is_missing(text) else text.casefold() for text in texts]
+
+
+def _agreement(rows: Sequence[Sequence[str]]) -> float:
+    """Return the share of the pairs of filled cells in a row that are equal."""
+    counts = [[*Counter(filter(None, row)).values()] for row in rows]
+    equal = sum(count * (count - 1) for row in counts for count in row)
+    return equal / max(sum(sum(row) * (sum(row) - 1) for row in counts), 1)
+
+
+def have_votes(columns: Sequence[Column], least: int) -> bool:
+    """Return whether at least ``least`` columns share their answers, and two often agree."""
+    cells = {one.name: _cells(one) for one in columns}
+    for group in columns_that_vote({name: {*own} - {""} for name, own in cells.items()}):
+        rows = [[*filter(None, row)] for row in zip(*map(cells.__getitem__, group), strict=True)]
+        several = [row for row in rows if len(row) > 1]
+        if len(group) >= least and 2 * sum(len({*row}) < len(row) for row in several) > len(
+            several
+        ):
+            return True
+    return False
+
+
+def _compared_columns(name: str, shared: SharedColumns) -> tuple[str, ...]:
+    """Find two columns that are equal in exactly the rows where the column ``name`` is true.
+
+    For example, a column ``correct`` is true where the columns ``answer`` and ``label`` are equal.
+    Return the names of the two columns, or () if there is no such pair.
+    """
+    if (
+        len(shared.cell_kinds) > _MOST_COMPARED
+        or len(shared.group[0].scalars[name].texts.values) > 2
+    ):
+        return ()
+    marks = {text.casefold() for text in shared.texts(name)}
+    if marks not in ({"true", "false"}, {"1", "0"}):
+        return ()
+    cells = {
+        key: np.array(
+            [cell for table in shared.group for cell in _cells(table.scalars[key])], object
+        )
+        for key in shared.cell_kinds
+    }
+    others = [key for key, own in cells.items() if marks.isdisjoint(own)]
+    is_true = np.isin(cells[name], ("true", "1"))
+    pairs = combinations(others, 2)
+    return next((p for p in pairs if ((cells[p[0]] == cells[p[1]]) == is_true).all()), ())
+
+
+def layouts_of_labels(
+    table: Table, names: Collection[str], shared: SharedColumns
+) -> Iterator[TableLayout]:
+    """Yield the possible layouts of a table in which the columns ``names`` may have votes.
+
+    There are three kinds of layout: one model per column, one model per row, or all answers in a
+    single column.
+
+    Raises:
+        LayoutError: it is unclear which columns vote.
+    """
+    options, columns = shared.options, table.scalars
+    if options.models_in == "rows":
+        yield _with_rows_of_models(
+            table, options.usecols or _samples_in_columns(table, shared), shared
+        )
+        return
+    if options.usecols:
+        yield _in_columns(table, [name for name in columns if name in options.usecols])
+        return
+    compared = {name: _compared_columns(name, shared) for name in names}
+    truths = true_columns([*names, ""])
+    candidates = [
+        name
+        for name in names
+        if name not in (options.label_col, options.index_col, options.models_in)
+        and not (compared[name] or has_options(name) or shared.cell_kinds[name] == "nothing")
+        and (name in truths or not marks_right_answers(name))
+        and not (names_samples(name) and (table.has_names or not is_unnamed(name)))
+        and not (is_unnamed(name) and table.has_names and name == table.columns[0].name)
+    ]
+    candidates = [*names] if len(columns) == 1 else candidates
+    whole = [name for name in candidates if shared.cell_kinds[name] != "fraction"]
+    is_long = options.model_col or _has_row_for_each_answer(table)
+    groups = [] if is_long else _models_in_columns(table, whole, candidates, shared)
+    voters = [name for group in groups for name in group]
+    if options.model_col is not None or any(is_model(one) and one not in voters for one in columns):
+        groups = []
+    elif len(voters) > table.rows:
+        groups = [voters]  # Each row can be a model, and each column a sample.
+    is_single = not groups
+    for group in groups:
+        true = true_columns(group) or [name for name in group if name in shared.equal_columns]
+        models = [name for name in group if name not in true] or group
+        if not (true or options.label_col or shared.label_count):
+            _ask_for_true_labels(table, group, compared)
+        known = frozenset[str]().union(*map(shared.texts, group))
+        is_full = len(models) > _MOST_MODELS and "" not in _cells(columns[models[0]])
+        if is_full and len(known) > _MOST_MODELS and options.kind is None and table.is_file:
+            continue  # These are measurements, such as the pixels of pictures.
+        hints = (
+            (_are_words(known, table) or _are_often_equal(table, models))
+            + bool(true)
+            + all(is_model(re.sub(r"\d", "", n)) for n in models)
+        )
+        layout = _in_columns(table, models)._replace(hints=hints)
+        if len(models) > 1:
+            if (
+                agreement_of_models(one_hot([_votes(columns[n]) for n in models[:40]]))
+                > SIGNIFICANT
+            ):
+                layout = layout._replace(facts=frozenset({"models agree"}))
+            if shared.tables == 1 and options.models_in is None:
+                yield from _alternatives(table, models, layout, shared)
+            # Either of two columns may be the true labels, so also try each on its own.
+            is_single |= len(models) == 2 and not (true or layout.facts or not table.is_file)
+        yield layout
+    if is_single:
+        yield from _in_one_column(table, whole or candidates, shared)
+
+
+def _has_row_for_each_answer(table: Table) -> bool:
+    """Return whether two columns are called model and sample, and only together name the rows."""
+    models = [one.texts for name, one in table.scalars.items() if is_model(name)]
+    for name, column in table.scalars.items():
+        if len(models) == 1 and names_samples(name) and not are_distinct(column.texts.codes):
+            pairs = thinned(column.texts.codes) * len(models[0].values) + thinned(models[0].codes)
+            if len(pairs) > _MANY and len(np.unique(pairs)) > 0.9 * len(pairs):
+                return 2 * len(column.texts.values) <= table.rows or table.rows > _LONG_TABLE
+    return False
+
+
+def _are_often_equal(table: Table, names: Sequence[str]) -> bool:
+    """Return whether in many rows most columns have one number other than 0, as scores have not."""
+    rows = zip(*(_cells(table.scalars[name]) for name in names[:_MOST_COMPARED]), strict=True)
+    leaders = [Counter(row).most_common(1)[0] for row in rows]
+    least = max(3, 0.7 * len(names[:_MOST_COMPARED]))
+    equal = [cell for cell, count in leaders if count >= least and cell not in ("", "0")]
+    return len(equal) > max(len(leaders) / 4, _FEW_SAMPLES)
+
+
+def _votes(column: Column) -> Coded:
+    return column.texts.mapped(lambda text: None if is_missing(str(text)) else text)
+
+
+def _in_columns(table: Table, models: Sequence[str]) -> TableLayout:
+    """Return the layout in which each of the columns ``models`` is a model."""
+    if len(models) == 1:
+        return TableLayout(ONLY_LABELS, (Schema(answer=paths_of(*models)),), models[0])
+    # Nested answers, such as gpt/solution, are called by the part in which they differ.
+    paths, ignore = pattern_for(
+        models,
+        table,
+        "model",
+        is_cut=all("/" in name for name in models)
+        and len({name.rpartition("/")[2] for name in models}) == 1,
+    )
+    return TableLayout(
+        ONLY_LABELS, (Schema(answer=paths, ignore=ignore),), (*models,), models_in="columns"
+    )
+
+
+def _ask_for_true_labels(
+    table: Table, group: Sequence[str], compared: Mapping[str, Sequence[str]]
+) -> None:
+    """Ask which of two columns has the true labels, if a column like ``correct`` compares them.
+
+    Raises:
+        LayoutError: the user must say which column contains the true labels.
+    """
+    for name, pair in compared.items():
+        if pair and marks_right_answers(name) and {*pair} <= {*group}:
+            layouts = []
+            for true in pair:
+                (schema,) = _in_columns(table, [one for one in group if one != true]).schemas
+                layouts.append(
+                    TableLayout(f"the true labels in {true}", (schema._replace(truth=true),))
+                )
+            raise LayoutError(
+                f"the column {name} says whether {pair[0]} and {pair[1]} are equal, so one of them "
+                "has the true labels",
+                table,
+                layouts if table.is_file else [_in_columns(table, group), *layouts],
+            )
+
+
+def _models_in_columns(
+    table: Table, whole: Sequence[str], candidates: Sequence[str], shared: SharedColumns
+) -> list[list[str]]:
+    """Return groups of columns that can be models, because they have answers in common.
+
+    ``whole`` has those of the ``candidates`` that contain no fractions.
+    """
+    options, columns = shared.options, table.scalars
+    are_free = options.kind == "texts" or bool(options.labels)
+    texts = {name: shared.texts(name) for name in (candidates if options.kind else whole)}
+    groups = columns_that_vote(texts)
+    if shared.tables == 1 and (are_free or not groups):
+        alike = columns_that_vote(texts, are_free=True)
+        groups = [group for group in alike if len(group) > 2] or groups
+    is_wide = shared.tables == 1 and len(texts) > 1 and not any(map(is_model, columns))
+    if is_wide and not groups and (options.kind or not table.is_file):
+        return [[*texts]]
+    if len(groups) != 1 or shared.tables > 1:
+        return groups
+    # A model with many answers of its own still agrees with another one in some rows.
+    rows = [
+        {*row} - {""} for row in zip(*(_cells(columns[n]) for n in groups[0][:_MANY]), strict=True)
+    ]
+    chance = {
+        name: sum(
+            cell in row
+            for cell, row in zip(_cells(columns[name]), rows[1:] + rows[:1], strict=True)
+        )
+        for name in candidates
+        if name not in groups[0]
+    }
+    agreeing = {
+        name
+        for name, by_chance in chance.items()
+        if 4 * (sum(map(set.__contains__, rows, _cells(columns[name]))) - by_chance) >= len(rows)
+        and (len(rows) <= 3 or not are_consecutive(_cells(columns[name])))
+    }
+    if options.kind == "votes" and not table.is_file and shared.cell_kinds[groups[0][0]] != "text":
+        agreeing |= {
+            name
+            for name in chance
+            if shared.cell_kinds[name] != "text" and not are_consecutive(_cells(columns[name]))
+        }
+    return [[name for name in candidates if name in agreeing or name not in chance]]
+
+
+def _alternatives(
+    table: Table, models: Sequence[str], layout: TableLayout, shared: SharedColumns
+) -> Iterator[TableLayout]:
+    """Yield layouts that are as likely as ``layout``, in which all columns ``models`` vote."""
+    for kept in _without_others(table, models):
+        left = ", ".join(name for name in models if name not in kept)
+        what = f"{ONLY_LABELS} in all columns but {left}"
+        yield _in_columns(table, kept)._replace(
+            description=what, facts=layout.facts, hints=layout.hints
+        )
+    others = [name for name in table.scalars if name not in models]
+    if (
+        layout.facts
+        or shared.options.index_col
+        or any(names_samples(n) and not is_name(n) for n in others)
+    ):
+        return
+    columns = [_cells(table.scalars[name]) for name in models]
+    rows = [*zip(*columns, strict=True)]
+    # Rows that agree better than the columns do suggest a model in each row.
+    if 1 < len(rows) < _MOST_MODELS and _agreement(columns) >= _agreement(rows):
+        is_sure = agreement_of_models(one_hot([*map(Coded.of, rows)])) > SIGNIFICANT
+        if is_sure or (len(rows) < len(models) and _agreement(rows) < 1):
+            names = [n for n, kind in shared.cell_kinds.items() if n in models or kind == "nothing"]
+            yield _with_rows_of_models(table, names, shared)._replace(hints=layout.hints)
+
+
+def _without_others(table: Table, names: Sequence[str]) -> list[list[str]]:
+    """Return sets of columns that may be the only models, beside true labels or a majority vote.
+
+    Either of two signs suffices: the names of some columns form a series, such as ``m1`` and
+    ``m2``, which the others do not fit; or a column always agrees with the majority of the others.
+    The first column of a data frame may also be row numbers.
+    """
+    first = _cells(table.scalars[names[0]])
+    if not table.is_file and len(first) > 2 and first[0] in ("0", "1") and are_consecutive(first):
+        return [[*names[1:]]]
+    if len(names) < 3 or _is_series(names):
+        return []
+    stems: dict[str, list[str]] = {}
+    for name in names:
+        stems.setdefault(re.sub(r"\d+", "0", name), []).append(name)
+    series = [own for own in stems.values() if len(own) > 2 and _is_series(own)]
+    if len(series) == 1:
+        rest = [name for name in names if name not in series[0]]
+        return [series[0], rest] if len(rest) > 1 else series
+    votes = (
+        one_hot([_votes(table.scalars[name]) for name in names])
+        if len(names) <= _MOST_COMPARED
+        else []
+    )
+    majorities = []
+    for name, own in zip(names, votes, strict=False):
+        others, counts = [other for other in names if other != name], sum(votes) - own
+        first, second = np.sort(counts, axis=1)[:, :-3:-1].T
+        always_leads = (own.argmax(axis=1) == counts.argmax(axis=1))[first > second].all()
+        if _is_series(others) or (always_leads and COMPUTED.search(words_of(name))):
+            return [others]
+        if always_leads and len(others) > 2:
+            majorities.append((others, ((second > 0) & (first > second)).sum() > _FEW_SAMPLES))
+    # Several columns that are always with the majority are good models.
+    return [others for others, is_sure in majorities if is_sure and len(majorities) == 1]
+
+
+def _is_series(names: Sequence[str]) -> bool:
+    """Return whether names count up from 0, 1 or A, or share a word such as ``model``."""
+    inner = without_common_parts(names)
+    if are_consecutive_in_any_order(inner) and min(map(int, inner)) < 2:
+        return True
+    if ascii_lowercase.startswith("".join(sorted(inner)).casefold()):
+        return True
+    common = set.intersection(*({*words_of(name).split()} for name in names))
+    return any(role_by_name(word) in MODEL_LABELS or is_model(word) for word in common)
+
+
+def _in_one_column(
+    table: Table, names: Sequence[str], shared: SharedColumns
+) -> Iterator[TableLayout]:
+    """Yield the layouts in which one of the columns ``names`` contains all answers."""
+    columns = table.scalars
+    found = [name for name in names if can_be_answers(name, shared)]
+    rest = [name for name in names if name not in shared.equal_columns and not is_model(name)]
+    if not found and (
+        shared.options.kind or not table.is_file or (len(rest) == 1 and shared.tables > 1)
+    ):
+        found = rest  # Every question may have a different answer.
+    if len(found) > 1:
+        keys = {n: one.texts for n, one in columns.items() if shared.cell_kinds[n] != "fraction"}
+        models = [keys[name] for name in keys if is_model(name) or name == shared.options.models_in]
+        # A column that forms a unique key together with the model names the samples.
+        samples = {
+            name
+            for name in found
+            if name in keys and any(_identify([one, keys[name]]) for one in models)
+        }
+        found = [name for name in found if name not in samples] or found
+        found = [
+            n for n in found if _identify([one for key, one in keys.items() if key != n])
+        ] or found
+    for name in found:
+        is_called = role_by_name(name) in ALL_LABELS or has_answers(name)
+        yield _in_columns(table, [name])._replace(
+            hints=_are_words(shared.texts(name), table) + is_called
+        )
+
+
+def _samples_in_columns(table: Table, shared: SharedColumns) -> list[str]:
+    """Return the columns that are samples, in a table with one row per model."""
+    names = [
+        n for n in table.scalars if n not in (shared.options.index_col, shared.options.label_col)
+    ]
+    counts = Counter(text for name in names for text in shared.texts(name))
+    return [
+        name
+        for name in names
+        if len(shared.texts(name)) < table.rows or any(counts[t] > 1 for t in shared.texts(name))
+    ]
+
+
+def _with_rows_of_models(table: Table, names: Sequence[str], shared: SharedColumns) -> TableLayout:
+    """Return the layout with a model in each row, and a sample in each of the columns ``names``."""
+    others = [
+        name
+        for name, one in table.scalars.items()
+        if name not in names and len(one.texts.values) == table.rows
+    ]
+    others.sort(
+        key=lambda name: (name != shared.options.index_col, not (is_model(name) or is_name(name)))
+    )
+    paths, ignore = pattern_for(names, table, "sample")
+    schema = Schema(model=paths_of(*others[:1]), answer=paths, ignore=ignore)
+    return TableLayout("a row for each model", (schema,), "rows", models_in="rows")
+
+
+def _are_words(labels: Collection[str], table: Table) -> bool:
+    """Return whether labels are words that repeat, unlike numbers or free text."""
+    return not any(map(str.isdigit, labels)) and len(labels) <= max(table.rows // 2, _MANY)
+
+
+def _identify(columns: Sequence[Coded]) -> bool:
+    """Return whether the columns together form a unique key for the first rows."""
+    rows = [*zip(*(thinned(one.codes).tolist() for one in columns), strict=True)]
+    return bool(rows) and len({*rows}) == len(rows)

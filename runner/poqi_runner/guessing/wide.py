@@ -1,0 +1,340 @@
+"""Layouts of scores with a row for each sample, or transposed: in columns, lists or arrays."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+
+import numpy as np
+
+from poqi_runner.arrays import AnyArray
+from poqi_runner.errors import DataError
+from poqi_runner.formats.cells import as_numbers, as_text
+from poqi_runner.formats.header import is_unnamed
+from poqi_runner.formats.table import ROWS_LOOKED_AT, Column, Rows, Table, some_rows, thinned
+from poqi_runner.guessing.groups import ALL_USED, Grouping
+from poqi_runner.guessing.layout import (
+    LayoutError,
+    SharedColumns,
+    TableLayout,
+    facts_about,
+    paths_of,
+    pattern_for,
+)
+from poqi_runner.guessing.statistics import (
+    agreement_of_models,
+    are_ranks,
+    constant_sum,
+    is_descending,
+    is_ranked,
+    rank_alike,
+)
+from poqi_runner.kinds.checks import SIGNIFICANT
+from poqi_runner.reading.names import (
+    KINDS_OF_NUMBERS,
+    LEAST_IS_BEST,
+    ColumnRole,
+    role_by_name,
+    words_of,
+)
+from poqi_runner.reading.paths import captured, names_beside, path_of
+from poqi_runner.reading.schema import Schema
+from poqi_runner.reading.spelling import classes_of_labels, without_common_parts, words
+
+_BEST_FIRST = "the best comes first"
+
+
+def layouts_with_row_for_each_sample(
+    table: Table, grouping: Grouping, other_columns: Mapping[str, AnyArray], shared: SharedColumns
+) -> Iterator[TableLayout]:
+    """Yield the layout of a table that has one row per sample and a group of columns per model.
+
+    ``grouping`` says which columns belong to each model.  ``other_columns`` contains the columns
+    that are not scores.
+
+    Raises:
+        DataError: the column names say that lower is better, as for distances.
+        LayoutError: a column with a model's answers contradicts the scores.
+    """
+    groups, facts, columns = grouping.groups, grouping.facts, table.scalars
+    called = set.intersection(*(set(words_of(name).split()) for name in groups[0]))
+    if worse := called & LEAST_IS_BEST:
+        raise DataError(
+            f"{groups[0][0]} and others are called {min(worse)}, where lower is better; save them "
+            "with the opposite sign, or rename them"
+        )
+    scores = [
+        np.stack([as_numbers(thinned(columns[name].cells)) for name in names], axis=1)
+        for names in groups
+    ]
+    if len(groups[0]) == 1:
+        if not is_descending(np.hstack(scores)):
+            yield _with_binary_models(table, [name for (name,) in groups], scores, grouping)
+        return
+    schemas = []
+    for number, (names, rows) in enumerate(zip(groups, scores, strict=True)):
+        others = {name: one for name, one in other_columns.items() if name not in names}
+        classes = () if any(map(is_unnamed, names)) else names
+        classes = without_common_parts(classes) if len(groups) > 1 else classes
+        paths, ignore = pattern_for(names, table, "class", is_cut=len(groups) > 1)
+        schema = Schema(scores=paths, ignore=ignore)
+        if is_descending(rows, few=True) and (labels := _labels_beside(others, len(names))):
+            schema = Schema(answer=paths_of(*labels), scores=paths_of(*names))
+            facts |= {_BEST_FIRST}
+        elif is_ranked(rows, classes) or are_ranks(rows):
+            return
+        else:
+            if not shared.options.usecols:
+                own = {
+                    name: one for name, one in others.items() if name not in shared.equal_columns
+                }
+                _check_own_answers(table, schema, rows, names, own)
+            facts |= facts_about(rows, classes, others, shared)
+        common = [word for word in words(names[0]) if all(word in words(one) for one in names)]
+        called_so = " ".join(common) if classes and common else str(number)
+        schemas.append(schema._replace(name=called_so) if len(groups) > 1 else schema)
+    if len(groups) == 1:
+        hints = grouping.hints + bool(shared.options.usecols)
+        yield TableLayout.of_scores("a column for each class", schemas[0], scores, facts, hints)
+        return
+    if len({one.name for one in schemas}) < len(schemas):
+        schemas = [one._replace(name=str(number)) for number, one in enumerate(schemas)]
+    what = "a column for each model and class"
+    layout = TableLayout.of_scores(what, schemas[0], scores, facts, grouping.hints)
+    yield layout._replace(schemas=_as_one(schemas, groups, table), models_in="columns")
+
+
+def _with_binary_models(
+    table: Table, names: Sequence[str], scores: Sequence[Rows], grouping: Grouping
+) -> TableLayout:
+    """Return the layout in which each column is a model's score for the second of two classes."""
+    others = [one.name for one in table.columns if one.name not in names]
+    schema = Schema(scores=("{model}",), ignore=paths_of(*others))
+    what = "a column for each model"
+    layout = TableLayout.of_scores(what, schema, scores, grouping.facts, grouping.hints)
+    return layout._replace(models_in="columns")
+
+
+def _as_one(
+    schemas: Sequence[Schema], groups: Sequence[Sequence[str]], table: Table
+) -> tuple[Schema, ...]:
+    """Replace the schemas of several models by one with ``{model}``, if that reads the same."""
+    patterns = {one.scores[0].replace(one.name or "", "{model}", 1) for one in schemas}
+    pattern = patterns.pop()
+    if patterns or "{model}" not in pattern or any(one.answer for one in schemas):
+        return tuple(schemas)
+    models = {name: one.name for one, names in zip(schemas, groups, strict=True) for name in names}
+    found = {one.name: captured(pattern, one.name) for one in table.columns}
+    if any((found[name] or {}).get("model") != model for name, model in models.items()):
+        return tuple(schemas)
+    ignore = [name for name, parts in found.items() if parts and name not in models]
+    return (Schema(scores=(pattern,), ignore=paths_of(*ignore)),)
+
+
+def _check_own_answers(
+    table: Table, schema: Schema, rows: Rows, names: Sequence[str], others: Mapping[str, AnyArray]
+) -> None:
+    """Check that a model's column of answers matches the argmax of its scores.
+
+    Raises:
+        LayoutError: the two differ in more than 0.5 % of the rows.  For example, a model with a low
+            threshold can answer yes at a probability of 30 %.
+    """
+    counted = [[*map(str, range(first, first + len(names)))] for first in (0, 1)]
+    for name, cells in others.items():
+        labels = as_text(thinned(cells)) if role_by_name(name) is ColumnRole.PREDICTION else []
+        chosen = [
+            rows[np.arange(len(rows)), [indices[label] for label in labels]]
+            for indices in (classes_of_labels({*labels}, one) for one in (names, *counted))
+            if indices and len(labels) == len(rows)
+        ]
+        worse = [scores < rows.max(axis=1) - 0.01 * abs(rows).max() for scores in chosen]
+        other = min(worse, key=np.mean, default=np.zeros(1))
+        if other.mean() > 0.005:
+            row = int(other.argmax())
+            raise LayoutError(
+                f"the column {name} contradicts the scores in {other.mean():.0%} of the rows, for "
+                f"example with {labels[row]} where {names[rows[row].argmax()]} has the highest "
+                "score",
+                table,
+                [
+                    TableLayout(f"the answers in {name}", (Schema(answer=paths_of(name)),)),
+                    TableLayout("a column for each class", (schema,)),
+                ],
+            )
+
+
+def _labels_beside(other_columns: Mapping[str, AnyArray], count: int) -> list[str]:
+    """Find the ``count`` columns that name the class of each top-k score, such as ``label1``."""
+    groups: dict[str, list[str]] = {}
+    for name in other_columns:
+        groups.setdefault(re.sub(r"\d", "", name), []).append(name)
+    for group in groups.values():
+        rows = zip(*(other_columns[name][:20].tolist() for name in group), strict=True)
+        if len(group) == count and all(len({*row}) == count for row in rows):
+            return group
+    return []
+
+
+def layouts_with_column_for_each_sample(
+    table: Table, shared: SharedColumns
+) -> Iterator[TableLayout]:
+    """Yield the layout with a column for each sample, and a row for each class."""
+    names, columns = shared.fractional, table.scalars
+    # One or two columns can sum to 1 by chance, so require more.
+    if len(names) < 2 or len(names) * shared.tables < 4:
+        return
+    rows = np.stack([as_numbers(columns[name].cells[: 10 * ROWS_LOOKED_AT]) for name in names])
+    if constant_sum(some_rows(rows)):
+        classes = [
+            name
+            for name, one in columns.items()
+            if shared.cell_kinds[name] != "fraction" and len(one.texts.values) == table.rows
+        ]
+        paths, ignore = pattern_for(names, table, "sample")
+        schema = Schema(answer=paths_of(*classes[:1]), scores=paths, ignore=ignore)
+        facts = ("rows sum up", ALL_USED)
+        yield TableLayout.of_scores("a column for each sample", schema, [rows], facts)
+
+
+def layouts_of_arrays(
+    table: Table,
+    lists: Sequence[Column],
+    other_columns: Mapping[str, AnyArray],
+    shared: SharedColumns,
+) -> Iterator[TableLayout]:
+    """Yield the possible layouts of ``lists``: arrays, or columns with a list in each cell.
+
+    An array has the shape (samples, classes) or (models, samples, classes).
+    """
+    lists = [
+        one for one in lists if one.name in shared.options.usecols or not shared.options.usecols
+    ]
+    if labelled := [one for one in lists if one.labels is not None and _varies(one.cells)]:
+        yield from _with_labels_in_cells(table, labelled)
+        return
+    found: dict[str, TableLayout] = {}
+    for one in lists:
+        if len(one.shape) > 3:
+            raise DataError(
+                f"{table.path} has shape {one.shape}, and outputs have at most three dimensions: "
+                "(nodes, samples, classes)"
+            )
+        if len(one.shape) == 3:
+            yield _models_in_array(table, one, shared)
+        elif one.cells.dtype.kind == "f" or (one.cells.dtype.kind in "biu" and len(lists) == 1):
+            if layout := _classes_in_array(table, one, other_columns, shared):
+                found[one.name] = layout
+    found = {
+        name: one
+        for name, one in found.items()
+        # Drop a less supported array only if its width differs; at equal width either may be meant.
+        if not any(one.facts < each.facts and one.width != each.width for each in found.values())
+    }
+    facts = frozenset[str]().union(*(one.facts for one in found.values()))
+    rows = {one.name: some_rows(one.cells) for one in lists if one.name in found}
+    kinds = [name for name in found if KINDS_OF_NUMBERS.fullmatch(words_of(name))]
+    # The logits and the probabilities of one model are the same answers.
+    copies = {
+        b for n, a in enumerate(kinds) for b in kinds[n + 1 :] if rank_alike(rows[a], rows[b])
+    }
+    names = [name for name in found if name not in copies]
+    is_generic = any(KINDS_OF_NUMBERS.fullmatch(words_of(n)) for n in without_common_parts(names))
+    if (
+        len(names) > 1
+        and not is_generic
+        and (len(names) > 2 or len({found[n].width for n in names}) == 1)
+    ):
+        others = [one.name for one in table.columns if one.name not in names]
+        schema = Schema(scores=("{model}",), ignore=paths_of(*others))
+        yield TableLayout.of_scores(
+            "an array for each model", schema, [rows[n] for n in names], facts, 1
+        )
+    yield from (found[name]._replace(facts=facts) for name in names)
+
+
+def _with_labels_in_cells(table: Table, columns: Sequence[Column]) -> Iterator[TableLayout]:
+    """Yield the layout in which each score has its label, such as ``cat:0.9 dog:0.1``."""
+    names = [one.name for one in columns]
+    schema = Schema(scores=paths_of(*names))
+    labels = [one.labels[:20] for one in columns if one.labels is not None]
+    # The best classes of one model never repeat in a row, whereas the answers of several do.
+    if any(len({*row} - {""}) < np.count_nonzero(row) for row in np.hstack(labels)):
+        others = [one.name for one in table.columns if one.name not in names]
+        schema = Schema(scores=("{model}",), ignore=paths_of(*others))
+    yield TableLayout("labels and numbers in a cell", (schema,))
+
+
+def _classes_in_array(
+    table: Table, column: Column, other_columns: Mapping[str, AnyArray], shared: SharedColumns
+) -> TableLayout | None:
+    """Return the layout in which each row of an array contains the class scores of a sample.
+
+    Rows sorted in descending order are top-k scores.  For these, there is a layout only if another
+    array names the class of each score.
+    """
+    rows, schema = some_rows(column.cells), Schema(scores=paths_of(column.name))
+    what = f"a list for each sample in {column.name}" if column.name else "a row for each sample"
+    if not is_ranked(rows, ()):
+        facts = facts_about(
+            rows, names_beside(table, rows.shape[1], "classes"), other_columns, shared
+        )
+        return TableLayout.of_scores(what, schema, [rows], facts)
+    labels = [
+        other
+        for other in table.columns
+        if other.shape == column.shape and other.cells.dtype.kind in "Uiu" and other is not column
+    ]
+    if not labels:
+        return None
+    name = max(labels, key=lambda other: other.cells.dtype.kind == "U").name
+    schemas = (schema._replace(answer=paths_of(name)),)
+    return TableLayout(what, schemas, name, frozenset({_BEST_FIRST}), width=rows.shape[1])
+
+
+def _models_in_array(table: Table, column: Column, shared: SharedColumns) -> TableLayout:
+    """Return the layout of an array of shape (models, samples, classes), or of batches.
+
+    Raises:
+        DataError: the axes seem to be in another order.
+    """
+    cells = column.cells
+    nodes, samples, _ = cells.shape
+    if nodes > max(samples, 100):
+        raise DataError(
+            f"{table.path} has shape {cells.shape}, which would be {nodes} nodes for {samples} "
+            "samples; save it as (nodes, samples, classes), with numpy.swapaxes"
+        )
+    for axis in (0, 1):
+        if constant_sum(_rows_along(cells, axis)) == 1 and constant_sum(_rows_along(cells, 2)) != 1:
+            raise DataError(
+                f"{table.path} has shape {cells.shape}, and its numbers sum to 1 along axis "
+                f"{axis}, so this axis holds the classes; save it as (nodes, samples, classes), "
+                "with numpy.transpose"
+            )
+    turned = [cells[:, index] for index in range(min(samples, 20))]
+    agreed = agreement_of_models([*cells[:20]])
+    if agreed < SIGNIFICANT < agreement_of_models(turned):
+        raise DataError(
+            f"{table.path} has shape {cells.shape}, but the second axis has several outputs for "
+            "each sample; keep one, or their mean; for several models, save it as (nodes, samples, "
+            "classes), with numpy.swapaxes"
+        )
+    are_batches = shared.tables > 1 and len(table.columns) == 1 and not table.other_arrays
+    what, inner = "an array for each model", "{model}"
+    if are_batches and agreed <= SIGNIFICANT:
+        what, inner = "an array for each batch", "*"
+    path = f"{path_of(column.name)}/{inner}".removeprefix("./")
+    return TableLayout(what, (Schema(scores=(path,)),), column.name)
+
+
+def _rows_along(cells: AnyArray, axis: int) -> Rows:
+    """Return up to 1,000 vectors along ``axis`` of a 3-D array, as rows."""
+    rows = np.moveaxis(cells[:ROWS_LOOKED_AT, :ROWS_LOOKED_AT, :ROWS_LOOKED_AT], axis, 2)
+    return some_rows(rows.reshape(-1, rows.shape[2]))
+
+
+def _varies(cells: AnyArray) -> bool:
+    """Return whether the rows of an array vary; True also for an array with a single row.
+
+    An array that only repeats one row holds data such as saved settings, not a model's outputs.
+    """
+    return len(cells) == 1 or not np.array_equal(cells[1:], cells[:-1], equal_nan=True)

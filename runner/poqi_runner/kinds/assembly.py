@@ -1,0 +1,447 @@
+"""Bring the selected answers of all models together: choose, align, encode, and find the truth."""
+
+import re
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple, cast
+
+import numpy as np
+
+from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.errors import DataError, setting
+from poqi_runner.formats.cells import as_text
+from poqi_runner.formats.coded import Coded, Indices, text_of
+from poqi_runner.formats.csv import lines_in
+from poqi_runner.formats.registry import table_in
+from poqi_runner.formats.table import LEAST_ROWS_READ, Table, TableOptions
+from poqi_runner.kinds.checks import agreeing_by_chance, warnings_about_copies
+from poqi_runner.kinds.encoding import Encoding, encoded, matched, turned
+from poqi_runner.kinds.outputs import LoadedAnswers, Source
+from poqi_runner.kinds.texts import read_texts
+from poqi_runner.kinds.truth import Known, TrueLabels, TruthFinder, TruthSearch, true_labels
+from poqi_runner.kinds.votes import NodeAnswers, SparseVotes, check_table
+from poqi_runner.reading.align import SampleAxis, align, column_beside
+from poqi_runner.reading.answers import Complaints, ModelAnswers, most
+from poqi_runner.reading.fields import select
+from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.models import choose_nodes
+from poqi_runner.reading.paths import path_of
+from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.schema import Paths, Schema
+
+
+class Found(NamedTuple):
+    """Answers of each model, and how they were found.
+
+    Attributes:
+        used: name of each column -> the key of the schema that uses it; "" if none does.
+        schemas: the schemas that have selected the models; empty for plain lists and arrays.
+        layouts: how the tables seem to be arranged.
+        find_truth: if the schemas were inferred, the function that looks for true labels.
+        unread: the number of rows that were skipped at the end of every table.
+    """
+
+    models: Sequence[ModelAnswers]
+    used: Mapping[str, str]
+    files: GivenFiles
+    schemas: tuple[Schema, ...] = ()
+    layouts: tuple[str, ...] = ()
+    find_truth: TruthFinder | None = None
+    unread: int = 0
+
+    @property
+    def is_guess(self) -> bool:
+        """True if the schemas were inferred."""
+        return self.find_truth is not None
+
+    @property
+    def is_files(self) -> bool:
+        """True if the answers come from files."""
+        return self.files.tables[0].is_file
+
+
+def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
+    """Turn the answers of each model into the input of a vote.
+
+    Raises:
+        DataError: half of the models are unusable, or the true labels do not fit.
+    """
+    files, schema = found.files, next(iter(found.schemas), request.parts[0])
+    classes = request.classes or schema.classes
+    chosen = _chosen(found, request)
+    models = [turned(one, len(classes)) for one in chosen]
+    complaints = Complaints(models)
+    axis = align(complaints.usable(models), complaints, are_named=bool(request.samples))
+    axis = _with_names(axis, request, found.unread)
+    if found.is_guess and not axis.names:
+        axis = _with_usual_numbers(axis, models, found.used, complaints)
+    if found.unread and (
+        any(at is not None for at in axis.positions.values()) or models[0].role != "scores"
+    ):
+        raise DataError("all rows are needed")
+    total = axis.size + found.unread
+    count = total if request.first is None else request.first
+    if not 1 <= count <= axis.size:
+        raise DataError(f"--samples must be from 1 to {total}, not {count}")
+    if request.needs_table:
+        check_table(len(models), count)
+    kind = request.kind or {"tags": "multilabel", "number": "numbers"}.get(
+        complaints.usable(models)[0].role
+    )
+    # A few samples would not show how the true labels are meant.
+    size = min(max(count, LEAST_ROWS_READ), axis.size)
+    job = Encoding(
+        models,
+        axis._replace(size=size),
+        complaints,
+        kind,
+        classes,
+        is_described=bool(found.schemas) and not found.is_guess,
+        finds_classes=request.finds_classes,
+    )
+    if files.truth is not None and _has_header_as_row(files.truth, found.used):
+        files.truth = table_in(files.truth.path, schema.dialect._replace(header=0), set())
+    search = TruthSearch(
+        files, request, schema, found.find_truth, complaints.usable(models), axis, total, found.used
+    )
+    if kind == "numbers":
+        reading = _of_numbers(job._replace(axis=axis._replace(size=count)), search)
+    else:
+        reading = (
+            _of_texts(job, search, request) if kind == "texts" else _of_classes(job, search, found)
+        )
+        reading = _first(reading, count)
+    used, schemas, truth = {**found.used}, found.schemas, reading.truth
+    if truth is not None and found.is_files:
+        is_beside = any(truth.path == one.path for one in models)
+        if is_beside:
+            used[truth.column] = "truth"
+        labels = None if is_beside else files.place_of(truth.path)
+        column = path_of(truth.column) if is_beside or schema.truth else None
+        schemas = tuple(
+            one._replace(
+                truth=column, labels=labels, ignore=tuple(p for p in one.ignore if p != column)
+            )
+            for one in schemas
+        )
+    elif (
+        found.is_guess
+        and not found.is_files
+        and schema.role == "answer"
+        and len(files.models) == 1
+        and not schema.model
+    ):
+        if silent := [name for name, key in used.items() if not key]:
+            complaints.warn(
+                f"no vote for {', '.join(silent)}; if these are models, list all with "
+                f"{setting('answer')}"
+            )
+    complaints.warn(
+        *(
+            f"extract matches different parts in {model.doubtful:,} of the texts of {model.name}, "
+            "and the first counts; for the last, begin the regex with (?s).*"
+            for model in models
+            if model.doubtful
+        )
+    )
+    # A model was asked about a sample if its own list or file has a place for it.
+    were_asked = most(at is None for at in axis.positions.values())
+    may_be_crowd = len(files.tables) < len(found.models) or not were_asked
+    answers = reading.answers._replace(
+        warnings=(*files.warnings, *complaints.warnings, *reading.answers.warnings),
+        may_be_crowd=may_be_crowd,
+        unreadable=reading.answers.unreadable + sum(model.unread for model in models),
+    )
+    left_out = (
+        [*files.left_out, *(one.name for one in found.models if one not in chosen)]
+        if len(models) < len(found.models)
+        else files.left_out
+    )
+    return replace(
+        reading,
+        answers=answers,
+        numbers=reading.numbers and reading.numbers._replace(may_be_crowd=may_be_crowd),
+        schemas=schemas,
+        used=used,
+        left_out=tuple(left_out),
+        other_files=tuple(files.others),
+        layouts=found.layouts,
+        is_guess=found.is_guess,
+    )
+
+
+def _has_header_as_row(truth: Table, used: Mapping[str, str]) -> bool:
+    """Return whether the first row of the true labels has the name of the column of samples.
+
+    With the header, a file that lacks one sample has as many lines as there are samples.
+    """
+    keys = {name for name, key in used.items() if key == "sample" and not name.isdecimal()} - {""}
+    first = {name for one in truth.scalars.values() for name in as_text(one.cells[:1])}
+    return not keys & {*truth.scalars} and bool(keys & first)
+
+
+def _chosen(found: Found, request: ReadRequest) -> Sequence[ModelAnswers]:
+    """Return the models that take part, in their order."""
+    if not found.models:
+        raise DataError(f"the schema selects no model in {found.files.root}")
+    if not found.is_files and request.wanted is request.unwanted is None:
+        return found.models
+    by_name = {one.name: one for one in found.models}
+    aliases = {one.name: one.alias for one in found.models}
+    return [
+        by_name[name]
+        for name in choose_nodes(
+            [*by_name], request.wanted, request.unwanted, found.files.root, aliases
+        )
+    ]
+
+
+def _with_names(axis: SampleAxis, request: ReadRequest, unread: int) -> SampleAxis:
+    """Call the samples as the user does.
+
+    Raises:
+        DataError: she has given more or fewer names than there are samples.
+    """
+    names, total = request.samples, axis.size + unread
+    if isinstance(names, Path):
+        return axis._replace(
+            names=tuple(_names_in_file(names, request.parts[0].dialect, total)[: axis.size])
+        )
+    if not names or axis.names:
+        return axis
+    if len(names) != total:
+        raise DataError(f"there are {total} samples, but {len(names)} names for them")
+    return axis._replace(names=tuple(names))
+
+
+def _with_usual_numbers(
+    axis: SampleAxis,
+    models: Sequence[ModelAnswers],
+    used: Mapping[str, str],
+    complaints: Complaints,
+) -> SampleAxis:
+    """Number the samples from 1 if most models do, although others have made their numbers useless.
+
+    Tables that count their rows in different ways are matched by position.
+    """
+    usable, first = complaints.usable(models), next(iter(used), None)
+    if first is None or used[first] or any(at is not None for at in axis.positions.values()):
+        return axis
+    columns = (one.field(path_of(first)) for one in usable)
+    if not most(cells and text_of(cells.values[cells.codes[0]]) == "1" for cells in columns):
+        return axis
+    numbers, others = column_beside(usable, axis, path_of(first)) or (None, [])
+    if numbers is None or not (others or len(usable) < len(models)):
+        return axis
+    names = tuple(numbers.decoded().tolist())
+    if names != tuple(map(str, range(1, axis.size + 1))):
+        return axis
+    complaints.warn(
+        *(
+            f"{one.title} numbers its rows in another way than most models; they are matched by "
+            f"position, unless you use {setting('sample', first)}"
+            for one in others
+        )
+    )
+    return axis._replace(names=names)
+
+
+def _names_in_file(path: Path, options: TableOptions, samples: int) -> list[str]:
+    """Read the sample names from a file that lists them in the order of the outputs.
+
+    Raises:
+        DataError: the file has more or fewer names than there are samples.
+    """
+    lines = lines_in(path, options.encoding) if path.suffix in (".txt", ".csv") else []
+    if path.suffix == ".txt":  # In a text file each line is a name, even with commas.
+        names = [*dict.fromkeys(lines)]
+    elif lines and not re.search(r"[,;\t|]", "".join(lines)):
+        # A single column of names, which can have spaces.
+        names = [*dict.fromkeys(lines[len(lines) == samples + 1 :])]
+    else:
+        table = table_in(path, options, {samples})
+        names = max(([*dict.fromkeys(as_text(one.cells))] for one in table.columns), key=len)
+    if len(names) != samples:
+        raise DataError(
+            f"{path} has names of {len(names)} samples, but there are {samples}; give a file with "
+            "a name for each, in the order of the outputs"
+        )
+    return names
+
+
+def _sources(
+    models: Sequence[ModelAnswers], kinds: Mapping[str, str], default: str
+) -> tuple[Source, ...]:
+    return tuple(
+        Source(one.name, one.path or Path(one.name), kinds.get(one.name, default), one.alias)
+        for one in models
+    )
+
+
+def _of_classes(job: Encoding, search: TruthSearch, found: Found) -> LoadedAnswers:
+    """Encode votes, scores or tags, and the true ones."""
+    answers, kinds, count, ordered = encoded(job)
+    default = next(iter(kinds.values()), "votes")
+    sources = _sources(
+        job.models, {one.name: "votes" for one in search.models} | {**kinds}, default
+    )
+    votes = answers.votes
+    if len(votes.shape) > 2:
+        truth = _truth_like_a_model(job, search, answers)
+        if truth is not None and truth.never_predicted:
+            # A model that answers a sample votes against the true tags that no model gives.
+            against = np.minimum(answers.labels.max(axis=2, keepdims=True), 0)
+            answers = answers._replace(
+                votes=np.dstack([answers.labels, against.repeat(len(truth.never_predicted), 2)]),
+                labels_of_sets=(*answers.labels_of_sets, *truth.never_predicted),
+            )
+        return LoadedAnswers(answers, sources, count, truth)
+    if found.schemas and not isinstance(votes, SparseVotes):
+        job.complaints.warn(*warnings_about_copies(answers))
+        odd = agreeing_by_chance(job.models, votes)
+        if (
+            odd
+            and kinds
+            and odd == [one for one in job.complaints.usable(job.models) if one.classes]
+        ):
+            # Their names must not be put on the columns of the other models.
+            for one in odd:
+                job.complaints.fault(
+                    one,
+                    "names its classes, but in another order than the models without names have; "
+                    "name the classes in all files",
+                )
+            answers, kinds, count, ordered = encoded(job)
+        elif odd:
+            job.complaints.warn(
+                f"{', '.join(one.name for one in odd)}: agrees with the others only by chance; are "
+                "its samples and classes in the same order?"
+            )
+    count = count or max(
+        2, 1 + int((votes.label if isinstance(votes, SparseVotes) else votes).max(initial=0))
+    )
+    truth = true_labels(search, Known.of(answers, count, ordered, are_votes=not kinds))
+    if truth is not None and truth.never_predicted:
+        answers = answers._replace(
+            classes=(*(answers.classes or range(count)), *truth.never_predicted)
+        )
+    if truth is not None:
+        count = max(count + len(truth.never_predicted), int(truth.values.max()) + 1)
+    return LoadedAnswers(answers, sources, count, truth)
+
+
+def _of_texts(job: Encoding, search: TruthSearch, request: ReadRequest) -> LoadedAnswers:
+    """Read the answers that free texts state, and the true ones."""
+    texts = matched(job)
+    truth = true_labels(search, Known(are_votes=True, are_texts=True))
+    values = np.empty(0, np.int64) if truth is None else truth.values[: job.axis.size].copy()
+    is_known = values != ABSTAINS
+    true = [None if n < 0 else truth.never_predicted[n] for n in values.tolist()] if truth else []
+    true += [None] * (job.axis.size - len(true))
+    options = request.options or [*map(text_of, job.classes)]
+    try:
+        answers, stated = read_texts(texts, options, request.match, request.text_type, true)
+    except ValueError as error:
+        raise DataError(str(error)) from None
+    classes = tuple(dict.fromkeys([*answers.classes, *filter(None, stated)]))
+    if truth is not None:
+        numbers = {name: number for number, name in enumerate(classes)}
+        values[is_known] = [numbers[name] for name in filter(None, stated)]
+        truth = truth._replace(values=values, never_predicted=())
+    return LoadedAnswers(
+        answers._replace(classes=classes), _sources(job.models, {}, "votes"), len(classes), truth
+    )
+
+
+def _of_numbers(job: Encoding, search: TruthSearch) -> LoadedAnswers:
+    numbers = matched(job)
+    answers = NodeAnswers(
+        np.empty((len(job.models), job.axis.size, 0), np.int64),
+        (*numbers.nodes,),
+        (),
+        numbers.samples,
+    )
+    truth = _truth_like_a_model(job, search, answers)
+    return LoadedAnswers(answers, _sources(job.models, {}, "numbers"), truth=truth, numbers=numbers)
+
+
+def _truth_like_a_model(
+    job: Encoding, search: TruthSearch, answers: NodeAnswers
+) -> TrueLabels | None:
+    """Read true numbers, tags or masks, which are written like the answers of a model.
+
+    Raises:
+        DataError: they do not fit the models' answers.
+    """
+    table, schema, first = search.files.truth, search.schema, search.models[0]
+    if search.request.truth is False:
+        return None
+    if table is None:
+        name = search.named_column()
+        cells = (
+            column_beside(search.models, search.axis, name)
+            if name and job.kind == "numbers"
+            else None
+        )
+        if name is None or cells is None:
+            return None
+        values = np.array([*map(_number_or_nan, cells[0].values)])[cells[0].codes]
+        return TrueLabels(first.path or Path(), values[: job.axis.size], name)
+    role = {"numbers": "number", "multilabel": "tags"}.get(job.kind or "", "answer")
+    sample = tuple(path for path in schema.sample if path in map(path_of, table.scalars))
+    paths: Paths = (schema.truth or path_of(table.columns[-1].name),)
+    if role == "tags" and not schema.truth and len(table.columns[-1].shape) == 1 and first.classes:
+        paths = tuple(map(text_of, first.classes))
+    own = Schema(sample=sample, split=schema.split if role == "tags" else None, name="the truth")
+    (true,) = select(
+        [own.with_values(role, paths)],
+        [table],
+    ).models
+    names = job.axis.names or range(search.axis.size)
+    leader = ModelAnswers(
+        "the answers", role, np.empty(len(names)), samples=Coded(names, np.arange(len(names)))
+    )
+    complaints = Complaints([true])
+    at = align([leader, replace(leader, name="again"), true], complaints).positions[true.name]
+    alone = Encoding(
+        [true],
+        job.axis._replace(positions={true.name: at}),
+        complaints,
+        job.kind,
+        is_described=True,
+    )
+    if role == "number":
+        return TrueLabels(table.path, cast("Indices", matched(alone).nodes[true.name]))
+    if role == "answer":
+        return TrueLabels(table.path, cast("Indices", table.columns[-1].cells[: job.axis.size]))
+    read = encoded(alone._replace(classes=answers.labels_of_sets)).answers
+    columns = {text_of(tag): index for index, tag in enumerate(read.labels_of_sets)}
+    marks, known = read.labels[0], [*map(text_of, answers.labels_of_sets)]
+    if not known:
+        return TrueLabels(table.path, marks)
+    unknown = columns.keys() - known
+    missed = tuple(tag for tag in columns if tag in unknown and marks[:, columns[tag]].max() > 0)
+    marks = np.hstack([marks, np.minimum(marks[:, :1], 0)])
+    return TrueLabels(
+        table.path, marks[:, [columns.get(tag, -1) for tag in (*known, *missed)]], "", missed
+    )
+
+
+def _number_or_nan(text: Hashable) -> float:
+    """Parse a number; return NaN for anything else."""
+    try:
+        return float(text_of(text))
+    except ValueError:
+        return np.nan
+
+
+def _first(reading: LoadedAnswers, count: int) -> LoadedAnswers:
+    """Keep the first ``count`` samples."""
+    if count < reading.samples:
+        reading = reading.of_samples(np.arange(count))
+    truth = reading.truth and reading.truth.first(count)
+    if truth is not None and reading.has_classes and (truth.values == ABSTAINS).all():
+        warning = f"{truth.path.name} has no true label for any of the {count:,} samples"
+        return replace(reading, truth=None).with_warning(warning)
+    return replace(reading, truth=truth)

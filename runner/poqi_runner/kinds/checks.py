@@ -1,0 +1,243 @@
+"""Warn of models that are copies, or whose classes or samples seem to be in another order.
+
+For example, a model is a copy if a browser saves ``a (1).csv`` beside ``a.csv``.  The answers of a
+model with another order match the true labels, or those of the other models, only by chance.
+"""
+
+import re
+from collections.abc import Collection, Sequence
+from statistics import median_low
+
+import numpy as np
+from numpy.typing import NDArray
+
+from poqi_common.errors import IN_COMMAND
+from poqi_runner.arrays import AnyArray
+from poqi_runner.errors import setting
+from poqi_runner.formats.cells import decimals
+from poqi_runner.formats.coded import Coded, Indices
+from poqi_runner.formats.table import Table
+from poqi_runner.kinds.votes import NodeAnswers, check_table
+from poqi_runner.reading.answers import ModelAnswers
+
+SIGNIFICANT = 3.0
+"""The threshold that decides whether arrays agree too well for chance, as outputs of models do.
+
+The unit is standard deviations above chance.  Unrelated arrays pass this test about once in 300
+tries.
+"""
+
+_MOST_MODELS = 50
+"""Maximum number of models that are compared with each other."""
+
+_COMPARED = 2000
+"""Maximum number of samples that are examined to find models with permuted classes or samples.
+
+The examined samples are spread evenly over the data set.
+"""
+
+_LEAST_MIX_UPS = 5
+"""Minimum number of confusions between two classes before they count as swapped."""
+
+_GAIN = 0.01
+"""Limit that decides whether to warn that a network's classes look permuted.
+
+The warning is given if reordering the classes would raise the network's accuracy by at least this
+much.  The value 0.01 means one percentage point.
+"""
+
+_LEAST_SAMPLES = 20
+"""Limit that decides whether the models are checked for agreeing with each other only by chance.
+
+With fewer samples than this, the check is skipped, because low agreement could be bad luck.
+"""
+
+_MANY = 100
+"""Limit that decides how low a network's accuracy must be to cause a warning.
+
+With at least this many samples, accuracy at about the level of chance causes the warning.  With
+fewer, the accuracy must be far below chance, because a good network can have bad luck.
+"""
+
+
+def check_size_of_tables(models: Collection[Sequence[Table]]) -> None:
+    """Refuse tables that surely exceed the limit on models times samples, before they are examined.
+
+    ``models`` has the tables of each file, or of each folder of parts.
+
+    Raises:
+        DataError: they exceed the limit.
+    """
+    rows = [sum(table.rows for table in tables) for tables in models]
+    check_table(len(rows), median_low(rows))
+    if len(rows) == 1:
+        # Fractions can be scores of many classes, and three columns can be a sample, a model and
+        # the truth; but any other cell is a vote.
+        widths = [
+            column.shape[1] if len(column.shape) == 2 else 1
+            for table in next(iter(models))[:1]
+            for column in table.columns
+            if isinstance(column.held, Coded) or column.held.dtype.kind != "f"
+        ]
+        voters = sum(widths) if len(widths) == 1 else sum(widths) - 3
+        check_table(*sorted((voters, rows[0])))
+
+
+def compared_samples(samples: int) -> Indices:
+    """Return the indices of up to 2,000 samples, spread evenly over the data set.
+
+    The models' answers are compared on these samples.
+    """
+    return np.unique(np.linspace(0, samples - 1, _COMPARED).astype(np.int64))
+
+
+def warnings_about_accuracy(
+    names: Sequence[str],
+    answers: NDArray[np.int64],
+    true: NDArray[np.int64],
+    classes: int,
+    class_names: Sequence[object] = (),
+) -> tuple[str, ...]:
+    """Return warnings for networks that are no better than chance, or seem to swap classes.
+
+    ``answers`` contains the predicted classes; shape (networks, samples).  Samples whose ``true``
+    label is -1 do not count.
+    """
+    if (true < 0).any():
+        answers, true = answers[:, true >= 0], true[true >= 0]
+    expected, deviation = len(true) / classes, np.sqrt(len(true) * (classes - 1)) / classes
+    # With few samples, a good network can be wrong by bad luck.
+    limit = expected + (deviation if len(true) >= _MANY else -2 * deviation)
+    found: dict[str, list[str]] = {}
+    for name, given in zip(names, answers, strict=True):
+        exchanged, gain = _exchanged(given, true, classes)
+        if gain >= max(_GAIN * len(true), 1):
+            called = class_names if len(class_names) >= classes else range(classes)
+            pairs = [
+                f"class {called[one]} is label {called[other]}" for one, other in exchanged[:5]
+            ]
+            fault = f"its classes look permuted: in its outputs {', '.join(pairs)}"
+        elif np.count_nonzero(given == true) < limit:
+            fault = "right no more often than by chance; do outputs and labels have the same order?"
+        else:
+            continue
+        found.setdefault(fault, []).append(name)
+    return tuple(f"{', '.join(named)}: {fault}" for fault, named in found.items())
+
+
+def _exchanged(
+    given: NDArray[np.int64], true: NDArray[np.int64], classes: int
+) -> tuple[list[tuple[int, int]], int]:
+    """Find output classes of a network that consistently correspond to a different true label.
+
+    For example, a network may answer 3 whenever the true label is 5.
+
+    Returns:
+        ``(pairs, gain)``.  Each pair is ``(output class, true label)``.  ``gain`` is how many more
+        samples would be correct if each of these output classes were replaced by its true label.
+    """
+    pairs, counts = np.unique(given * classes + true, return_counts=True)
+    column, label = np.divmod(pairs, classes)
+    right = np.bincount(true[given == true], minlength=classes)
+    most_of_class, most_of_label = np.zeros((2, classes), dtype=np.int64)
+    np.maximum.at(most_of_class, column, counts)
+    np.maximum.at(most_of_label, label, counts)
+    # Select cells of the confusion matrix that are the maximum of both their row and their column,
+    # and more than twice the diagonal entries of both.
+    together = (counts == most_of_class[column]) & (counts == most_of_label[label])
+    few = counts > 2 * np.maximum(right[column], right[label])
+    chosen = together & few & (counts >= _LEAST_MIX_UPS)
+    column, label = column[chosen], label[chosen]
+    gain = int((counts[chosen] - right[column]).sum())
+    return list(zip(column.tolist(), label.tolist(), strict=True)), gain
+
+
+def agreeing_by_chance(models: Sequence[ModelAnswers], votes: Indices) -> list[ModelAnswers]:
+    """Return the few models that agree with the others no more often than by chance.
+
+    ``votes`` has the class that each model gives for each sample.
+    """
+    answers = votes[:, compared_samples(votes.shape[1])]
+    is_active = (answers >= 0).mean(axis=1) > 0.5
+    models, answers = (
+        [one for one, is_in in zip(models, is_active, strict=True) if is_in],
+        answers[is_active],
+    )
+    if answers.shape[1] < _LEAST_SAMPLES or not 2 < len(models) <= _MOST_MODELS:
+        return []
+    sure = np.array(
+        [_agreement(own, np.delete(answers, index, 0)) for index, own in enumerate(answers)]
+    )
+    by_chance = sure < min(2, np.median(sure) / 4)
+    if np.median(sure) < SIGNIFICANT or not 0 < by_chance.sum() < len(sure) / 2:
+        return []
+    return [one for one, is_odd in zip(models, by_chance, strict=True) if is_odd]
+
+
+def _agreement(own: Indices, others: Indices) -> float:
+    """Return how often a model agrees with others, in standard deviations above chance."""
+    shifts = np.unique(np.linspace(1, len(own) - 1, 40).astype(int))
+    by_chance = [_share_equal(own, np.roll(others, shift, 1)) for shift in shifts]
+    spread = max(float(np.std(by_chance)), 1e-3)
+    return (_share_equal(own, others) - float(np.mean(by_chance))) / spread
+
+
+def _share_equal(own: Indices, others: Indices) -> float:
+    """Return the share of equal votes among the pairs in which neither is missing."""
+    both = (others >= 0) & (own >= 0)
+    return float((both & (others == own)).sum() / max(int(both.sum()), 1))
+
+
+_LARGEST_DIFFERENCE = 1e-3  # A copy can have fewer decimals.
+"""Largest difference between two probabilities that count as equal."""
+
+_LEAST_EQUAL_DECIMALS = 12
+"""Threshold for reporting two files with equal outputs as copies, whatever their names.
+
+Rows times decimals per number must reach this value, as with 4 rows of 3 decimals.  Fewer digits
+can be equal by chance.
+"""
+
+SAME_LABELS = 0.98
+"""Threshold for deciding that a column holds a model's answers rather than the true labels.
+
+The column must match the model's answers on more than this fraction of the samples.
+"""
+
+_COPY = re.compile(r"\(\d+\)|\b(copy|kopie)\b", re.I)
+"""Pattern for what browsers and file managers add to the name of a copy."""
+
+
+def warnings_about_copies(answers: NodeAnswers) -> tuple[str, ...]:
+    """Return a warning for each model that has the same scores as an earlier one."""
+    if answers.scores is None or len(answers.nodes) > _MOST_MODELS:
+        return ()
+    found, names, scores = [], answers.nodes, answers.scores(slice(_MANY))
+    for index, name in enumerate(names):
+        for first in range(index) if (answers.labels[index, :_MANY] >= 0).any() else ():
+            if _are_copies(scores[first], scores[index], f"{names[first]} {name}"):
+                advice = f"add {setting('exclude', name)}" if IN_COMMAND.get() else "leave it out"
+                found.append(
+                    f"{name}: it has the same outputs as {names[first]}, and both vote; if one is "
+                    f"a copy, {advice}"
+                )
+                break
+    return tuple(found)
+
+
+def _are_copies(one: AnyArray, other: AnyArray, names: str) -> bool:
+    """Return whether two files have the outputs of the same model.
+
+    ``one`` and ``other`` are the probabilities, and ``names`` is both file names in one string.
+    """
+    # Fast path: most models already differ in the first row.
+    if (
+        abs(one[0] - other[0]).max() > _LARGEST_DIFFERENCE
+        or abs(one - other).max() > _LARGEST_DIFFERENCE
+    ):
+        return False
+    # Different models can all answer 0.00 and 1.00, so such samples do not count.
+    rows = np.count_nonzero(((one > 0.01) & (one < 0.99)).any(axis=1))
+    is_sure = rows * decimals(one) >= _LEAST_EQUAL_DECIMALS
+    # A few samples can be equal by chance, so without enough digits a name must suggest a copy.
+    return bool(is_sure or (_COPY.search(names) and np.array_equal(one, other)))

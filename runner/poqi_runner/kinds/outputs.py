@@ -1,0 +1,285 @@
+"""Results of reading: the answers with their origin, and their form as scores for a simulation."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from poqi_common.errors import IN_COMMAND
+from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.errors import DataError, setting
+from poqi_runner.kinds.box_tables import not_for_boxes
+from poqi_runner.kinds.boxes import BoxAnswers
+from poqi_runner.kinds.masks import MaskAnswers
+from poqi_runner.kinds.truth import TrueLabels
+from poqi_runner.kinds.votes import NodeAnswers, SparseVotes, VoteScores, scores_of_votes
+from poqi_runner.reading.answers import MatchedAnswers
+from poqi_runner.reading.names import ColumnRole
+from poqi_runner.reading.paths import path_of
+from poqi_runner.reading.schema import Schema
+
+_ROLES = {"sample": ColumnRole.SAMPLE, "truth": ColumnRole.TRUTH, "": ColumnRole.UNUSED}
+"""Key of a schema -> what reports call the column that it names."""
+
+
+class Source(NamedTuple):
+    """Origin of a node's outputs.
+
+    ``kind`` says what the numbers in the file are: ``logits``, ``probabilities`` or
+    ``log-probabilities``; ``votes`` if the file has only labels.  ``alias`` is a second name by
+    which options can select the node, or empty.
+    """
+
+    name: str
+    path: Path
+    kind: str
+    alias: str = ""
+
+
+@dataclass(frozen=True, eq=False)
+class Outputs:
+    """Probabilities that all networks give for all samples: the input of a simulation.
+
+    Attributes:
+        sources: the file of each node.
+        vectors: shape (nodes, samples, classes); each vector sums to 1.  The dtype is float64, or
+            float32 to save memory if all files contain float16.
+        left_out: the names of files and models that are not used.
+        class_names: the class names; empty if no file has them.
+        sample_names: the sample names; empty if no file has them.
+        columns: for each column name, what the column holds, such as the true labels.
+        warnings: messages about files that may have been misread.
+        layouts: how the tables are arranged, such as ``a column for each model``.
+        other_files: the names of files without data, such as ``README.md``.
+    """
+
+    sources: tuple[Source, ...]
+    vectors: NDArray[np.float64]
+    left_out: tuple[str, ...] = ()
+    class_names: tuple[str, ...] = ()
+    sample_names: tuple[str, ...] = ()
+    columns: Mapping[str, ColumnRole] = field(default_factory=dict)
+    warnings: tuple[str, ...] = ()
+    layouts: tuple[str, ...] = ()
+    other_files: tuple[str, ...] = ()
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The names of the nodes."""
+        return tuple(source.name for source in self.sources)
+
+    @property
+    def nodes(self) -> int:
+        """The number of nodes, N."""
+        return int(self.vectors.shape[0])
+
+    @property
+    def samples(self) -> int:
+        """The number of samples."""
+        return int(self.vectors.shape[1])
+
+    @property
+    def classes(self) -> int:
+        """The number of classes."""
+        return int(self.vectors.shape[2])
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class VoteOutputs(Outputs):
+    """Outputs of models that give votes instead of scores, encoded as one-hot scores.
+
+    Attributes:
+        scores: the one-hot scores.  If there are many classes, a sample has scores for only a few:
+            its true class, the classes that received votes, and some spare ones for liars.
+        total_classes: the number of classes in the whole data set.
+    """
+
+    scores: VoteScores
+    total_classes: int
+
+
+@dataclass(frozen=True, eq=False)
+class LoadedAnswers:
+    """Answers of all models, the true ones, and where they were found.
+
+    Attributes:
+        answers: the input of a vote.  For numbers and boxes it has only names and warnings.
+        sources: the origin of each model.
+        classes: the number of classes.
+        truth: the true answers, encoded like those of a model; None if they are unknown.
+        numbers: each model's numbers, with NaN where it has none; None for other answers.
+        schemas: the schemas by which tables were read; empty for plain lists and arrays.
+        used: name of each column -> the key of the schema that uses it; "" if none does.
+        left_out: the names of files and models that are not used.
+        other_files: the names of files without data, such as ``README.md``.
+        layouts: how the tables seem to be arranged; empty if the user has said it.
+        is_guess: True if the schemas were inferred.
+        boxes: each model's boxes; None for other answers.
+        masks: the pictures of masks that come one by one; None for other answers.
+        previews: name of a sample -> its input, for the report; None if they are unknown.
+        versions: name of each model that PoQI has asked -> which model that was.
+    """
+
+    answers: NodeAnswers
+    sources: tuple[Source, ...]
+    classes: int = 0
+    truth: TrueLabels | None = None
+    numbers: MatchedAnswers | None = None
+    schemas: tuple[Schema, ...] = ()
+    used: Mapping[str, str] = field(default_factory=dict)
+    left_out: tuple[str, ...] = ()
+    other_files: tuple[str, ...] = ()
+    layouts: tuple[str, ...] = ()
+    is_guess: bool = False
+    boxes: BoxAnswers | None = None
+    masks: MaskAnswers | None = None
+    previews: Mapping[str, str | bytes] | None = None
+    versions: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The names of the models; ``node 0`` and so on if the user gave none."""
+        return tuple(source.name for source in self.sources)
+
+    @property
+    def aliases(self) -> dict[str, str]:
+        """Name of each model -> its second name, which can be empty."""
+        return {source.name: source.alias for source in self.sources}
+
+    @property
+    def samples(self) -> int:
+        """The number of samples."""
+        return int(self.answers.votes.shape[1])
+
+    @property
+    def has_classes(self) -> bool:
+        """True if each answer is one class, and not tags, a number, a mask or boxes."""
+        return len(self.answers.votes.shape) == 2
+
+    @property
+    def unused(self) -> list[str]:
+        """The paths of the fields that no schema uses."""
+        return [path_of(name) for name, key in self.used.items() if not key]
+
+    @property
+    def columns(self) -> dict[str, ColumnRole]:
+        """Name of each class, and of each column without votes -> what reports call it."""
+        has_scores = any(source.kind != "votes" for source in self.sources)
+        found = dict.fromkeys(
+            map(str, self.answers.classes if has_scores else ()), ColumnRole.CLASS
+        )
+        is_wide = all(len(one.scores) > 1 or "/" not in "".join(one.scores) for one in self.schemas)
+        for name, key in self.used.items():
+            if key in _ROLES:
+                found[name] = _ROLES[key]
+            elif key == "scores" and name and is_wide and not (found and self.answers.classes):
+                found[name] = ColumnRole.CLASS
+        return found
+
+    def with_warning(self, warning: str) -> "LoadedAnswers":
+        """Return these answers with one more warning."""
+        warnings = (*self.answers.warnings, warning)
+        return replace(self, answers=self.answers._replace(warnings=warnings))
+
+    def of_samples(self, kept: NDArray[np.int64]) -> "LoadedAnswers":
+        """Return the votes, scores and true labels of the samples at the positions ``kept``."""
+        answers, truth = self.answers, self.truth
+        votes, scores = answers.votes, answers.scores
+        each = int(np.prod(votes.shape[2:]))
+        places = (kept[:, np.newaxis] * each + np.arange(each)).ravel()
+        if isinstance(votes, SparseVotes):
+            numbers = np.full(self.samples, -1)
+            numbers[kept] = np.arange(len(kept))
+            stays = numbers[votes.sample] >= 0
+            sample, shape = numbers[votes.sample[stays]], (votes.shape[0], len(kept))
+            votes = SparseVotes(sample, votes.model[stays], votes.label[stays], shape)
+        else:
+            votes = votes.take(kept, axis=1)
+        # Unnamed samples keep their numbers.
+        is_start = np.array_equal(kept, np.arange(len(kept)))
+        names = answers.samples or (() if is_start else range(self.samples))
+        answers = answers._replace(
+            votes=votes,
+            samples=tuple(names[one] for one in kept.tolist()) if names else (),
+            scores=scores and (lambda some: scores(places[some])),
+        )
+        if truth is not None:
+            truth = truth._replace(values=truth.values[kept[kept < len(truth.values)]])
+        return replace(self, answers=answers, truth=truth)
+
+    def labelled(self) -> "LoadedAnswers":
+        """Leave out the samples whose true label is unknown, with a warning."""
+        if self.truth is None or not self.has_classes:
+            return self
+        kept = np.flatnonzero(self.truth.values != ABSTAINS)
+        if len(kept) == self.samples:
+            return self
+        return self.of_samples(kept).with_warning(
+            f"only {len(kept):,} of {self.samples:,} samples have a true label; the others are "
+            "left out"
+        )
+
+    def outputs(self) -> tuple[Outputs, TrueLabels | None]:
+        """Convert the answers to scores for a simulation, and the true labels to their columns.
+
+        Raises:
+            DataError: the scores would need too much memory.
+        """
+        answers, truth = self.answers, self.truth
+        about = (
+            self.left_out,
+            tuple(map(str, answers.classes)),
+            tuple(map(str, answers.samples)),
+            self.columns,
+            answers.warnings,
+            self.layouts,
+            self.other_files,
+        )
+        if (vectors := answers.vectors) is not None:
+            if self.classes > vectors.shape[2]:  # No model knows some of the true classes.
+                vectors = np.pad(vectors, ((0, 0), (0, 0), (0, self.classes - vectors.shape[2])))
+                vectors[answers.labels < 0] = 1 / self.classes
+            return Outputs(self.sources, vectors, *about), truth
+        try:
+            scores = scores_of_votes(answers.labels, self.classes, truth and truth.values)
+        except ValueError as error:
+            raise DataError(str(error)) from None
+        outputs = VoteOutputs(
+            self.sources, scores.vectors, *about, scores=scores, total_classes=self.classes
+        )
+        return outputs, truth and truth._replace(values=scores.indexes_of(truth.values))
+
+    def scores(self) -> VoteScores:
+        """Return the scores of :meth:`outputs`, with the classes that they stand for."""
+        outputs, _ = self.outputs()
+        return (
+            outputs.scores
+            if isinstance(outputs, VoteOutputs)
+            else VoteScores(outputs.vectors, None)
+        )
+
+    def labelled_outputs(self) -> tuple[Outputs, TrueLabels]:
+        """Return :meth:`outputs` for a simulation that needs the true labels.
+
+        If it needs one for every sample, call :meth:`labelled` first.
+
+        Raises:
+            DataError: there are none, or the answers are tags, numbers or masks.
+        """
+        if self.boxes is not None:
+            raise not_for_boxes(self.sources[0].path)
+        if not self.has_classes:
+            raise DataError(
+                "this takes votes or scores; tags, numbers and masks can only be voted on"
+            )
+        outputs, truth = self.outputs()
+        if truth is None:
+            raise DataError(
+                f"{self.sources[0].path} has outputs but no true labels; name a file of them with "
+                f"{setting('labels' if IN_COMMAND.get() else 'truth')}, or their column with "
+                f"{setting('truth')}"
+            )
+        return outputs, truth

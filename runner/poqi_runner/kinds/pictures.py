@@ -1,0 +1,109 @@
+"""Align answers that come picture by picture, such as masks and boxes, without looking inside."""
+
+from collections import Counter
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from itertools import pairwise
+from typing import cast
+
+from poqi_runner.errors import DataError
+from poqi_runner.formats.coded import objects_of, text_of
+from poqi_runner.reading.answers import MatchedAnswers, check_names
+from poqi_runner.reading.containers import by_model
+from poqi_runner.reading.names import names_samples
+
+
+def matched_pictures(
+    models: Mapping[str, object],
+    faults: int,
+    samples: Sequence[Hashable] = (),
+    first: int | None = None,
+) -> MatchedAnswers:
+    """Return an array for each model with its answer for each picture, or None if it has none.
+
+    A picture is left out if only one model has it, or no more than may lie.  A model with a list of
+    another length than most has no answers.
+
+    Args:
+        models: model name -> a list of answers, or a dict of them by the name of the picture.
+        faults: f, the number of models that may lie.
+        samples: the names of the pictures in lists; empty if they have none.
+        first: the number of leading pictures to keep; None for all.
+
+    Raises:
+        DataError: the models have no pictures in common, or ``first`` is out of range.
+    """
+    given = {name: _by_picture(answers) for name, answers in models.items()}
+    named = [own for own in given.values() if isinstance(own, dict)]
+    lengths = [len(own) for own in given.values() if isinstance(own, list)]
+    columns: dict[str, list[object]]
+    if len(named) > len(lengths):
+        kept = _common_pictures(named, max(faults + 1, 2) if len(named) > 2 else 1)
+        samples, count = [*kept.values()], len(kept)
+        columns = {
+            name: [*map({text_of(one): cell for one, cell in own.items()}.get, kept)]
+            for name, own in given.items()
+            if isinstance(own, dict)
+        }
+    else:
+        count = max(lengths, key=lengths.count)
+        check_names(samples, count)
+        columns = {
+            name: own for name, own in given.items() if isinstance(own, list) and len(own) == count
+        }
+    if not count or 2 * len(columns) <= len(given):
+        raise DataError(
+            "the models have no pictures in common; give each the same pictures, in the same order "
+            "or with the same names"
+        )
+    if first is not None and not 1 <= first <= count:
+        raise DataError(f"--samples must be from 1 to {count}, not {first}")
+    nodes = {name: objects_of(columns.get(name, [None] * count)[:first]) for name in given}
+    return MatchedAnswers(nodes, tuple(samples[:first]))
+
+
+def _common_pictures(models: Sequence[Iterable[Hashable]], least: int) -> dict[str, Hashable]:
+    """Return the pictures that ``least`` models have, by text, ordered and spelled as most do."""
+    names = [{text_of(picture): picture for picture in own} for own in models]
+    users = Counter(text for own in names for text in own)
+    orders = [tuple(text for text in own if users[text] >= least) for own in names]
+    spellings = Counter(pair for own in names for pair in own.items())
+    spelled = dict(sorted(spellings, key=spellings.__getitem__))
+    # Models can lack different pictures, so they vote on which picture follows which.
+    steps = Counter(step for order in orders for step in pairwise(("", *order)))
+    orders.sort(key=lambda own: sum(len(orders) - 2 * steps[s] for s in pairwise(("", *own))))
+    return {text: spelled[text] for order in orders for text in order}
+
+
+def _by_picture(answers: object) -> dict[Hashable, object] | list[object]:
+    """Convert one model's answers to a list, or to a dict if they name the pictures."""
+    if isinstance(answers, Mapping):
+        return [answers] if "boxes" in answers else {**answers}
+    if hasattr(answers, "iloc") and hasattr(answers, "items"):  # A series of pandas.
+        named = dict(answers.items())
+        return [*named.values()] if [*named] == [*range(len(named))] else named
+    is_single = not isinstance(answers, Iterable) or getattr(answers, "ndim", 1) == 0
+    return [answers] if is_single else [*cast("Iterable[object]", answers)]
+
+
+def pictures_by_model(
+    given: object, samples: str | None = None
+) -> tuple[Mapping[str, object], Sequence[Hashable], bool]:
+    """Split boxes or masks by model; a data frame has a column for each.
+
+    ``samples`` is the column with the names of the pictures, if the user has named one.
+
+    Returns:
+        ``(models, names of the pictures, whether the user has named the models)``.
+    """
+    if not hasattr(given, "columns"):
+        models, are_named = by_model(given)
+        return models, (), are_named
+    frame = cast("Mapping[str, Iterable[Hashable]]", given)
+    names = [*getattr(given, "column_names", given.columns)]
+    key = samples or next((name for name in names if names_samples(str(name))), None)
+    if key is not None and key not in names:
+        raise DataError(f"there is no column {key!r} that could name the pictures")
+    models = {
+        str(name): frame[name] if key is None else [*frame[name]] for name in names if name != key
+    }
+    return models, () if key is None else [*frame[key]], True

@@ -1,0 +1,163 @@
+"""Turn the texts of language models into votes, with one class for each distinct answer."""
+
+from collections import Counter, defaultdict
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from functools import cache, partial
+from typing import NamedTuple, TypeAlias, cast
+
+import numpy as np
+
+from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.errors import setting
+from poqi_runner.formats.coded import text_of
+from poqi_runner.kinds.options import match_option
+from poqi_runner.kinds.statements import TEXT_TYPES, Statement, read_text
+from poqi_runner.kinds.votes import NodeAnswers
+from poqi_runner.reading.answers import MatchedAnswers, check_names, check_shapes
+from poqi_runner.reading.request import Match, Options
+
+_Column: TypeAlias = list[str | None]
+"""The answer for each question, or None."""
+
+
+class TextVotes(NamedTuple):
+    """Votes that texts state, and the true answers in the spelling of their classes."""
+
+    answers: NodeAnswers
+    truth: _Column
+
+
+def read_texts(
+    matched: MatchedAnswers,
+    options: Options = (),
+    match: Match | None = None,
+    text_type: str | None = None,
+    truth: Iterable[Hashable] = (),
+) -> TextVotes:
+    """Read the answer that each text states; a model abstains where that is in doubt.
+
+    Args:
+        matched: each model's text for each question, or None.
+        options: the possible answers; empty if any answer is possible.
+        match: finds the option in a text; None for :func:`match_option`.
+        text_type: what the texts state if there are no options; None to go by their form.
+        truth: the true answer of each question, or None; it is read like a model's text.
+
+    Raises:
+        ValueError: the numbers of questions or of option lists differ, or the settings conflict.
+    """
+    if text_type is not None and (options or text_type not in TEXT_TYPES):
+        raise ValueError(
+            f"{setting('text_type')} is one of {', '.join(TEXT_TYPES)}, and only for texts without "
+            f"{setting('options')}"
+        )
+    nodes = {name: np.atleast_1d(node) for name, node in matched.nodes.items()}
+    check_shapes(nodes)
+    texts = [_as_texts(node.tolist()) for node in nodes.values()]
+    true = _as_texts(truth) or [None] * len(texts[0])
+    check_names(matched.samples, len(texts[0]))
+    if options:
+        lists = _option_lists(options, matched.samples or range(len(texts[0])))
+        chosen = cache(lambda text, among: text and (match or match_option)(text, [*among]))
+        *read, true_read = ([*map(chosen, column, lists)] for column in (*texts, true))
+        classes = tuple(dict.fromkeys(option for among in lists for option in among))
+    else:
+        state = cache(partial(read_text, text_type=text_type))
+        questions = (
+            _told_apart([None if text is None else state(text) for text in row])
+            for row in zip(*texts, true, strict=True)
+        )
+        *read, true_read = _spelled([*zip(*questions, strict=True)])
+        classes = tuple(sorted({one for column in read for one in column if one is not None}))
+    numbers: dict[str | None, int] = {None: ABSTAINS}
+    numbers |= {name: number for number, name in enumerate(classes)}
+    if unknown := {one for column in read for one in column} - {*numbers}:
+        raise ValueError(f"match= has returned {unknown.pop()!r}, which is none of the options")
+    given = [len(column) - column.count(None) for column in texts]
+    unread = [one.count(None) - own.count(None) for one, own in zip(read, texts, strict=True)]
+    warnings = tuple(
+        f"{name} names none of the options in any of its answers"
+        if options
+        else f"no text of {name} states an answer; to compare whole texts, use "
+        f"{setting('kind', 'votes')}"
+        for name, total, count in zip(nodes, given, unread, strict=True)
+        if count == total > 1  # Refusing a single question is not suspicious.
+    )
+    votes = np.array([[numbers[one] for one in column] for column in read], dtype=np.int64)
+    return TextVotes(
+        NodeAnswers(votes, (*nodes,), classes, matched.samples, warnings, unreadable=sum(unread)),
+        [one or text for one, text in zip(true_read, true, strict=True)],
+    )
+
+
+def _as_texts(cells: Iterable[Hashable]) -> _Column:
+    return [str(cell) if text_of(cell) else None for cell in cells]
+
+
+def _option_lists(options: Options, questions: Sequence[Hashable]) -> list[tuple[str, ...]]:
+    """Return the options of each question.
+
+    Raises:
+        ValueError: there are no options for some question.
+    """
+    if isinstance(options, Mapping):
+        if missing := [name for name in questions if name not in options]:
+            raise ValueError(f"there are no options for the question {missing[0]!r}")
+        return [tuple(options[name]) for name in questions]
+    if all(isinstance(option, str) for option in options):
+        return [tuple(cast("Sequence[str]", options))] * len(questions)
+    if len(options) != len(questions):
+        raise ValueError(f"there are {len(questions)} questions, but options for {len(options)}")
+    return [*map(tuple, options)]
+
+
+def about_unread(count: int) -> str:
+    """Say how many texts have no clear answer, and how the user can say where it is."""
+    return (
+        f"texts without a clear answer: {count:,}; to say where it is, use "
+        f"{setting('extract', 'REGEX')} or {setting('json_field', 'NAME')}"
+    )
+
+
+def _told_apart(answers: Sequence[Statement | None]) -> Sequence[Statement | None]:
+    """Give keys of their own to the answers to a question whose details contradict the usual ones.
+
+    So ``5 m`` differs from ``5 km``, though each agrees with ``5``.  The largest group of answers
+    without a contradiction keeps the key.  One model can change its size by one vote at most.  The
+    last of ``answers`` is the true one, and has no say.
+    """
+    if not any(answer and answer.details for answer in answers):
+        return answers
+    given: defaultdict[str, Counter[tuple[str, ...]]] = defaultdict(Counter)
+    for answer in filter(None, answers[:-1]):
+        given[answer.key][answer.details] += 1
+    usual = {
+        key: min(
+            (-sum(counts[details[:end]] for end in range(len(details) + 1)), details)
+            for details in counts
+        )[1]
+        for key, counts in given.items()
+    }
+
+    def apart(answer: Statement) -> Statement:
+        pairs = zip(answer.details, usual.get(answer.key, ()), strict=False)
+        if all(own == common for own, common in pairs):
+            return answer
+        details = f" ({' '.join(answer.details)})"
+        return answer._replace(key=answer.key + details, spelling=answer.spelling + details)
+
+    return [answer and apart(answer) for answer in answers]
+
+
+def _spelled(stated: Sequence[Sequence[Statement | None]]) -> list[_Column]:
+    """Spell each stated answer as most models spell it."""
+    spellings: defaultdict[str, Counter[str]] = defaultdict(Counter)
+    for column in stated:
+        for one in filter(None, dict.fromkeys(column)):
+            spellings[one.key][one.spelling] += 1
+    # The order of the models must not choose among equally frequent spellings.
+    usual = {
+        key: min((-times, spelling.isupper(), spelling) for spelling, times in counts.items())[-1]
+        for key, counts in spellings.items()
+    }
+    return [[None if one is None else usual[one.key] for one in column] for column in stated]

@@ -1,0 +1,650 @@
+"""Read the true labels, in a file or beside the answers, and match them to samples and classes.
+
+The label column, the sample of each row and the class of each label can all be ambiguous.  PoQI
+tries every combination, and picks the one under which the models are most accurate.
+"""
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import product
+from pathlib import Path
+from typing import NamedTuple, TypeAlias
+
+import numpy as np
+from numpy.typing import NDArray
+
+from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.arrays import AnyArray
+from poqi_runner.errors import DataError, setting
+from poqi_runner.formats.cells import as_text, has_no_number, is_missing
+from poqi_runner.formats.coded import Coded, text_of
+from poqi_runner.formats.numpy import table_of_arrays
+from poqi_runner.formats.table import Column, Table, column_of_text
+from poqi_runner.kinds.checks import SAME_LABELS, compared_samples
+from poqi_runner.kinds.votes import NodeAnswers, SparseVotes
+from poqi_runner.reading.align import SampleAxis, column_beside
+from poqi_runner.reading.answers import ModelAnswers
+from poqi_runner.reading.files import GivenFiles
+from poqi_runner.reading.names import (
+    ColumnRole,
+    is_name,
+    names_samples,
+    role_by_name,
+    true_columns,
+)
+from poqi_runner.reading.paths import fields_at, path_of
+from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.schema import Schema
+from poqi_runner.reading.spelling import (
+    are_consecutive,
+    are_consecutive_in_any_order,
+    classes_of_labels,
+    same_samples,
+)
+
+LabelNumbers: TypeAlias = NDArray[np.int64]
+
+TRUE_ROLES = (ColumnRole.TRUTH, ColumnRole.LABEL)
+"""Roles of the columns that can have true labels, the likelier one first."""
+
+
+class TrueLabels(NamedTuple):
+    """True labels from a file.
+
+    Attributes:
+        values: the number of the true class of each sample, or -1 if it is unknown; int64, shape
+            (samples,).  True numbers, tags and masks have the form of one model's answers.
+        column: the name of the column with the labels.
+        never_predicted: true labels that no model ever gives.  They are numbered after the models'
+            classes: with 3 classes, the first gets the number 3.
+    """
+
+    path: Path
+    values: LabelNumbers
+    column: str = ""
+    never_predicted: tuple[str, ...] = ()
+
+    def first(self, samples: int) -> "TrueLabels":
+        """Return the labels of the first ``samples`` samples."""
+        return self._replace(values=self.values[:samples])
+
+
+class _Interpretation(NamedTuple):
+    """One way to interpret a table of true labels.
+
+    In error messages, the attributes form one phrase, such as ``label by id, counted from 1``.
+
+    Attributes:
+        column: the column with the labels.
+        order: how rows are matched to samples, such as ``by id``; empty if the rows have the order
+            of the samples.
+        meaning: how labels are matched to classes, such as ``counted from 1``; empty if the labels
+            are the names or numbers of the classes.
+    """
+
+    column: str
+    order: str
+    meaning: str
+
+
+_BY_ALPHABET = ", classes in the order of the alphabet"
+"""Phrase that marks an interpretation as a guess: classes are numbered in alphabetical order.
+
+A guess is accepted only if it makes the models better than chance.  Errors show the phrase.
+"""
+
+_BY_ROW = " in the order of the rows"
+"""Phrase that marks an interpretation as a guess: row i has the true label of sample i.
+
+A guess is accepted only if it makes the models better than chance.  Errors show the phrase.
+"""
+
+
+class TruthSearch(NamedTuple):
+    """Places in which the true labels can be.
+
+    Attributes:
+        schema: the first schema, which can name their column.
+        find: looks for a column or file that nobody has named; None if none may be taken.
+        models: the usable models, whose tables can have such a column.
+        total: the number of samples in the files, of which ``axis`` may have only the first.
+        used: name of each column -> the key of the schema that uses it; "" if none does.
+    """
+
+    files: GivenFiles
+    request: ReadRequest
+    schema: Schema
+    find: "TruthFinder | None"
+    models: Sequence[ModelAnswers]
+    axis: SampleAxis
+    total: int
+    used: Mapping[str, str]
+
+    def named_column(self) -> str | None:
+        """Return the column that the user names, or else one that is called like the truth."""
+        unused = [name for name, key in self.used.items() if not key and self.find]
+        return self.schema.truth or next(iter(true_columns([*unused, ""])), None)
+
+
+class Known(NamedTuple):
+    """What the models say, with which the true labels must fit.
+
+    Attributes:
+        classes: the names of the classes; empty if they have none.
+        size: the number of classes.
+        ordered: True if class numbers have a meaning, because most models share one order.
+        are_votes: True if the models give no scores, so that a true label can be new.
+        are_texts: True if their texts are still unread, so that every true label is new.
+        compared: the positions of some samples.
+        answers: the classes that some models give for these samples; shape (models, samples).
+    """
+
+    classes: tuple[str, ...] = ()
+    size: int = 0
+    ordered: bool = True
+    are_votes: bool = False
+    are_texts: bool = False
+    compared: LabelNumbers = np.zeros(1, np.int64)
+    answers: LabelNumbers = np.full((1, 1), -1)
+
+    @classmethod
+    def of(cls, answers: NodeAnswers, count: int, ordered: bool, *, are_votes: bool) -> "Known":
+        """Take some of the answers."""
+        votes, compared = answers.votes, compared_samples(answers.votes.shape[1])
+        if isinstance(votes, SparseVotes):  # One vote for each sample stands for all.
+            some = np.full((1, votes.shape[1]), -1)
+            some[0, votes.sample] = votes.label
+            votes = some
+        names = tuple(map(text_of, answers.classes))
+        return cls(names, count, ordered, are_votes, False, compared, votes[:, compared])
+
+    def accuracy(self, labels: LabelNumbers) -> NDArray[np.float64]:
+        """Return for each model the share of its answers that equal the known ``labels``."""
+        counts = (self.answers >= 0) & (labels[self.compared] >= 0)
+        right = (counts & (self.answers == labels[self.compared])).sum(axis=1)
+        return np.asarray(right / np.maximum(counts.sum(axis=1), 1))
+
+
+TruthFinder: TypeAlias = Callable[[TruthSearch, Known], TrueLabels | None]
+"""Function that guesses where the true labels are, and returns them."""
+
+
+def true_labels(search: TruthSearch, known: Known) -> TrueLabels | None:
+    """Return the true labels that the user gives, or that are found; None if there are none.
+
+    Raises:
+        DataError: the labels do not fit the samples or the classes, or files have different ones.
+    """
+    given, column = search.request.truth, search.schema.truth
+    found: TrueLabels | None
+    if given is False:
+        return None
+    if isinstance(given, Sequence):
+        return _given_labels(given, search, known)
+    if search.files.truth is not None:
+        try:
+            found = labels_in(search.files.truth, search, known, column)
+        except DataError as error:
+            if search.files.is_truth_sure:
+                raise
+            # The file may be that of a model, which must not be able to stop the vote.
+            search.files.leave_out(search.files.truth.path, str(error))
+            return None
+        if not search.files.is_truth_sure:
+            place = search.files.truth.place
+            search.files.warnings.append(
+                f"{place} has only labels, which are used as the true labels"
+            )
+        return found
+    if column is not None:
+        name = next(
+            (
+                one.column.name
+                for t in search.files.tables[:3]
+                for one in fields_at(t, column, Schema())
+            ),
+            column,
+        )
+        if found := labels_in_column(name, column, search, known, is_doubtful=False):
+            return found
+    if search.find and (found := search.find(search, known)):
+        return found
+    if column is not None:
+        raise DataError(
+            f"{setting('truth', column)}: {search.files.tables[0].path} has no such column"
+        )
+    return None
+
+
+def _given_labels(given: Sequence[object], search: TruthSearch, known: Known) -> TrueLabels:
+    """Match a list of true labels from Python to the classes.
+
+    Raises:
+        DataError: a label is missing, or the numbers of labels and samples differ.
+    """
+    texts = [*map(text_of, given)]
+    if len(texts) != search.total:
+        raise DataError(f"there are {search.total} samples, but {len(texts)} labels")
+    if "" in texts:
+        raise DataError(f"the true label of sample {texts.index('')} is missing")
+    if not known.classes and not known.are_texts and all(map(str.isdecimal, texts)):
+        return TrueLabels(Path("truth"), np.array([*map(int, texts)]))
+    table = Table(Path("truth"), (Column("truth", column_of_text(texts)),))
+    return labels_in(
+        table,
+        search._replace(axis=search.axis._replace(names=(), ordered=True)),
+        known._replace(are_votes=bool(known.classes) or known.are_votes),
+        None,
+    )
+
+
+def labels_in_column(
+    name: str, path: str, search: TruthSearch, known: Known, *, is_doubtful: bool
+) -> TrueLabels | None:
+    """Read the true labels from the column ``name``, at ``path``, of the models' tables.
+
+    ``is_doubtful`` is True if it is uncertain that the column holds true labels.  The result is
+    then None if the column differs between files, does not fit the classes at all, or just repeats
+    the models' answers.
+
+    Raises:
+        DataError: half of the files have other true labels, or a label does not match any class.
+    """
+    found = column_beside(search.models, search.axis, path)
+    if found is None:
+        return None
+    coded, others = found
+    if others and is_doubtful and (len(others) > 1 or len(search.models) < 4):
+        return None
+    if 2 * len(others) >= len(search.models):
+        raise DataError(
+            f"{others[0].title} and other files have different labels in {name}, but only one can "
+            f"be true; name the right file with {setting('labels')}"
+        )
+    first = next(one for one in search.models if one not in others)
+    source, cells = first.path or Path(first.name), column_of_text(coded.decoded().tolist())
+    cells = _with_blanks(cells, search.schema, known)
+    meanings = [*_meanings(cells, known)]
+    if not meanings:
+        if is_doubtful and not {*coded.values} & {*known.classes}:
+            return None
+        raise _unknown_label_error(source, cells, known)
+    labels = TrueLabels(source, meanings[0][1], name, _labels_never_predicted(cells, known))
+    if (
+        is_doubtful
+        and np.median(known.accuracy(labels.values)) > SAME_LABELS
+        and (others or known.accuracy(labels.values).min() > SAME_LABELS)
+    ):
+        return None
+    search.files.warnings += [
+        f"{one.title} has other true labels than most files" for one in others
+    ]
+    return labels
+
+
+def labels_in(table: Table, search: TruthSearch, known: Known, column: str | None) -> TrueLabels:
+    """Read the true labels in a table, in the order of the samples.
+
+    ``column`` is the column with the labels if the user names it.
+
+    Raises:
+        DataError: no column can contain the true labels, the labels do not match the samples or
+            classes of the outputs, or the table is ambiguous.
+    """
+    table = _without_inputs(table, search.total)
+    candidates = _candidates(table, column, are_texts=known.are_texts)
+    if not candidates:
+        shown = [f"{one.name} {one.cells.dtype} {one.cells.shape}" for one in table.columns[:5]]
+        raise DataError(
+            f"{table.path} has no column of labels, only {', '.join(shown).strip()}; labels must "
+            "be whole numbers or names, one for each sample, or one-hot vectors"
+        )
+    orders = dict(_orders(table, search))
+    # A file that was merely found nearby, and lacks samples, may belong to another test set.
+    if not orders and search.files.truth is not None and search.files.is_truth_sure:
+        orders = dict(_partial_orders(table, search))
+    if not orders:
+        raise _unknown_order_error(table, search, known)
+    candidates = {name: _with_blanks(one, search.schema, known) for name, one in candidates.items()}
+    found: dict[_Interpretation, LabelNumbers] = {}
+    for (how, order), (name, cells) in product(orders.items(), candidates.items()):
+        # Only all labels together show whether the labels begin with 0 or 1.
+        meanings = [(meaning, labels[order]) for meaning, labels in _meanings(cells, known)]
+        for meaning, labels in meanings or _meanings(np.where(order < 0, "", cells[order]), known):
+            found[_Interpretation(name, how, meaning)] = np.where(order < 0, ABSTAINS, labels)
+    if not found:
+        name, cells = next(iter(candidates.items()), ("", np.array([""])))
+        raise _unknown_label_error(table.path, cells, known)
+    # A column of remarks has gaps too, so a full column comes first.
+    full = {name for name, one in candidates.items() if not names_samples(name) and "" not in one}
+    found = {one: labels for one, labels in found.items() if one.column in full} or found
+    best = _best(found, table, known)
+    is_by_name = best.order not in ("", _BY_ROW) or any(map(names_samples, table.scalars))
+    if not is_by_name and (lacking := np.flatnonzero(found[best] < 0)).size:
+        raise DataError(
+            f"{table.path} has no label for {len(lacking)} samples, the first in row {lacking[0]}; "
+            "name the samples in all files, or leave these samples out"
+        )
+    return TrueLabels(
+        table.path,
+        found[best],
+        best.column,
+        _labels_never_predicted(candidates[best.column], known),
+    )
+
+
+def _without_inputs(table: Table, samples: int) -> Table:
+    """Keep the arrays of a test set that can be labels or names, and drop others such as images.
+
+    If the file has arrays of several lengths, as for training and test, ``samples`` chooses.
+    """
+    if not table.other_arrays and all(one.cells.ndim < 3 for one in table.columns):
+        return table
+    arrays = {one.name: one.cells for one in table.columns} | {**table.other_arrays}
+    flat = {name: cells for name, cells in arrays.items() if cells.ndim < 3}
+    fitting = {name: cells for name, cells in flat.items() if len(cells) == samples}
+    named = {name: cells for name, cells in flat.items() if role_by_name(name) in TRUE_ROLES}
+    return table_of_arrays(table.path, fitting or named or flat) if flat else table
+
+
+def _orders(table: Table, search: TruthSearch) -> Iterator[tuple[str, LabelNumbers]]:
+    """Yield each possible way to match the rows of a table to the samples.
+
+    Rows are matched by the sample names, or by their order.
+
+    Yields:
+        ``(description, rows)``: a phrase such as ``by id``, and the row index of each sample.
+
+    Raises:
+        DataError: the table has no sample names, and the output files order their samples
+            differently.
+    """
+    ours, counted, size = [*map(text_of, search.axis.names)], False, search.axis.size
+    for one in table.columns:
+        if one.cells.ndim > 1:
+            continue
+        theirs = as_text(one.cells)
+        if not ours:
+            if (
+                len(theirs) == search.total > 1
+                and are_consecutive_in_any_order(theirs)
+                and not are_consecutive(theirs)
+            ):
+                yield f" by {one.name}", np.argsort([*map(int, theirs)])[:size]
+                return
+            continue
+        counted |= (
+            are_consecutive_in_any_order(theirs)
+            and are_consecutive_in_any_order(ours)
+            and theirs[0] != ours[0]
+        )
+        unique = [*dict.fromkeys(ours)]  # The same question can be asked twice.
+        names = same_samples(unique, theirs) if len({*theirs}) == len(theirs) else None
+        if names is not None:
+            indices = {name: index for index, name in enumerate(theirs)}
+            yield f" by {one.name}", np.array([indices[names[name]] for name in ours])
+            if not counted or (one.name in search.used and not is_name(one.name)):
+                return
+    plain = [name for name in table.scalars if role_by_name(name) in (None, ColumnRole.SAMPLE)]
+    inside = {
+        name: column_beside(search.models[:1], search.axis, name)
+        for name in plain
+        if name in search.used
+    }
+    keys = {name: found[0] for name, found in inside.items() if found}
+    if len(keys) > 1:
+        joint = Coded.together([table.scalars[name].texts for name in keys])
+        rows = {joint.values[code]: row for row, code in enumerate(joint.codes.tolist())}
+        wanted = Coded.together([*keys.values()]).decoded().tolist()
+        if len(rows) == table.rows and rows.keys() >= {*wanted}:
+            yield " by several columns", np.array([rows[name] for name in wanted])
+            return
+    unnamed = not ours or not any(
+        role_by_name(one.name) is ColumnRole.SAMPLE
+        and not are_consecutive_in_any_order(as_text(one.cells))
+        for one in table.columns
+        if one.cells.ndim == 1 and one.cells.dtype.kind in "UO"
+    )
+    if (table.rows == search.total and unnamed) or (counted and table.rows >= search.total):
+        if not search.axis.ordered:
+            raise DataError(
+                f"{table.path} does not say which sample is which, but the output files have them "
+                "in different orders; add a column with their names"
+            )
+        yield "", np.arange(size)
+    elif table.rows == search.total and are_consecutive(ours):
+        yield _BY_ROW, np.arange(size)
+
+
+def _partial_orders(table: Table, search: TruthSearch) -> Iterator[tuple[str, LabelNumbers]]:
+    """Yield the ways to match a table by name that has only some of the samples.
+
+    At least half of the table's names, or of the samples, must meet.
+
+    Yields:
+        ``(description, rows)`` as :func:`_orders` does, with -1 for a sample without a row.
+    """
+    if all(one.samples is None for one in search.models):
+        return
+    ours = [*map(text_of, search.axis.names or range(search.axis.size))]
+    unique = dict.fromkeys(ours)
+    for one in table.scalars.values():
+        theirs = as_text(one.cells)
+        if len({*theirs}) < len(theirs):
+            continue
+        # Any numbers, such as those of the rows, meet samples that are called by numbers.
+        is_key = search.used.get(one.name) == "sample" or names_samples(one.name)
+        counts_rows = (is_name(one.name) or one.name == "row") and are_consecutive(theirs)
+        if counts_rows or (all(map(str.isdecimal, theirs)) and not is_key):
+            continue
+        names = same_samples(theirs, [*unique]) or {name: name for name in theirs if name in unique}
+        strangers = len(theirs) - len(names)
+        is_shifted = strangers == 1 and are_consecutive(ours) and are_consecutive(theirs)
+        if 2 * len(names) >= min(len(theirs), len(unique)) and names and not is_shifted:
+            if strangers and search.axis.size == search.total:
+                stranger = next(name for name in theirs if name not in names)
+                search.files.warnings.append(
+                    f"{table.path.name} has {strangers:,} samples that the outputs lack, such as "
+                    f"{stranger!r}, and lacks {len(unique) - len(names):,} of theirs"
+                )
+            rows = {names[name]: row for row, name in enumerate(theirs) if name in names}
+            yield f" by {one.name}", np.array([rows.get(name, -1) for name in ours])
+
+
+def _unknown_order_error(table: Table, search: TruthSearch, known: Known) -> DataError:
+    has_names = bool(search.axis.names) and any(map(names_samples, table.scalars))
+    if not has_names and (table.rows != search.total or not search.axis.names):
+        turned = table.rows == known.size
+        return DataError(
+            f"{table.path} has {table.rows} labels and the outputs have {search.total} samples of "
+            f"{known.size} classes; "
+            + ("save their transpose" if turned else "give the labels of the same test set")
+        )
+    theirs = {name for one in table.scalars.values() for name in as_text(one.cells)}
+    ours = search.axis.names
+    lacking = next((name for name in ours if text_of(name) not in theirs), None)
+    if lacking is None:
+        return DataError(f"{table.path} has several rows for one sample; keep one row for each")
+    return DataError(
+        f"{table.path} has no sample {lacking!r}, which the outputs have; use "
+        "the same names in all files"
+    )
+
+
+def _candidates(
+    table: Table, column: str | None, *, are_texts: bool = False
+) -> dict[str, AnyArray]:
+    """Find the columns that could hold the true labels, and map each name to its cells as text.
+
+    One-hot columns, such as ``cat`` and ``dog`` with 0 and 1, are decoded into a single column of
+    labels.
+
+    ``column`` is the column with the labels if the user names it.
+    """
+    found: dict[str, AnyArray] = {}
+    one_hot: dict[str, NDArray[np.bool_]] = {}
+    for one in table.columns:
+        cells = one.cells[:, 0] if one.cells.ndim == 2 and one.cells.shape[1] == 1 else one.cells
+        is_answer = role_by_name(one.name) is ColumnRole.PREDICTION and one.name != "answer"
+        if one.is_nested or (column not in (one.name, path_of(one.name)) if column else is_answer):
+            continue
+        if cells.ndim > 1:
+            if np.isin(cells, (0, 1)).all() and (cells.sum(axis=-1) == 1).all():
+                found[one.name] = cells.argmax(axis=1).astype(str)
+            continue
+        texts = as_text(cells)
+        truths = [text.casefold() for text in texts]
+        if {*truths} <= {"0", "1", "true", "false"}:
+            one_hot[one.name] = np.isin(truths, ("1", "true"))
+        if (
+            len({*texts}) < len(texts)
+            or len(texts) < 10
+            or len(table.columns) == 1
+            or column
+            or (are_texts and not names_samples(one.name))
+        ):
+            found[one.name] = column_of_text(texts)
+    if len(one_hot) > 1 and (np.sum([*one_hot.values()], axis=0) == 1).all():
+        return {"columns": np.array([*one_hot])[np.argmax([*one_hot.values()], axis=0)]}
+    for role in TRUE_ROLES:
+        if named := {name: one for name, one in found.items() if role_by_name(name) is role}:
+            return named
+    return found
+
+
+def _with_blanks(cells: AnyArray, schema: Schema, known: Known) -> AnyArray:
+    """Empty the cells that say that a label is unknown, unless a class is called so."""
+    labels = {*cells.tolist()}
+    marks = {one for one in labels if (one == "nan" if known.are_texts else is_missing(one))}
+    # Beside fewer labels than there are classes, -1 may be one of these, as in -1 and 1.
+    if not known.are_texts and len(labels - marks - {"-1"}) >= known.size:
+        marks.add("-1")
+    marks = (marks - {*known.classes} | {*schema.missing}) & labels
+    return np.where(np.isin(cells, [*marks]), "", cells) if marks else cells
+
+
+def _labels_never_predicted(cells: AnyArray, known: Known) -> tuple[str, ...]:
+    if not known.are_votes or not (known.classes or known.are_texts):
+        return ()  # With class scores, every true label must be a known class.
+    classes = {name.casefold() for name in known.classes}
+    labels = sorted({*cells.tolist()} - {""})
+    new = tuple(label for label in labels if label.casefold() not in classes)
+    # If no label is known, they are class indices such as 0 and 1, or a mistake.
+    return () if len(new) == len(labels) and not known.are_texts else new
+
+
+def _meanings(cells: AnyArray, known: Known) -> Iterator[tuple[str, LabelNumbers]]:
+    """Yield each possible way to convert true labels to classes.
+
+    For example, labels from 1 to 10 can mean the classes from 0 to 9.
+
+    Yields:
+        ``(description, classes)``: a phrase such as ``counted from 1``, and the class of each row;
+        -1 for an empty cell.
+    """
+    if (is_blank := cells == "").any():
+        for meaning, given in () if is_blank.all() else _meanings(cells[~is_blank], known):
+            numbers = np.full(len(cells), ABSTAINS)
+            numbers[~is_blank] = given
+            yield meaning, numbers
+        return
+    classes, count = known.classes, known.size
+    distinct, indices = np.unique(cells, return_inverse=True)
+    labels: list[str] = distinct.tolist()
+    if known.are_votes and not any(map(has_no_number, {*labels} - {*classes})):
+        classes = (*classes, *_labels_never_predicted(cells, known))
+    if all(re.fullmatch(r"\d+:.+", label) for label in labels):  # WEKA: 2:dog
+        labels = [label.partition(":")[0] for label in labels]
+    named = classes_of_labels(labels, classes)
+    if named is not None:
+        yield "", np.array([named[label] for label in labels])[indices]
+    elif all(re.fullmatch(r"-?\d+", label) for label in labels):
+        if not known.ordered:
+            return
+        values = np.array([*map(int, labels)])
+        if values.min() >= 0 and (values.max() < count or (known.are_votes and not classes)):
+            yield "", values[indices]
+        elif values.min() == 1 and values.max() == count:
+            yield ", counted from 1", values[indices] - 1
+    elif {label.casefold() for label in labels} <= {"true", "false"} and count == 2:
+        yield "", np.array([label.casefold() == "true" for label in labels]).astype(int)[indices]
+    elif len(labels) == count and not classes:
+        yield _BY_ALPHABET, np.arange(count)[indices]
+
+
+def _unknown_label_error(path: Path, cells: AnyArray, known: Known) -> DataError:
+    names, texts = known.classes, cells.tolist()
+    if not any(texts):
+        return DataError(f"{path} has only empty cells for the true labels")
+    lacking = [text == "-1" or (text != "" and has_no_number(text)) for text in texts]
+    if 0 < sum(lacking) < len(texts) / 2:
+        others = cells[~np.array(lacking)]
+        if [*_meanings(others, known)]:
+            return DataError(
+                f"{path} has no label for {sum(lacking)} samples, the first in row "
+                f"{lacking.index(True)}; if they have none, say so with "
+                f"{setting('missing', texts[lacking.index(True)])}"
+            )
+    given = {row: text for row, text in enumerate(texts) if text}
+    are_numbers = all(re.fullmatch(r"-?\d+", text) for text in given.values())
+    if are_numbers and not any(map(str.isdigit, names)):
+        if not known.ordered:
+            return DataError(
+                f"{path} has numbers for labels, but the output files have the classes in "
+                f"different orders; give their order with {setting('classes')}"
+            )
+        values = {row: int(text) for row, text in given.items()}
+        row = next(row for row, one in values.items() if not 0 <= one < known.size)
+        return DataError(
+            f"{path} gives sample {row} the label {values[row]}, but the outputs have the classes "
+            f"0 to {known.size - 1}"
+            + ("; subtract 1 from each label" * (min(values.values()) == 1))
+        )
+    fitting = {text for text in {*texts} if classes_of_labels([text], names) is not None}
+    row = next((row for row, text in given.items() if text not in fitting), min(given))
+    called = f"are called {', '.join(names[:10])}" if names else "have no names"
+    return DataError(
+        f"{path} has the label {texts[row]!r} in row {row}, but the classes of the outputs "
+        f"{called}; name them in the order of the outputs, such as "
+        f"{setting('classes', ['cat', 'dog'])}"
+    )
+
+
+def _best(
+    found: dict[_Interpretation, LabelNumbers], table: Table, known: Known
+) -> _Interpretation:
+    """Choose the interpretation of the true labels under which the models are most accurate.
+
+    An interpretation says which column has the labels, and how they match the samples and classes.
+    The best one must lead by a clear margin.  An interpretation that guesses the order of the rows
+    or classes is discarded unless it makes the models clearly better than chance.
+
+    Raises:
+        DataError: the two best interpretations are nearly tied, or all are discarded.
+    """
+    interpretations = [*found]
+    is_open = len({labels.tobytes() for labels in found.values()}) > 1
+    guesses = {
+        one for one in interpretations if one.meaning == _BY_ALPHABET or one.order == _BY_ROW
+    }
+    if not is_open and interpretations[0] not in guesses:
+        return interpretations[0]
+    # The median is safe from a model that tries to favour a wrong interpretation.
+    right = {one: float(np.median(known.accuracy(found[one]))) for one in interpretations}
+    compared = min(int((labels[known.compared] >= 0).sum()) for labels in found.values())
+    clear = 1 / max(compared, 1) ** 0.5
+    # A guess counts only if it makes the models right more often than by chance.
+    sure = [
+        one
+        for one in sorted(interpretations, key=right.__getitem__, reverse=True)
+        if one not in guesses or right[one] > 1 / known.size + clear
+    ]
+    if not sure:
+        cells = _candidates(table, interpretations[0].column)[interpretations[0].column]
+        raise _unknown_label_error(table.path, cells, known)
+    if len(sure) == 1 or right[sure[0]] - right[sure[1]] > 2 * clear:
+        return sure[0]
+    shown = " or ".join("".join(one) for one in sure[:3])
+    raise DataError(
+        f"the true labels in {table.path} could be in {shown}; choose with {setting('truth')}"
+    )

@@ -1,0 +1,186 @@
+"""The one reader: from files or objects in Python to the input of a vote.
+
+Data goes down once.  Files and objects become tables; a schema, which the user gives or inference
+proposes, selects each model's answers; these are aligned by name, and encoded as their kind needs.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from os import PathLike
+from pathlib import Path
+from typing import TypeAlias, cast
+
+from numpy.typing import ArrayLike
+
+from poqi_runner.errors import DataError
+from poqi_runner.formats.csv import lines_in
+from poqi_runner.guessing.attempts import guessed
+from poqi_runner.guessing.parts import pattern_of, with_ignored
+from poqi_runner.kinds.assembly import Found, assembled
+from poqi_runner.kinds.box_tables import has_boxes
+from poqi_runner.kinds.by_picture import loaded_boxes, loaded_masks
+from poqi_runner.kinds.checks import check_size_of_tables
+from poqi_runner.kinds.classes import GivenClasses, class_names
+from poqi_runner.kinds.masks import without_ignored
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.models.result import AskedModels
+from poqi_runner.models.tables import described, files_of
+from poqi_runner.reading.containers import by_model, table_of_all, tables_of_models
+from poqi_runner.reading.fields import select
+from poqi_runner.reading.files import GivenFiles, files_in, options_for, root_of
+from poqi_runner.reading.request import ReadProgress, ReadRequest, unwatched
+from poqi_runner.reading.schema import SCHEMA_FILE, GivenSchema, Schema, schemas_of
+
+Networks: TypeAlias = (
+    Iterable[ArrayLike | None] | Mapping[str, ArrayLike] | str | PathLike[str] | AskedModels
+)
+"""Answers of all models: a list or dict with those of each model, a single array or table for all
+models, the path of a file or folder, or the result of ``poqi.ask``."""
+
+
+def paths_in(source: object) -> tuple[Path, ...]:
+    """Return the files or the folder that ``source`` names; none if it has the answers itself."""
+    if isinstance(source, str | PathLike):
+        return (Path(source),)
+    if isinstance(source, AskedModels):
+        return tuple(source.files.values())
+    is_list = isinstance(source, list | tuple) and all(isinstance(one, PathLike) for one in source)
+    return tuple(map(Path, cast("Sequence[Path]", source))) if is_list else ()
+
+
+_NUMBERS = Schema(sample=("sample",), model=("model",), number=("number",))
+
+_OWN_TABLES = {
+    ("sample", "model", "number"): _NUMBERS,
+    ("sample", "model", "number", "time", "request", "agreed_number"): _NUMBERS,
+    ("sample", "model", "label", "time", "request", "agreed_label"): _NUMBERS._replace(
+        number=(), answer=("label",)
+    ),
+}
+"""Columns of a table that a cluster's history gives -> its schema."""
+
+
+def python_request(
+    schema: GivenSchema | None, keys: Mapping[str, object], classes: GivenClasses
+) -> ReadRequest:
+    """Build a request from the arguments of a function; ``keys`` are single keys of the schema.
+
+    Raises:
+        DataError: the schema, a key or the classes are invalid.
+    """
+    given = {key: value for key, value in keys.items() if value is not None}
+    (settings,) = schemas_of(given, "the call") if given else (Schema(),)
+    return ReadRequest(
+        () if schema is None else schemas_of(schema), settings, classes=class_names(classes)
+    )
+
+
+def read(
+    source: object, request: ReadRequest | None = None, progress: ReadProgress = unwatched
+) -> LoadedAnswers:
+    """Read the answers of all models.
+
+    Args:
+        source: a file or folder, a list of paths, a table, or a list or dict with the answers of
+            each model.
+        request: what the user has said about them.
+        progress: called with ``(files read, total files)``.
+
+    Raises:
+        DataError: the answers cannot be read.  If only the user can know how, the message has the
+            schemas among which she can choose.
+    """
+    request = request or ReadRequest()
+    paths = paths_in(source)
+    if isinstance(source, AskedModels):
+        request = request._replace(classes=request.classes or source.classes)
+    elif paths and not request.schemas and (beside := root_of(paths) / SCHEMA_FILE).is_file():
+        request = request._replace(schemas=schemas_of(beside))
+    if paths and len(names := request.parts[0].classes) == 1 and not request.classes:
+        request = request._replace(classes=tuple(lines_in(root_of(paths) / names[0])))
+    if request.kind == "boxes":
+        return loaded_boxes(source, paths, request, progress)
+    if request.kind == "masks" and (masks := loaded_masks(source, paths, request)):
+        return masks
+    reading = (
+        _read_files(source, paths, request, progress) if paths else _read_objects(source, request)
+    )
+    if request.kind == "masks":
+        return replace(reading, answers=without_ignored(reading.answers))
+    return reading
+
+
+def _read_files(
+    source: object, paths: Sequence[Path], request: ReadRequest, progress: ReadProgress
+) -> LoadedAnswers:
+    """Read answers that are in files."""
+    if isinstance(source, AskedModels) and source.arrays:
+        files = files_of(source, request)
+    else:
+        files = files_in(paths, request, progress)
+    tables = [table for table in files.tables if table.columns]
+    if tables and not request.parts[0].role and 2 * sum(map(has_boxes, tables)) >= len(tables):
+        return loaded_boxes(source, paths, request, progress)
+    request, versions = described(files, request, source)
+    columns = {tuple(column.name for column in table.columns) for table in files.tables}
+    own = _OWN_TABLES.get(columns.pop()) if len(columns) == 1 else None
+    if own and not request.schemas and request.kind in (None, "numbers" if own.number else "votes"):
+        request = request._replace(schemas=(own,))
+    if unread := {table.unread for table in files.tables} - {0}:
+        # The first rows are enough only if all files have the same samples in the same order.
+        if len({table.unread for table in files.tables}) == 1:
+            with suppress(DataError):
+                return _read_tables(files, request, unread.pop())
+        files = files_in(paths, request._replace(first=None), progress)
+    return replace(_read_tables(files, request), versions=versions)
+
+
+def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
+    """Read answers that are in Python."""
+    options = options_for(request.parts)
+    table = table_of_all(source, request.parts[0], options)
+    if table is not None:
+        return _read_tables(
+            GivenFiles(models={str(table.path): [table._replace(place=str(table.path))]}), request
+        )
+    models, are_named = by_model(source)
+    tables, failed = tables_of_models(
+        models, options, has_batches=request.kind not in ("masks", "numbers")
+    )
+    files = GivenFiles(models={name: [table] for name, table in tables.items()}, failed=failed)
+    reading = _read_tables(files, request)
+    return reading if are_named else replace(reading, answers=reading.answers._replace(nodes=()))
+
+
+def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedAnswers:
+    """Read tables by the user's schema, or by an inferred one.
+
+    ``unread`` is the number of rows that were skipped at the end of every table.
+    """
+    if request.needs_table and not (request.first or request.wanted or request.unwanted):
+        check_size_of_tables(files.models.values())
+    if request.parts[0].role:
+        schemas = tuple(_with_files(one, files, request) for one in request.parts)
+        failed = {place: str(error) for place, error in files.failed.items()}
+        return assembled(
+            Found(*select(schemas, files.tables, failed), files, schemas, unread=unread), request
+        )
+
+    return guessed(files, request, unread)
+
+
+def _with_files(schema: Schema, files: GivenFiles, request: ReadRequest) -> Schema:
+    """Fill into a user's schema what she has left to the folder: the files, and the true labels."""
+    if schema.model == () and request.models_in not in (None, "files", "columns", "rows", "folder"):
+        schema = schema._replace(model=(str(request.models_in),))
+    if files.truth is not None:
+        schema = schema._replace(labels=files.place_of(files.truth.path))
+    if schema.files or not files.folders:
+        return schema
+    patterns = (
+        pattern_of(table, name, files) for name, own in files.models.items() for table in own
+    )
+    return schema._replace(
+        files=with_ignored(tuple(dict.fromkeys(patterns)), files.tables, files)[0]
+    )

@@ -1,0 +1,1 @@
+"""Reading by a schema: from tables to the answers of each model, with no guess about layouts."""

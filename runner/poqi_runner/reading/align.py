@@ -1,0 +1,293 @@
+"""Bring the samples of all models into one order: by name, or by position where they have none.
+
+The order is the one that most models have.  A model whose samples do not fit has no vote.
+"""
+
+from collections import Counter
+from collections.abc import Hashable, Mapping, Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from poqi_core.protocols.thresholds import most_faults
+from poqi_runner.formats.coded import (
+    Coded,
+    Indices,
+    are_distinct,
+    by_appearance,
+    first_rows,
+    text_of,
+)
+from poqi_runner.reading.answers import Complaints, ModelAnswers, most, usual
+from poqi_runner.reading.spelling import are_consecutive_in_any_order, same_samples
+
+
+class SampleAxis(NamedTuple):
+    """Common order of the samples of all models.
+
+    Attributes:
+        names: the names in the common order; empty if they are only the numbers from 0.
+        positions: name of each usable model -> the position of each of its rows in the common
+            order, or -1 for a row that does not count; None if it has that order already.
+        ordered: True if a list without sample names can be matched to this order by position.
+    """
+
+    size: int
+    names: tuple[Hashable, ...]
+    positions: Mapping[str, Indices | None]
+    ordered: bool = True
+
+
+def align(
+    models: Sequence[ModelAnswers], complaints: Complaints, *, are_named: bool = False
+) -> SampleAxis:
+    """Find the position of each model's rows.
+
+    ``are_named`` is True if the user names the samples, which goes before the names of few models.
+
+    Raises:
+        DataError: too many models have other samples than the rest.
+    """
+    for one in models:
+        if not one.rows:
+            complaints.fault(one, "has no answers; give one for each sample")
+    models = complaints.usable(models)
+    named = [one for one in models if one.samples is not None]
+    unnamed = [one for one in models if one.samples is None]
+    if len(unnamed) > len(named):
+        size = usual(one.rows for one in unnamed)
+        for one in models:
+            if one.rows != size:
+                _fault_of_size(one, size, complaints)
+        named = complaints.usable(named)
+    axis = (
+        _by_name(named, complaints)
+        if named
+        else SampleAxis(usual(one.rows for one in unnamed), (), {})
+    )
+    if (
+        len(unnamed) > len(named)
+        and named
+        and (not axis.ordered or axis.size != usual(one.rows for one in unnamed))
+    ):
+        for one in complaints.usable(named):
+            complaints.fault(
+                one, "names its samples in an order of its own, but most models do not name them"
+            )
+        axis = SampleAxis(usual(one.rows for one in unnamed), (), {})
+    elif len(unnamed) > len(named) and axis.names:
+        if are_named:
+            axis = axis._replace(names=())
+        else:
+            complaints.warn_of_names(complaints.usable(named), "samples", axis.names)
+    positions = {**axis.positions}
+    for one in complaints.usable(unnamed):
+        if one.rows != axis.size:
+            _fault_of_size(one, axis.size, complaints)
+        elif not axis.ordered:
+            complaints.fault(
+                one,
+                "does not say which sample is which, but other models have them in different "
+                "orders; name them for all models",
+            )
+        else:
+            positions[one.name] = None
+    return axis._replace(positions=positions)
+
+
+def _fault_of_size(model: ModelAnswers, size: int, complaints: Complaints) -> None:
+    complaints.fault(
+        model,
+        f"has {model.rows:,} samples, and other models have {size:,}; all must answer for the same "
+        "samples, with a blank where one has no answer",
+    )
+
+
+def _numbered(models: Sequence[ModelAnswers]) -> tuple[Sequence[Hashable], list[Indices]]:
+    """Give each sample a number; return the names, and the number of each row of each model.
+
+    Names may be spelled in another way than most models do, such as ``images/7.png`` for ``7``.
+    """
+    columns = [one.samples for one in models if one.samples is not None]
+    lists = {id(one.values): one.values for one in columns}
+    if len(lists) == 1:
+        return columns[0].values, [one.codes for one in columns]
+    texts = {key: [*map(text_of, values)] for key, values in lists.items()}
+    sets = {key: frozenset(own) for key, own in texts.items()}
+    followers = Counter(sets[id(one.values)] for one in columns)
+    (known, often), *others = followers.most_common()
+    if others and others[0][1] == often:  # Models lack different samples, and the first may lie.
+        users = Counter(text for own in followers for text in own)
+        known = max(followers, key=lambda own: (followers[own], sum(users[t] - 1 for t in own)))
+    numbers: dict[str, int] = {}
+    names: list[Hashable] = []
+    lookups = {}
+    for key in sorted(lists, key=lambda key: sets[key] != known):
+        own = texts[key]
+        if 2 * len(sets[key] & known) < len(own) and (spelled := same_samples(own, [*known])):
+            own = [spelled[text] for text in own]
+        for text, value in zip(own, lists[key], strict=True):
+            if text not in numbers:
+                numbers[text] = len(names)
+                names.append(value)
+        lookups[key] = np.fromiter(map(numbers.__getitem__, own), np.int64, len(own))
+    return names, [lookups[id(one.values)][one.codes] for one in columns]
+
+
+def _by_name(models: Sequence[ModelAnswers], complaints: Complaints) -> SampleAxis:
+    """Align models that name their samples.  A model need not answer all samples."""
+    names, numbers = _numbered(models)
+    hashes = [hash(own.tobytes()) for own in numbers]
+    counts = Counter(hashes)
+    leader = max(range(len(models)), key=lambda index: (counts[hashes[index]], len(numbers[index])))
+    is_usual = [one == hashes[leader] for one in hashes]
+    if most(is_usual) and not are_distinct(numbers[leader]):
+        # A question can be asked twice, if most models have the same rows.
+        order = numbers[leader]
+        position = first_rows(order, len(names))
+        position[position == len(order)] = -1
+    else:
+        kept = _without_strays(models, numbers, names, complaints)
+        if not most(is_usual) and all(
+            one.samples and one.samples.values is names for one in models
+        ):
+            is_used = np.zeros(len(names), np.bool_)
+            for own in kept:
+                is_used[own] = True
+            # One long table keeps its own order, in which its names were numbered.
+            order = np.flatnonzero(is_used)
+        else:
+            order = by_appearance(np.concatenate([kept[leader], *kept]), len(names))
+        if not most(is_usual) and len(order) == len(numbers[leader]):
+            if are_consecutive_in_any_order([text_of(names[number]) for number in order.tolist()]):
+                order = np.array(sorted(order.tolist(), key=lambda n: int(text_of(names[n]))))
+        position = np.full(len(names), -1)
+        position[order] = np.arange(len(order))
+    positions: dict[str, Indices | None] = {}
+    usable = {one.name for one in complaints.usable(models)}
+    is_in_order = np.array_equal(order, np.arange(len(names)))
+    for one, own in zip(models, numbers, strict=True):
+        if one.name in usable:
+            is_same = len(own) == len(order) and np.array_equal(own, order)
+            at = own if is_in_order else position[own]
+            positions[one.name] = None if is_same else _once_each(one, at, names, own, complaints)
+            answered = len(order) if is_same else np.count_nonzero(at >= 0)
+            if one.role == "scores" and answered < len(order) and 2 * answered > len(order):
+                lacking = names[np.setdiff1d(order, own)[0]]
+                complaints.problem(
+                    one, f"has no sample {text_of(lacking)!r}, which other models have"
+                )
+    found = tuple(names if is_in_order else map(names.__getitem__, order.tolist()))
+    is_numeric = (
+        len(order) == len(numbers[leader])
+        and text_of(found[0]).isdigit()
+        and text_of(found[-1]).isdigit()
+    )
+    texts = [*map(text_of, found)] if is_numeric else []
+    is_counted = texts == [*map(str, range(len(texts)))] and bool(texts)
+    are_rows = are_consecutive_in_any_order(texts)
+    # With shuffled names 0, 1, ..., a list without names could be in that order or sorted.
+    ordered = is_counted or (not (are_rows and "0" in texts) if most(is_usual) else are_rows)
+    return SampleAxis(len(order), () if is_counted else found, positions, ordered)
+
+
+def _without_strays(
+    models: Sequence[ModelAnswers],
+    numbers: Sequence[Indices],
+    names: Sequence[Hashable],
+    complaints: Complaints,
+) -> list[Indices]:
+    """Drop the samples of a model that has no other in common, or that only liars may add."""
+    if len(models) < 2 or all(own is numbers[0] for own in numbers):
+        return [*numbers]
+    every = (
+        np.concatenate([own if are_distinct(own) else np.unique(own) for own in numbers])
+        if len(models) < 100
+        else np.concatenate(numbers)
+    )
+    counts = np.bincount(every, minlength=len(names))
+    # In one long table, two workers need not have a task in common.
+    is_one_table = len({id(one.samples and one.samples.values) for one in models}) == 1
+    faults = most_faults(len(models))
+    is_rare, is_usual = counts <= max(faults, 1), counts >= len(models) - max(faults, 1)
+    is_dense = (is_rare | is_usual).all() and is_usual.any()
+    if is_one_table and not is_dense:
+        return [*numbers]
+    kept = []
+    for one, own in reversed([*zip(models, numbers, strict=True)]):
+        is_alone = is_rare[own]
+        if (counts[own] == 1).all() and not is_one_table:
+            other = next(each for each in models if each is not one)
+            complaints.fault(
+                one,
+                f"has no sample of {other.title}, but {text_of(names[own[0]])!r}; use the same "
+                "names for all models",
+            )
+        elif is_alone.any() and is_dense and faults:
+            complaints.warn(
+                f"only {one.name}{' or a few more' * (faults > 1)} has the sample "
+                f"{text_of(names[own[is_alone][0]])!r}, and {is_alone.sum():,} such samples in "
+                "all; they are left out"
+            )
+        else:
+            is_alone[:] = False
+        kept.append(own[~is_alone])
+    return kept[::-1]
+
+
+def _once_each(
+    model: ModelAnswers,
+    positions: Indices,
+    names: Sequence[Hashable],
+    numbers: Indices,
+    complaints: Complaints,
+) -> Indices:
+    """Keep one of a model's equal answers to a sample, and none of different ones."""
+    if are_distinct(positions[positions >= 0]):
+        return positions
+    _, first, groups = np.unique(positions, return_index=True, return_inverse=True)
+    values = model.array.reshape(model.rows, -1)
+    differs = (values != values[first[groups]]).any(axis=1) & (positions >= 0)
+    if differs.any():
+        name = text_of(names[numbers[differs.argmax()]])
+        complaints.problem(
+            model, f"has several rows with different answers for the sample {name!r}"
+        )
+    is_kept = (first[groups] == np.arange(len(groups))) & ~np.isin(groups, groups[differs])
+    return np.where(is_kept, positions, -1)
+
+
+def column_beside(
+    models: Sequence[ModelAnswers], axis: SampleAxis, name: str
+) -> tuple[Coded, list[ModelAnswers]] | None:
+    """Return another column of the models' tables in the common order, such as the true labels.
+
+    Each sample gets the value that most models have.  The second result lists those with another.
+    The result is None if no model has the column.
+    """
+    found = [(one, cells) for one in models if (cells := one.field(name)) is not None]
+    if not found:
+        return None
+    lists = {id(cells.values): cells.values for _, cells in found}
+    numbers: dict[str, int] = {"": 0}
+    lookups = {
+        key: np.array([numbers.setdefault(text_of(value), len(numbers)) for value in values])
+        for key, values in lists.items()
+    }
+    cells_by_model = []
+    for one, cells in found:
+        own, at = lookups[id(cells.values)][cells.codes], axis.positions[one.name]
+        at = np.arange(len(own)) if at is None else at
+        cells_by_model.append((at[(at >= 0) & (own > 0)], own[(at >= 0) & (own > 0)]))
+    pairs, counts = np.unique(
+        np.concatenate([at * len(numbers) + own for at, own in cells_by_model]), return_counts=True
+    )
+    samples, values = np.divmod(pairs[np.argsort(counts, kind="stable")], len(numbers))
+    codes = np.zeros(axis.size, np.int64)
+    codes[samples] = values  # The most frequent value is written last.
+    others = [
+        one
+        for (one, _), (at, own) in zip(found, cells_by_model, strict=True)
+        if (codes[at] != own).any()
+    ]
+    return Coded([*numbers], codes), others

@@ -1,0 +1,659 @@
+"""Take the answers of each model out of tables, as a schema says.  Nothing here is a guess."""
+
+import re
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache, cached_property
+from itertools import chain
+from typing import NamedTuple, cast
+
+import numpy as np
+
+from poqi_runner.arrays import AnyArray, rows_in_order, side_by_side, zeros
+from poqi_runner.errors import DataError
+from poqi_runner.formats.cells import as_numbers, is_missing, is_number_or_missing
+from poqi_runner.formats.coded import (
+    Coded,
+    Indices,
+    are_distinct,
+    by_appearance,
+    first_rows,
+    occurrences,
+    text_of,
+)
+from poqi_runner.formats.header import is_unnamed
+from poqi_runner.formats.nested import elements_in, with_one_cell_in_a_row
+from poqi_runner.formats.registry import stem_of
+from poqi_runner.formats.table import Column, Table
+from poqi_runner.reading.answers import ModelAnswers
+from poqi_runner.reading.paths import (
+    ROW,
+    Captured,
+    MatchedField,
+    captured,
+    captured_in_place,
+    fields_at,
+    names_beside,
+    path_of,
+    paths_in,
+    unfolded,
+)
+from poqi_runner.reading.replies import Extracted, extracted, part_of
+from poqi_runner.reading.schema import Schema
+
+_MOST_PADDED = 1 << 27
+"""Limit on samples times classes for a model that scores only its best classes.
+
+Beyond it, the model votes for its best class and its scores are dropped.
+"""
+
+_SHOWN = 30
+"""Maximum number of paths that an error lists."""
+
+
+class Selected(NamedTuple):
+    """What schemas select from tables.
+
+    Attributes:
+        models: the answers of each model.
+        columns: name of each column -> the key that uses it, such as ``sample``; "" if none does.
+    """
+
+    models: list[ModelAnswers]
+    columns: dict[str, str]
+
+
+@dataclass(frozen=True, eq=False)
+class _Rows(ModelAnswers):
+    """Rows of one table.  Several can belong to a model, and several rows to a sample.
+
+    Attributes:
+        labels: the class of each score, in the shape of ``values``; None if columns are classes.
+        numbers: for rows without ``samples``, which of them belong to the same sample.
+    """
+
+    labels: Coded | None = None
+    numbers: Indices | None = None
+
+
+def place_in(schema: Schema, table: Table) -> Captured | None:
+    """Return what a table's file and sheet say of its model, sample or class.
+
+    The result is None if the schema is not for this table.
+    """
+    if table.is_file and captured_in_place(schema.ignore, table.place) is not None:
+        return None
+    if table.sheet and table.sheet in schema.ignore:
+        return None
+    found = captured_in_place(schema.files, table.place) if schema.files else {}
+    if found is None or not schema.sheet:
+        return found
+    for pattern in schema.sheet:
+        if (inner := captured(pattern, table.sheet)) is not None:
+            return {**found, **{k: f"{found.get(k, '')} {v}".strip() for k, v in inner.items()}}
+    return None
+
+
+def default_names(places: Iterable[str]) -> dict[str, str]:
+    """Call each file by its stem, or by its whole place if other files have the same stem."""
+    stems = {place: stem_of(place) for place in places}
+    counts = Counter(stems.values())
+    return {
+        place: stem if counts[stem] == 1 else "".join([*place.rpartition("/")[:2], stem])
+        for place, stem in stems.items()
+    }
+
+
+def select(
+    schemas: Sequence[Schema], tables: Sequence[Table], failed: Mapping[str, str] | None = None
+) -> Selected:
+    """Read each table by the schemas that are for it, and join the parts of each model.
+
+    ``failed`` maps the places of tables that could not be read to the reason.  Such a table, and
+    one that lacks a path of its schema, becomes a model with a fault.
+    """
+    pairs = [
+        (schema, table, place)
+        for table in tables
+        for schema in schemas
+        if (place := place_in(schema, table)) is not None
+    ]
+    names = default_names(table.place for _, table, _ in pairs if table.is_file)
+    parts: dict[str, list[_Rows]] = {}
+    columns: dict[str, str] = {}
+    for schema, table, place in pairs:
+        outer = place.get("model", schema.name)
+        default = names.get(table.place, table.place)
+        if place.keys() & {"sample", "class"}:
+            default = table.path.absolute().parent.name
+        try:
+            if failed and table.place in failed:
+                raise DataError(failed[table.place])
+            reader = _Reader(table, schema, place)
+            found = [*reader.rows()]
+            columns |= {name: key or columns.get(name, "") for name, key in reader.used.items()}
+        except DataError as error:
+            found = [_Rows("", path=table.path if table.is_file else None, fault=str(error))]
+        for one in found:
+            name = " ".join(filter(None, (outer, one.name))) or default
+            alias = one.name if outer and not one.alias else one.alias
+            parts.setdefault(name, []).append(replace(one, name=name, alias=alias))
+    return Selected([_by_sample(_counted(_joined(own))) for own in parts.values()], columns)
+
+
+class _Reader:
+    """One table as one schema describes it."""
+
+    def __init__(self, table: Table, schema: Schema, place: Captured) -> None:
+        """Find the columns.
+
+        Raises:
+            DataError: a path of the schema matches nothing.
+        """
+        paths = (*schema.values, *schema.keys)
+        self._table = table
+        if table.document and not all(fields_at(table, path, schema) for path in paths):
+            self._table = unfolded(table, schema)
+        if schema.role == "answer" and schema.answer[0].endswith("/{model}"):
+            lists = schema.answer[0].removesuffix("/{model}")
+            if not fields_at(self._table, schema.answer[0], schema) and fields_at(
+                table, lists, schema
+            ):
+                schema = schema._replace(answer=(lists,), split=schema.split or ",")
+        self._schema, self._place = schema, place
+        self.used = dict.fromkeys([one.name for one in self._table.columns], "")
+        self.used |= dict.fromkeys(self._table.skipped, "")
+        self._found: dict[str, list[MatchedField]] = {}
+        truth = [schema.truth] if schema.truth and schema.labels is None else []
+        for key in dict.fromkeys(("sample", "model", "truth", "answer", schema.role)):
+            taken = {name for name, use in self.used.items() if use}
+            self._found[key] = []
+            for path in truth if key == "truth" else getattr(schema, key):
+                fields = fields_at(self._table, path, schema, taken)
+                if not fields and key != "truth":  # One model's file need not repeat the truth.
+                    raise DataError(f"{table.path} has no {key} {path!r}; it has {known(table)}")
+                self._found[key] += fields
+            for one in self._found[key]:
+                owner = one.column.name if one.column.name in self.used else path.rpartition("/")[0]
+                self.used[owner.strip(".")] = key
+        self.used = {name: key for name, key in self.used.items() if key or name[:1] != "{"}
+        self._field = cache(self._cells_of)
+
+    def _cells_of(self, path: str) -> Coded | None:
+        fields = fields_at(self._table, path, self._schema)
+        rows = self._found[self._schema.role][0].column.shape[0]
+        if not fields or fields[0].column.shape not in ((rows,), (rows, 1)):
+            return None
+        values, codes = self._extracted(
+            fields[0].column, "truth" if path == self._schema.truth else ""
+        )
+        return Coded(values, codes.ravel())
+
+    def _extracted(self, column: Column, key: str) -> Coded:
+        """Return the cells of a column, or the part of each that the schema extracts."""
+        cells, schema = self._cells(column), self._schema
+        regex = dict(schema.extract).get(key)
+        if key == "number" and schema.has_replies:
+            return cells.mapped(lambda cell: self._in_reply(cell, key).text)
+        if key == "truth" and regex is None and schema.has_replies:
+            # True answers can be written like the models' answers, or be the answer alone.
+            return cells.mapped(lambda cell: self._in_reply(cell, "answer").text or cell)
+        if regex is None:
+            return cells
+        matches = (re.search(regex, text_of(cell)) for cell in cells.values)
+        return Coded.of(text_of(match and part_of(match)) or None for match in matches).take(
+            cells.codes
+        )
+
+    def _cells(self, column: Column) -> Coded:
+        return column.texts if self._table.is_file and not column.is_nested else column.coded
+
+    def _in_reply(self, cell: Hashable, key: str) -> Extracted:
+        schema = self._schema
+        part = extracted(text_of(cell), schema.json_field, dict(schema.extract).get(key))
+        return part._replace(text=text_of(part.text) or None)
+
+    def _key(self, key: str, rows: int) -> Coded | None:
+        """Return each row's ``sample``, ``model`` or ``class``; None if nothing names it."""
+        columns = [field.column for field in self._found.get(key, ())]
+        if key == "model" and self._schema.split:
+            columns = [*map(with_one_cell_in_a_row, columns)]
+        parts = [self._extracted(column, key) for column in columns]
+        if any(part.codes.shape != (rows,) for part in parts):
+            raise DataError(f"{self._table.path} does not have one {key} for each of {rows} rows")
+        parts = parts or [one.coded for one in self._table.columns if one.name == f"{{{key}}}"]
+        if key != "model" and key in self._place:
+            parts.insert(0, Coded.constant(self._place[key], rows))
+        return Coded.together(parts) if parts else None
+
+    def rows(self) -> Iterator[_Rows]:
+        """Yield the rows of each model; its name is empty unless the table gives one."""
+        schema, table = self._schema, self._table
+        fields = self._found[schema.role]
+        groups: dict[str, list[MatchedField]] = {}
+        for one in fields:
+            name = one.captured.get("model", "")
+            if not name and len(fields) > 1 and schema.role in ("answer", "number"):
+                name = "" if "sample" in one.captured else one.column.name
+            groups.setdefault(name, []).append(one)
+        count = fields[0].column.shape[0]
+        samples, models = self._key("sample", count), self._key("model", count)
+        for name, own in groups.items():
+            labels = [
+                one
+                for one in (self._found["answer"] if schema.scores else ())
+                if one.captured.get("model", name) == name
+            ]
+            found = _Rows(
+                name,
+                schema.role,
+                samples=samples,
+                path=table.path if table.is_file else None,
+                alias=own[0].column.name if name and len(own) == 1 else "",
+                problem=next((one.column.problem for one in own if self._counts(one.column)), ""),
+                field=self._field,
+            )
+            if "sample" in own[0].captured:
+                yield from _by_model(*self._unpivoted(found, own, labels, models))
+            elif schema.split and schema.role == "answer":
+                yield from _by_model(*self._split(found, own[0].column, models, schema.split))
+            else:
+                yield from _by_model(self._with_values(found, own, labels), models)
+
+    def _split(
+        self, found: _Rows, column: Column, models: Coded | None, mark: str
+    ) -> tuple[_Rows, Coded]:
+        """Give a row to each vote in cells such as ``a,b,a`` or ``[1, 0, 1]``.
+
+        The models are listed alike in another column, are the keys of a dict, or are counted.
+
+        Raises:
+            DataError: a row has more or fewer votes than models.
+        """
+        cells = elements_in(column, mark)
+        votes = [[*cell.values()] for cell in cells]
+        names = [[*cell] for cell in cells]
+        if models:
+            listed = elements_in(Column("", models), mark)
+            names = [[*cell.values()] for cell in listed]
+        for row, (own, called) in enumerate(zip(votes, names, strict=False)):
+            if len(own) != len(called):
+                raise DataError(
+                    f"{self._table.path} has {len(own)} answers in row {row}, but {len(called)} "
+                    f"models, if {mark!r} separates both"
+                )
+        rows = np.repeat(np.arange(len(votes)), [*map(len, votes)])
+        found = replace(
+            found,
+            values=self._votes(Column(column.name, Coded.of(chain.from_iterable(votes)))),
+            samples=found.samples and found.samples.take(rows),
+            numbers=None if found.samples else rows,
+            field=_selected(found.field, rows),
+        )
+        return found, Coded.of(chain.from_iterable(names))
+
+    def _counts(self, column: Column) -> bool:
+        """Return whether a column's problem matters: text among numbers can well be a vote."""
+        return bool(column.problem) and not (column.odd and self._schema.role == "answer")
+
+    def _unpivoted(
+        self,
+        found: _Rows,
+        fields: Sequence[MatchedField],
+        labels: Sequence[MatchedField],
+        models: Coded | None,
+    ) -> tuple[_Rows, Coded | None]:
+        """Stack columns that are each a sample.  The rows are the classes, or else the models."""
+        count = fields[0].column.shape[0]
+        rows, parts = np.tile(np.arange(count), len(fields)), []
+        for one in fields:
+            sample = Coded.constant(one.captured["sample"], count)
+            parts.append(self._with_values(replace(found, samples=sample), [one], labels))
+        stacked = replace(_joined(parts), field=lambda name: None)
+        if found.role == "scores" and stacked.labels is None:
+            stacked = replace(stacked, labels=Coded(range(count), rows[:, np.newaxis]))
+        elif found.role != "scores" and models is None and count > 1:
+            models = Coded([*map(str, range(count))], np.arange(count))
+        return stacked, models and models.take(rows)
+
+    def _with_values(
+        self, found: _Rows, fields: Sequence[MatchedField], labels: Sequence[MatchedField]
+    ) -> _Rows:
+        """Fill in the values of one group of columns."""
+        first, role = fields[0].column, found.role
+        count = first.shape[0]
+        if self._table.columns[-1].name == ROW and found.samples is None:
+            found = replace(found, numbers=self._table.columns[-1].cells.astype(np.int64))
+        if role == "answer" and first.labels is None:
+            if first.is_nested:
+                raise DataError(
+                    f"{self._table.path} "
+                    + (first.problem or "has lists or sets of labels where one answer must be")
+                )
+            return replace(found, values=self._votes(first))
+        classes = self._key("class", count)
+        if role == "tags" and len(fields) == 1 and not fields[0].captured.get("class"):
+            if classes is None and (sets := self._sets(first)):
+                return replace(found, values=sets)
+        if role == "number" and self._schema.has_replies:
+            fields = [MatchedField(Column(first.name, self._extracted(first, "number")), {})]
+        parts = [self._numbers(one.column) for one in fields]
+        problem = next(filter(None, [found.problem, *(problem for _, problem in parts)]), "")
+        arrays = [array for array, _ in parts]
+        found = replace(found, problem=problem, role="scores" if role == "answer" else role)
+        if role == "number":
+            return replace(
+                found, values=arrays[0][:, 0] if arrays[0].shape[1:] == (1,) else arrays[0]
+            )
+        values = _side_by_side(arrays)
+        if first.labels is not None:
+            cells = [one.column.labels for one in fields if one.column.labels is not None]
+            classes = Coded.of(np.hstack(cells)) if len(cells) == len(fields) else None
+        elif labels:
+            named = [self._extracted(one.column, "answer") for one in labels]
+            flat = Coded.joined([Coded(one.values, one.codes.T.ravel()) for one in named])
+            classes = Coded(flat.values, flat.codes.reshape(-1, count).T)
+        elif classes is None and self._schema.width and values.shape[1] == 1:
+            classes = Coded(range(self._schema.width), np.arange(count) % self._schema.width)
+        if classes is None:
+            return replace(found, values=values, classes=self._class_names(fields, values))
+        classes = Coded(classes.values, classes.codes.reshape(count, -1))
+        if classes.codes.shape != values.shape:
+            raise DataError(
+                f"{self._table.path} has {values.shape[1]} scores in a row, but "
+                f"{classes.codes.shape[1]} classes for them"
+            )
+        if "class" in self._place and found.samples is None:
+            return replace(found, values=values, labels=classes, numbers=np.arange(count))
+        if self._schema.width:
+            keys = [Coded(classes.values, classes.codes[:, 0])]
+            keys += filter(None, (self._key("model", count), found.samples))
+            before = Coded.of(occurrences(Coded.together(keys).codes))
+            numbered = Coded.together([*filter(None, [found.samples]), before])
+            found = replace(found, samples=None, numbers=numbered.codes)
+        return replace(found, values=values, labels=classes)
+
+    def _class_names(
+        self, fields: Sequence[MatchedField], values: AnyArray
+    ) -> tuple[Hashable, ...]:
+        first = fields[0]
+        if len(first.column.shape) > 1:
+            return names_beside(self._table, values.shape[-1], "classes")
+        if "class" not in first.captured and len(fields) == 1:
+            return ()
+        names = [one.captured.get("class", one.column.name) for one in fields]
+        is_position = first.captured.get("class", "") in ("", "0", first.column.name)
+        if is_position and any(is_unnamed(one.column.name) for one in fields):
+            return ()
+        return tuple((self._table.given_names or {}).get(name, name) for name in names)
+
+    @cached_property
+    def _missing(self) -> frozenset[str]:
+        return frozenset(map(text_of, self._schema.missing))
+
+    def _is_missing(self, value: Hashable) -> bool:
+        text = text_of(value)
+        is_marker = self._table.is_file and is_missing(text) and text not in self._schema.classes
+        return not text or is_marker or text in self._missing
+
+    def _votes(self, column: Column) -> Coded:
+        """Return the votes in a column; those from replies stay :class:`Extracted` for now."""
+
+        def vote(cell: Hashable) -> Hashable:
+            if self._is_missing(cell):
+                return None
+            if not self._schema.has_replies:
+                return cell
+            part = self._in_reply(cell, "answer")
+            return None if part.text and self._is_missing(part.text) else part
+
+        values, codes = self._cells(column)
+        present = [*map(vote, values)]
+        return Coded(present, codes[:, 0] if codes.shape[1:] == (1,) else codes)
+
+    def _sets(self, column: Column) -> Coded | None:
+        """Return the set of tags in each cell; None if the column has numbers instead."""
+        mark = self._schema.split
+        if column.labels is not None or not (
+            mark or column.is_nested or column.cells.dtype.kind in "UO"
+        ):
+            return None
+        cells = (
+            column.coded if len(column.shape) == 1 else Coded.of(map(tuple, column.cells.tolist()))
+        )
+
+        def tags(cell: Hashable) -> frozenset[Hashable] | None:
+            if isinstance(cell, tuple | frozenset):
+                return frozenset(cell)
+            if column.is_nested or (text_of(cell) and self._is_missing(cell)):
+                return None
+            return frozenset(filter(None, map(str.strip, text_of(cell).split(mark or "\0"))))
+
+        return cells.mapped(tags)
+
+    def _numbers(self, column: Column) -> tuple[AnyArray, str]:
+        """Return the numbers of a column, and what is wrong with the other cells."""
+        problem = ""
+        if column.is_nested:
+            raise DataError(
+                f"{self._table.path} "
+                + (column.problem or f"has lists of different lengths in {path_of(column.name)!r}")
+            )
+        if isinstance(column.held, Coded) or column.held.dtype.kind not in "biuf":
+            texts, codes = column.texts
+            numbers = as_numbers(np.array(texts, np.object_))
+            odd = [
+                n
+                for n in np.flatnonzero(np.isnan(numbers)).tolist()
+                if not self._is_missing(texts[n])
+            ]
+            if odd := [n for n in odd if not is_number_or_missing(str(texts[n]))]:
+                row = int(np.argwhere(codes == odd[0])[0, 0])
+                where = f" of the column {column.name!r}" if column.name else ""
+                problem = (
+                    f"has {str(texts[odd[0]])[:60]!r} in row {row}{where}, where a number must be"
+                )
+            array = numbers[codes]
+        else:
+            array = column.held
+        if gaps := [
+            float(text)
+            for text in self._missing
+            if is_number_or_missing(text) and text[-1:].isdigit()
+        ]:
+            array = np.where(np.isin(array, gaps), np.nan, array)
+        return array, problem
+
+
+def known(table: Table) -> str:
+    """List the paths that a schema can use in a table."""
+    paths = [*(path_of(one.name) for one in table.columns), *map(path_of, table.skipped)]
+    document = (
+        table.document
+        and table.is_file
+        and table.path.suffix.startswith(".json")
+        and table.document()
+    )
+    if isinstance(document, list | dict):
+        paths = [
+            *filter(None, paths_in(document[0] if isinstance(document, list) else document))
+        ] or paths
+    return ", ".join(paths[:_SHOWN]) + (
+        f" and {len(paths) - _SHOWN} more" if paths[_SHOWN:] else ""
+    )
+
+
+def _side_by_side(arrays: Sequence[AnyArray]) -> AnyArray:
+    """Join columns of one or several numbers each to an array of shape (rows, numbers)."""
+    if all(one.ndim == 1 for one in arrays):
+        return side_by_side(arrays) if len(arrays) > 1 else arrays[0][:, np.newaxis]
+    return arrays[0] if len(arrays) == 1 else np.column_stack(arrays)
+
+
+def _selected(field: Callable[[str], Coded | None], rows: Indices) -> Callable[[str], Coded | None]:
+    return lambda name: (cells := field(name)) and cells.take(rows)
+
+
+def _by_model(found: _Rows, models: Coded | None) -> Iterator[_Rows]:
+    """Split rows by the model of each; those without one are dropped."""
+    if models is None:
+        yield found
+        return
+    # NumPy sorts short integers in linear time.
+    codes = models.codes.astype(np.uint16) if len(models.values) <= 1 << 16 else models.codes
+    order, ends = np.argsort(codes, kind="stable"), np.bincount(models.codes).cumsum()
+    for value, rows in zip(models.values, np.split(order, ends[:-1]), strict=False):
+        if not len(rows) or not text_of(value):
+            continue
+        values = found.values
+        if isinstance(values, Coded):
+            values = values.take(rows)
+        elif rows[-1] - rows[0] == len(rows) - 1:
+            values = values[rows[0] : rows[-1] + 1]
+        else:
+            values = rows_in_order(values, rows)
+        is_whole = isinstance(values, Coded) or not found.problem or not np.isnan(values).any()
+        yield replace(
+            found,
+            name=f"{text_of(value)} {found.name}".strip(),
+            values=values,
+            samples=found.samples and found.samples.take(rows),
+            problem="" if is_whole and not isinstance(values, Coded) else found.problem,
+            field=_selected(found.field, rows),
+            labels=found.labels and found.labels.take(rows),
+            numbers=None if found.numbers is None else found.numbers[rows],
+        )
+
+
+def _joined(parts: Sequence[_Rows]) -> _Rows:
+    """Concatenate the parts of one model, which come from several files or sheets."""
+    sound = [one for one in parts if not one.fault]
+    # A sheet with notes is not a broken part.
+    faulty = [one for one in parts if one.fault and all(one.path != each.path for each in sound)]
+    if faulty or len(sound) == 1:
+        return (faulty or sound)[0]
+    first = sound[0]
+    forms = {
+        (one.role, type(one.values), one.samples is None, one.labels is None, bool(one.classes))
+        + (() if one.classes else one.array.shape[1:])
+        for one in sound
+    }
+    if len(forms) > 1 and any(one.labels is None for one in sound):
+        return replace(first, fault=f"the parts of {first.title} have different columns")
+    if any(
+        one.classes != first.classes or one.array.shape[1:] != first.array.shape[1:]
+        for one in sound
+    ):
+        sound = [*map(_with_one_score_in_a_row, sound)]
+    numbers, begin = [], 0
+    for one in sound:
+        numbers.append(begin + (np.arange(one.rows) if one.numbers is None else one.numbers))
+        # A file with the scores of one class is about the same samples as the others.
+        begin += (
+            0 if one.labels and len(one.labels.values) == 1 else int(numbers[-1].max()) + 1 - begin
+        )
+
+    def joined(cells: Iterable[Coded | None]) -> Coded | None:
+        cells = [*cells]
+        return None if None in cells else Coded.joined([one for one in cells if one])
+
+    coded = [one.values for one in sound if isinstance(one.values, Coded)]
+    return replace(
+        sound[0],
+        values=Coded.joined(coded) if coded else np.concatenate([one.array for one in sound]),
+        samples=joined(one.samples for one in sound),
+        problem=next(filter(None, (one.problem for one in sound)), ""),
+        field=lambda name: joined(one.field(name) for one in sound),
+        labels=joined(one.labels for one in sound),
+        numbers=np.concatenate(numbers) if any(one.numbers is not None for one in sound) else None,
+    )
+
+
+def _counted(model: _Rows) -> _Rows:
+    """Replace the parts of replies by their texts, and count those that are absent or in doubt."""
+    if not isinstance(model.values, Coded) or Extracted not in map(type, model.values.values):
+        return model
+    values, codes = model.values
+    parts = [part if isinstance(part, Extracted) else Extracted("") for part in values]
+    return replace(
+        model,
+        values=Coded.of(part.text or None for part in parts).take(codes),
+        unread=int(np.array([part.text is None for part in parts])[codes].sum()),
+        doubtful=int(np.array([part.has_rivals for part in parts])[codes].sum()),
+    )
+
+
+def _with_one_score_in_a_row(found: _Rows) -> _Rows:
+    """Give each score a row of its own, so that parts with different classes can be joined."""
+    count, width = found.array.shape
+    rows = np.repeat(np.arange(count), width)
+    labels = found.labels or Coded(found.classes, np.tile(np.arange(width), count))
+    return replace(
+        found,
+        values=found.array.reshape(-1, 1),
+        classes=(),
+        samples=found.samples and found.samples.take(rows),
+        field=_selected(found.field, rows),
+        labels=Coded(labels.values, labels.codes.reshape(-1, 1)),
+        numbers=rows if found.numbers is None else found.numbers[rows],
+    )
+
+
+def _by_sample(found: _Rows) -> ModelAnswers:
+    """Arrange scores that each name their class as a row for each sample."""
+    if found.fault:
+        return found
+    if found.labels is None:
+        if found.numbers is not None:
+            return replace(found, samples=Coded(range(found.numbers.max() + 1), found.numbers))
+        return found
+    scores, keys = found.array, found.samples.codes if found.samples else found.numbers
+    if keys is None or scores.shape[1] > 1:
+        first = rows = np.arange(found.rows)
+    else:
+        present = by_appearance(keys, int(keys.max()) + 1)
+        first = first_rows(keys, int(keys.max()) + 1)[present]
+        rows = np.empty(keys.max() + 1, np.int64)
+        rows[present] = np.arange(len(present))
+        rows = rows[keys]
+    found = replace(
+        found,
+        samples=found.samples and found.samples.take(first),
+        field=_selected(found.field, first),
+    )
+    # fastText writes __label__cat.
+    names, codes = cast("Coded", found.labels).mapped(
+        lambda label: (label.removeprefix("__label__") or None) if isinstance(label, str) else label
+    )
+    used = [code for code in Coded(names, codes).used if text_of(names[code])]
+    if scores.shape[1] > 1:  # The order of appearance means nothing among the best classes.
+        used.sort(key=lambda code: _in_order(text_of(names[code])))
+    columns = np.full(len(names), -1)
+    columns[used] = np.arange(len(used))
+    row, column = np.broadcast_to(rows[:, np.newaxis], codes.shape).ravel(), columns[codes].ravel()
+    row, column, flat = row[column >= 0], column[column >= 0], scores.ravel()[column >= 0]
+    classes, count = tuple(names[code] for code in used), len(first)
+    is_one_each = len(flat) <= count and found.role == "scores" and are_distinct(row)
+    if is_one_each or count * len(classes) > max(_MOST_PADDED, 20 * len(flat)):
+        best = np.full(count, len(classes))
+        order = np.argsort(flat, kind="stable")[: np.count_nonzero(~np.isnan(flat))]
+        best[row[order]] = column[order]  # The highest score is written last.
+        return replace(found, role="answer", values=Coded((*classes, None), best))
+    values = zeros((count, len(classes)), np.float64)
+    if found.role == "scores" and np.nanmin(flat, initial=0) < 0:
+        values[:] = -np.inf
+    values[row, column] = flat
+    values[np.bincount(row, minlength=count) == 0] = np.nan
+    problem = found.problem
+    if scores.shape[1] == 1 and not are_distinct(row * len(classes) + column):
+        twice = row[values[row, column] != flat]
+        values[twice] = np.nan
+        problem = "has several rows for one sample and class" if len(twice) else problem
+    is_complete = 10 * len(flat) >= 9 * values.size
+    return replace(found, values=values, classes=classes, complete=is_complete, problem=problem)
+
+
+def _in_order(text: str) -> tuple[int, str]:
+    """Return a sort key for class names, by which 9 comes before 10."""
+    return len(text) if text.isdigit() else 1 << 30, text

@@ -1,0 +1,398 @@
+"""Find and open the user's files: those of models, of true labels, and of class names."""
+
+import os
+import re
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import islice
+from pathlib import Path
+
+from poqi_runner.errors import DataError, NoFilesError
+from poqi_runner.formats.cells import as_text
+from poqi_runner.formats.registry import (
+    READ,
+    ending_of,
+    read_tables,
+    settle_first_rows,
+    stem_of,
+    table_in,
+)
+from poqi_runner.formats.table import Table, TableOptions
+from poqi_runner.reading.fields import default_names
+from poqi_runner.reading.names import ColumnRole, role_by_name, words_of
+from poqi_runner.reading.paths import captured_in_place, is_pattern, use_of
+from poqi_runner.reading.request import ReadProgress, ReadRequest
+from poqi_runner.reading.schema import Schema
+
+_UNREADABLE = re.compile(
+    r"\.(orc|avro|zip|tar|t?gz|bz2|xz|zst|7z|pkl|pickle|joblib|h5|hdf5|mat|xlsb|rds|rdata|arff|dta"
+    r"|sav|sas7bdat|db|sqlite|out|prn|data|msgpack|pb|tfrecord|html?)$",
+    re.I,
+)
+"""Pattern for the suffixes of data formats that PoQI cannot read, such as ``.h5``."""
+
+_MANY_FILES = 10
+"""Number of files in a model's folder from which they are its parts, whatever their names."""
+
+_SEARCHED = 10_000
+"""Maximum number of files among which tables are looked for in the folders further down."""
+
+HAS_AGREED_LABELS = "it has agreed labels, written by --save-labels"
+"""Reason to leave out a file that PoQI itself has written."""
+
+
+@dataclass(eq=False)
+class GivenFiles:
+    """Tables that the user gives: in single files, in a folder, or as objects in Python.
+
+    Attributes:
+        root: the folder from which the places of the tables count.
+        models: name of a file, or of a folder of parts -> its tables, such as a workbook's sheets.
+        failed: place of each table that could not be read -> why.  It is in ``models``, but empty.
+        folders: the places of the tables that are in a model's own folder.
+        truth: the table with the true labels; None if there is none.
+        is_truth_sure: False if ``truth`` is only a file with labels among those with scores.
+        classes: the class names, if a file has them.
+        left_out: the places of files that may contain outputs, but are not used.
+        others: the names of files without data, such as ``README.md``.
+        warnings: for each file that is left out, a sentence that says why.
+        in_folder: True if the user names a folder, and not its files.
+    """
+
+    root: Path = Path()
+    models: dict[str, list[Table]] = field(default_factory=dict)
+    failed: dict[str, DataError] = field(default_factory=dict)
+    folders: set[str] = field(default_factory=set)
+    truth: Table | None = None
+    is_truth_sure: bool = True
+    classes: tuple[str, ...] = ()
+    left_out: list[str] = field(default_factory=list)
+    others: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    in_folder: bool = False
+
+    @property
+    def tables(self) -> list[Table]:
+        """The tables of all models."""
+        return [table for tables in self.models.values() for table in tables]
+
+    def place_of(self, path: Path) -> str:
+        """Return the way from the root to a file."""
+        return Path(os.path.relpath(path, self.root)).as_posix()
+
+    def leave_out(self, path: Path, reason: str) -> None:
+        """Leave out a file, and say why in a warning."""
+        self.left_out.append(self.place_of(path))
+        self.warnings.append(f"{self.place_of(path)} is left out: {reason}")
+
+
+def root_of(paths: Sequence[Path]) -> Path:
+    """Return the folder of the data: the one that the user names, or the one with all files."""
+    if len(paths) == 1 and paths[0].is_dir():
+        return paths[0]
+    if len({path.parent for path in paths}) == 1:
+        return paths[0].parent
+    return Path(os.path.commonpath([os.path.normpath(path.parent.absolute()) for path in paths]))
+
+
+def is_labels(path: Path) -> bool:
+    """Return whether a file name, such as ``labels.csv``, suggests true labels."""
+    stem = path.name.partition(".")[0]
+    is_called = role_by_name(stem) in (ColumnRole.TRUTH, ColumnRole.LABEL)
+    return (is_called or words_of(stem) in ("gold standard", "gold labels")) and ending_of(
+        path
+    ) in READ
+
+
+def has_agreed_labels(table: Table) -> bool:
+    """Return whether a table is a result of PoQI, written by the option ``--save-labels``."""
+    names = {*(one.name for one in table.columns), *table.skipped}
+    return {"agreed_label", "decided_by"} <= names
+
+
+def in_natural_order(name: str) -> tuple[list[str | int], str]:
+    """Return a natural sort key, by which ``net_2`` comes before ``net_10``."""
+    parts = re.split(r"([0-9]+)", name)
+    return [int(part) if index % 2 else part for index, part in enumerate(parts)], name
+
+
+def options_for(schemas: Sequence[Schema]) -> TableOptions:
+    """Return the options with which a table is read for some schemas: only what they need."""
+    options = schemas[0].dialect
+    if not schemas[0].role:
+        return options
+
+    def use(name: str) -> str:
+        return min(filter(None, (use_of(one, name) for one in schemas)), default="")
+
+    paths = (*schemas[0].values, *schemas[0].sample, *schemas[0].model)
+    names = tuple(path for path in paths if not is_pattern(path) and not path.isdecimal())
+    return options._replace(use_of=use, names=names)
+
+
+def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress) -> GivenFiles:
+    """Open single files, or those in a folder, and determine which of them are models.
+
+    Raises:
+        DataError: there are no outputs, or the file of true labels is missing or damaged.
+    """
+    schemas = request.parts
+    for path in given:
+        if not path.exists():
+            raise DataError(f"there is no folder {path}, nor a file of that name")
+    found = GivenFiles(root_of(given), in_folder=len(given) == 1 and given[0].is_dir())
+    true = request.truth if isinstance(request.truth, Path) else None
+    if true is None and schemas[0].labels is not None:
+        true = found.root / schemas[0].labels
+    labels: list[Path] = []
+    if any(one.files for one in schemas):
+        paths = _matching(given, schemas, found)
+    elif found.in_folder:
+        paths, labels = _sorted_by_purpose(given[0], found)
+    else:  # A shell glob such as *.csv may have included the true labels.
+        paths = [path for path in given if not is_labels(path)] or [*given]
+        labels = [path for path in given if path not in paths]
+    ignore = [pattern for one in schemas[:1] for pattern in one.ignore if not one.files]
+    found.left_out += [
+        found.place_of(p) for p in paths if captured_in_place(ignore, found.place_of(p)) is not None
+    ]
+    paths = [
+        path
+        for path in paths
+        if found.place_of(path) not in found.left_out
+        and not (true and path.resolve() == true.resolve())
+    ]
+    if not paths:
+        raise NoFilesError(f"no file in {found.root} is left for a model")
+    _open(paths, request, found, progress)
+    sample_counts = settle_first_rows(found.models, schemas[0].dialect, found.warnings)
+    if true is not None and request.truth is not False:
+        found.truth = table_in(true, schemas[0].dialect._replace(header=None), sample_counts)
+    for path in labels:
+        _take_labels(path, found, schemas[0].dialect, sample_counts, has_truth=true is not None)
+    return found
+
+
+def _open(
+    paths: Sequence[Path], request: ReadRequest, found: GivenFiles, progress: ReadProgress
+) -> None:
+    """Read the tables of models into ``found``; a path can be a folder of one model's parts."""
+    names = default_names(map(found.place_of, paths))
+    for index, path in enumerate(paths):
+        progress(index, len(paths))
+        tables = found.models.setdefault(names[found.place_of(path)], [])
+        parts = _parts(path)
+        for number, part in enumerate(parts):
+            place = found.place_of(part)
+            schemas = [
+                one for one in request.parts if captured_in_place(one.files, place) is not None
+            ]
+            options = options_for(schemas or request.parts)._replace(nrows=request.first)
+            report = partial(_report, progress, index + number / len(parts), len(parts), len(paths))
+            found.folders |= {place} - {found.place_of(path)}
+            try:
+                tables += [one._replace(place=place) for one in read_tables(part, options, report)]
+            except DataError as error:
+                tables.append(Table(part, (), place=place))
+                found.failed[place] = error
+    read = {ending_of(one.path) for one in found.tables if one.place not in found.failed}
+    if not read:
+        raise next(iter(found.failed.values()))
+    for name, (table, *_) in [*found.models.items()]:
+        # An unreadable file of another format is probably not a model.
+        is_other = table.place in found.failed and ending_of(table.path) not in read
+        if is_other and found.in_folder and not request.parts[0].files:
+            found.leave_out(table.path, str(found.failed.pop(table.place)))
+            del found.models[name]
+
+
+def _report(progress: ReadProgress, done: float, parts: int, files: int, read: float) -> None:
+    progress(done + read / parts, files)
+
+
+def _visible(paths: Sequence[Path]) -> list[Path]:
+    """Sort files, and drop hidden ones, Excel's ``~$m.xlsx`` and Spark's ``_SUCCESS``."""
+    kept = [path for path in paths if not path.name.startswith((".", "~$", "_SUCCESS"))]
+    return sorted(kept, key=lambda path: in_natural_order(str(path.parent / stem_of(path))))
+
+
+def _matching(given: Sequence[Path], schemas: Sequence[Schema], found: GivenFiles) -> list[Path]:
+    """Return the files that the patterns of schemas match, and note the others in ``found``.
+
+    Raises:
+        NoFilesError: no file matches.
+    """
+    patterns = [pattern for one in schemas for pattern in one.files or ("*",)]
+    inside = [file for path in given for file in (_tables_in(path) if path.is_dir() else [path])]
+    if found.in_folder:
+        depths = {"**/*" if "**/" in one else "*/" * one.count("/") + "*" for one in patterns}
+        inside = _visible(
+            [*{path for one in depths for path in found.root.glob(one) if path.is_file()}]
+        )
+    paths = [
+        path
+        for path in inside
+        for place in [found.place_of(path)]
+        if (ending_of(path) in READ or not found.in_folder)
+        and any(
+            captured_in_place(one.files or ("*",), place) is not None
+            and captured_in_place(one.ignore, place) is None
+            for one in schemas
+        )
+    ]
+    if not paths:
+        shown = ", ".join(
+            found.place_of(path) for path in (inside or _visible([*found.root.iterdir()]))[:10]
+        )
+        raise NoFilesError(
+            f"no file in {found.root} matches {', '.join(patterns)}; it has {shown or 'none'}"
+        )
+    for path in {*inside} - {*paths}:
+        if found.place_of(path) not in (schemas[0].labels, *schemas[0].classes):
+            (found.left_out if ending_of(path) in READ else found.others).append(
+                found.place_of(path)
+            )
+    found.left_out.sort()
+    found.others.sort()
+    return paths
+
+
+def _sorted_by_purpose(folder: Path, found: GivenFiles) -> tuple[list[Path], list[Path]]:
+    """Classify the files in a folder, and return ``(model files, true-label files)``.
+
+    All other files are recorded in ``found``.
+
+    Raises:
+        NoFilesError: no file can be a model.
+    """
+    inside = _visible([*folder.iterdir()])
+    folders = [path for path in inside if path.is_dir() and _tables_in(path)]
+    readable = [path for path in inside if ending_of(path) in READ and path not in folders]
+    labels = [path for path in readable if is_labels(path)]
+    chosen: dict[str, Path] = {}  # Read only one format of each model.
+    for path in sorted(readable, key=lambda path: READ.index(ending_of(path))):
+        if path not in labels:
+            chosen.setdefault(stem_of(path), path)
+    models = [path for path in readable if chosen.get(stem_of(path)) == path] or folders
+    unread, used = [], {*models, *labels}
+    for path in (path for path in inside if path not in used):
+        if path in readable:
+            found.leave_out(path, f"{chosen[stem_of(path)].name} has the same name")
+        elif path in folders:
+            found.leave_out(path, "it is a folder, and there are files of models beside it")
+        elif _UNREADABLE.search(path.name):
+            unread.append(path.name)
+        else:
+            found.others.append(path.name)
+    if not models:
+        _check_deeper(folder)
+        raise NoFilesError(
+            f"{folder} has no outputs"
+            + (f" in a supported format, only {', '.join(unread)}" if unread else "")
+            + "; it should have a file for each node, such as a.npy"
+        )
+    if unread:
+        found.left_out += unread
+        found.warnings.append(
+            f"{', '.join(unread)}: this format is not supported, so these models are left out; "
+            "save them as .npy, .csv or .parquet"
+        )
+    return models, labels
+
+
+def _check_deeper(folder: Path) -> None:
+    """Check that a folder without models does not have tables two or three folders down.
+
+    Raises:
+        NoFilesError: it has; the message has the pattern that matches most of them.
+    """
+    for depth in ("*/*/*", "*/*/*/*"):
+        found = (path.relative_to(folder) for path in islice(folder.glob(depth), _SEARCHED))
+        places = [
+            path.parts
+            for path in found
+            if ending_of(path) in READ and not any(part.startswith(".") for part in path.parts)
+        ]
+        patterns = Counter(
+            "/".join([*parts[:level], "{model}", *parts[level + 1 :]])
+            for parts in sorted(places)
+            for level in range(len(parts))
+        )
+        for pattern, count in patterns.most_common(1):
+            raise NoFilesError(
+                f"{folder} has tables only further down; name them in a schema, such as "
+                f'files = "{pattern}", which matches {count}'
+            )
+
+
+def _tables_in(folder: Path) -> list[Path]:
+    return [
+        path
+        for path in _visible([*folder.iterdir()])
+        if ending_of(path) in READ and path.is_file() and not path.name.startswith("_")
+    ]
+
+
+def _parts(path: Path) -> list[Path]:
+    """Return the files that make up one table: the tables in a folder, or ``path`` itself.
+
+    Programs such as Spark and Dask write a table as a folder with one file per partition.
+
+    Raises:
+        DataError: the folder has no tables, or tables that do not belong together.
+    """
+    if not path.is_dir():
+        return [path]
+    files = _tables_in(path)
+    if not files:
+        raise DataError(f"cannot read {path}: it is a folder without tables")
+    if len({re.sub("[0-9]+", "0", one.name) for one in files}) > 1 and len(files) < _MANY_FILES:
+        largest = max(files, key=lambda file: file.stat().st_size).name
+        raise DataError(
+            f"{path} contains {' and '.join(one.name for one in files)}; name the files to read, "
+            f"such as {path.parent}/*/{largest}"
+        )
+    return files
+
+
+def _take_labels(
+    path: Path,
+    found: GivenFiles,
+    options: TableOptions,
+    sample_counts: set[int],
+    *,
+    has_truth: bool,
+) -> None:
+    """Record a file such as ``labels.csv`` in ``found``, as true labels or as class names."""
+    if has_truth:
+        return
+    table = table_in(path, options, sample_counts)
+    if has_agreed_labels(table):
+        found.leave_out(path, HAS_AGREED_LABELS)
+    elif names := _names_of_classes(table, sample_counts):
+        found.classes = names
+        found.others.append(found.place_of(path))
+    elif found.truth is None:
+        found.truth = table
+    else:
+        found.leave_out(path, f"{found.truth.path.name} contains the true labels")
+
+
+def _names_of_classes(table: Table, sample_counts: set[int]) -> tuple[str, ...]:
+    """Return the class names if the table is just a list of them, otherwise ()."""
+    if (
+        not table.columns
+        or len(table.columns[-1].shape) > 1
+        or table.rows >= min(sample_counts - {0}, default=0)
+    ):
+        return ()
+    last = table.columns[-1]
+    names = as_text(last.cells)
+    if table.doubtful and table.has_names and role_by_name(last.name) is None:
+        names.insert(0, last.name)
+    numbered = [re.fullmatch(r"\d+[ :,]+(.+)", name) for name in names]
+    if all(numbered):
+        return tuple(one[1] for one in numbered if one)
+    return tuple(names) if len({*names}) == len(names) and not names[0].isdigit() else ()

@@ -1,0 +1,341 @@
+"""Paths of a schema: match them with the names of files and columns, and follow them into JSON."""
+
+import re
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import lru_cache, reduce
+from itertools import islice
+from typing import NamedTuple, TypeAlias
+
+import numpy as np
+
+from poqi_runner.formats.coded import Coded
+from poqi_runner.formats.header import is_unnamed, name_by_index
+from poqi_runner.formats.nested import column_of_objects
+from poqi_runner.formats.table import Column, Table
+from poqi_runner.reading.schema import Schema
+
+Captured: TypeAlias = Mapping[str, str]
+"""``model``, ``sample`` or ``class`` -> the text for which that placeholder stands."""
+
+WHOLE = "."
+"""Path of an array or a list that has no name."""
+
+ROW = "{row}"
+"""Name of the column in which an unfolded table has the number of each record."""
+
+_WILD = re.compile(r"(\{(?:model|sample|class)\}|\*\*/|\*)")
+
+_SHOWN_NUMBERS = 8
+"""Number of the first elements by which lists in cells are shown and told apart."""
+
+_NOTHING = object()
+"""Stands for the value at a path that does not exist."""
+
+
+class MatchedField(NamedTuple):
+    """Column that a path matches, with the texts for which the path's placeholders stand."""
+
+    column: Column
+    captured: Captured
+
+
+def is_pattern(path: str) -> bool:
+    """Return whether a path has a placeholder or a star."""
+    return _WILD.search(path) is not None
+
+
+@lru_cache(maxsize=1024)
+def _regex(pattern: str, within: str) -> tuple[re.Pattern[str], list[str]]:
+    parts = _WILD.split(pattern)
+    wild = {"*": f"{within}*", "**/": "(?:.*/)?"}
+    regex = "".join(
+        wild.get(part, f"({within}+)") if index % 2 else re.escape(part)
+        for index, part in enumerate(parts)
+    )
+    return re.compile(regex, re.S), [part[1:-1] for part in parts[1::2] if part not in wild]
+
+
+def captured(pattern: str, text: str) -> Captured | None:
+    """Match a text with a pattern; return None if they do not match.
+
+    If the pattern has a slash, placeholders and stars stand for texts without one.
+    """
+    if pattern == text:
+        return {}
+    regex, names = _regex(pattern, "[^/]" if "/" in pattern else ".")
+    match = regex.fullmatch(text)
+    if match is None:
+        return None
+    found: dict[str, str] = {}
+    for name, part in zip(names, match.groups(), strict=True):
+        found[name] = f"{found[name]}/{part}" if name in found else part
+    return found
+
+
+def captured_in_place(patterns: Iterable[str], place: str) -> Captured | None:
+    """Match the end of a file's path with the first of some patterns that fits."""
+    for pattern in patterns:
+        end = place if "**/" in pattern else "/".join(place.split("/")[-1 - pattern.count("/") :])
+        if (found := captured(pattern, end)) is not None:
+            return found
+    return None
+
+
+def path_of(name: str) -> str:
+    """Return the path by which a schema calls a column."""
+    return name or WHOLE
+
+
+def _spellings(name: str) -> tuple[str, ...]:
+    """Return the paths of a column: an unnamed one, such as ``column 2``, also has its number."""
+    return (name, name.split()[-1]) if name and is_unnamed(name) else (path_of(name),)
+
+
+def is_ignored(schema: Schema, name: str) -> bool:
+    """Return whether the patterns of a schema must skip the column or path ``name``."""
+    return path_of(name) in schema.ignore or any(
+        captured(pattern, path) is not None
+        for pattern in schema.ignore
+        if is_pattern(pattern) or pattern.isdecimal()
+        for path in _spellings(name)
+    )
+
+
+def use_of(schema: Schema, name: str) -> str:
+    """Return how a schema uses the column ``name``: as ``numbers``, ``texts``, or not ("")."""
+    own = path_of(name)
+
+    def reaches(path: str) -> bool:
+        first, *_, last = (*path.split("/")[:1], *path.split("/"))
+        if path in _spellings(name) or last == name or (not name and path):
+            return True
+        return any(captured(one, own) is not None for one in (path, first))
+
+    if schema.scores and any(map(reaches, schema.answer)):
+        return "numbers"  # The classes of the best scores can be lists.
+    if any(map(reaches, schema.keys)):
+        return "texts"
+    if not any(map(reaches, schema.values)):
+        return ""
+    is_in_text = schema.role == "number" and schema.has_replies
+    return "texts" if schema.role == "answer" or is_in_text else "numbers"
+
+
+def fields_at(
+    table: Table, path: str, schema: Schema, taken: Collection[str] = ()
+) -> list[MatchedField]:
+    """Return the columns that a path matches; a pattern skips the columns named in ``taken``."""
+    for name in (path, name_by_index(int(path)) if path.isdecimal() else path):
+        for column in table.columns:
+            if column.name == name or (not column.name and path == WHOLE):
+                return [MatchedField(column, {})]
+    found = [
+        MatchedField(column, parts)
+        for column in table.columns
+        if column.name and (parts := captured(path, path_of(column.name))) is not None
+    ]
+    found = found or [*_inside_arrays(table, path)]
+    if not is_pattern(path):
+        return found
+    if table.given_names and table.columns[0].name not in table.given_names:
+        taken = {*taken, table.columns[0].name}  # The index of a data frame has no answers.
+    return [
+        one for one in found if one.column.name not in taken and not is_ignored(schema, one[0].name)
+    ]
+
+
+def _inside_arrays(table: Table, path: str) -> Iterator[MatchedField]:
+    """Match a path such as ``logits/{model}``, whose last part counts along an axis of an array.
+
+    That is the first axis of an array of (models, samples, classes), and else the second.
+    """
+    outer, _, inner = path.rpartition("/")
+    for column in table.columns:
+        if (
+            len(column.shape) < 2
+            or column.labels is not None
+            or (outer or WHOLE) != path_of(column.name)
+        ):
+            continue
+        is_stack = len(column.shape) > 2
+        if is_stack and inner == "*":  # These are batches of samples.
+            yield MatchedField(Column(column.name, column.cells.reshape(-1, *column.shape[2:])), {})
+            continue
+        parts = column.cells if is_stack else column.cells.T
+        names = names_beside(table, len(parts), "names" if is_stack else "classes")
+        for index, cells in enumerate(parts):
+            if (found := captured(inner, str(index))) is not None:
+                name = f"{column.name or table.path.stem}_{index}"
+                called = {key: names[index] if names else text for key, text in found.items()}
+                yield MatchedField(
+                    Column(name if is_stack else name_by_index(index), cells), called
+                )
+
+
+def names_beside(table: Table, count: int, usual_name: str) -> tuple[str, ...]:
+    """Find a list of ``count`` class or model names beside arrays; return () if there is none.
+
+    The list can be a separate array, or be repeated in every row of a column.  Among several
+    candidates, the one called ``usual_name``, such as ``classes``, wins.
+    """
+    lists = {**table.other_arrays}
+    for one in table.columns:
+        if one.name == usual_name and len(one.shape) == 1:
+            lists[one.name] = one.cells
+        elif one.shape[1:] == (count,) and one.cells.dtype.kind == "U":
+            if (one.cells == one.cells[0]).all():
+                lists[one.name] = one.cells[0]
+    fitting = [
+        (name != usual_name, tuple(map(str, cells.tolist())))
+        for name, cells in lists.items()
+        if cells.shape == (count,) and (cells.dtype.kind in "UO" or name == usual_name)
+    ]
+    return min(fitting, key=lambda one: one[0])[1] if fitting else ()
+
+
+def _children(node: object) -> Iterable[tuple[Hashable, object]]:
+    if isinstance(node, Mapping):
+        return node.items()
+    return enumerate(node) if isinstance(node, list | tuple | np.ndarray) else ()
+
+
+def _child(node: object, key: object) -> object:
+    if isinstance(node, Mapping):
+        number = int(key) if isinstance(key, str) and key.isdecimal() else key
+        return node.get(key, node.get(number, _NOTHING))
+    if isinstance(node, list | tuple | np.ndarray) and re.fullmatch(r"-?\d+", str(key)):
+        index = int(str(key))
+        return node[index] if -len(node) <= index < len(node) else _NOTHING
+    return _NOTHING
+
+
+class _Match(NamedTuple):
+    """Place in a record to which a path leads: the nodes on the way, and the captured names."""
+
+    nodes: tuple[object, ...]
+    captured: Mapping[str, Hashable]
+
+
+def _walk(match: _Match, steps: Sequence[str], at: str, schema: Schema) -> Iterator[_Match]:
+    """Yield all places below ``match``, which is at the path ``at``, to which ``steps`` lead."""
+    if not steps:
+        yield match
+        return
+    step, node = steps[0], match.nodes[-1]
+    if not is_pattern(step):
+        if (child := _child(node, step)) is not _NOTHING:
+            inner = _Match((*match.nodes, child), match.captured)
+            yield from _walk(inner, steps[1:], f"{at}{step}/", schema)
+        return
+    keys, is_whole = schema.keys, _WILD.fullmatch(step) is not None
+    for key, child in _children(node):
+        # A placeholder that is a whole key keeps the key's type, such as a number.
+        parts = {step[1:-1]: key} if is_whole else captured(step, str(key))
+        path = f"{at}{key}"
+        if (
+            parts is not None
+            and path not in keys
+            and not (schema.ignore and is_ignored(schema, path))
+        ):
+            inner = _Match((*match.nodes, child), {**match.captured, **parts})
+            yield from _walk(inner, steps[1:], f"{path}/", schema)
+
+
+def unfolded(table: Table, schema: Schema) -> Table:
+    """Make a table with a row for each value that the schema's paths reach in nested data.
+
+    Its columns are called by those paths, and by the placeholders, such as ``{model}``.
+    """
+    document = table.document and table.document()
+    steps = max(schema.values, key=is_pattern).split("/")
+    # The walk pauses where the sample is known, since a sample without answers is still one.
+    pause = next((n + 1 for n, step in enumerate(steps) if "{sample}" in step), 0)
+    rows: list[tuple[int, _Match]] = []
+    for number, record in enumerate(document if isinstance(document, list) else [document]):
+        for sample in _walk(_Match((record,), {}), steps[:pause], "", schema):
+            at = "".join(f"{step}/" for step in steps[:pause])
+            rows += [
+                (number, one) for one in [*_walk(sample, steps[pause:], at, schema)] or [sample]
+            ]
+    whole = next((match for _, match in rows if len(match.nodes) > len(steps)), None)
+    if whole is None:
+        return table
+    # A sample without answers counts as one that the first model has not answered.
+    matches = [
+        match
+        if len(match.nodes) > len(steps)
+        else match._replace(captured={**whole.captured, **match.captured})
+        for _, match in rows
+    ]
+    columns = [
+        Column(f"{{{name}}}", Coded.of(match.captured[name] for match in matches))
+        for name in whole.captured
+        if name
+    ]
+    for path in dict.fromkeys((*schema.values, *schema.keys)):
+        cells = [_beside(match, steps, path.split("/")) for match in matches]
+        if path in schema.model:
+            first = _beside(whole, steps, path.split("/"))
+            cells = [
+                c if len(m.nodes) > len(steps) else first
+                for c, m in zip(cells, matches, strict=True)
+            ]
+        if any(cell is not _NOTHING for cell in cells):
+            columns.append(column_of_objects(path, [None if c is _NOTHING else c for c in cells]))
+    if isinstance(document, list):
+        columns.append(Column(ROW, np.array([number for number, _ in rows])))
+    paths = (*schema.values, *schema.keys)
+    names = (*(one.name for one in table.columns), *table.skipped)
+    ends = [(path, path.split("/")[0], path.split("/")[-1]) for path in paths]
+    # A column of the flat table is called by its path, or by the first or the last key in it.
+    skipped = tuple(
+        name
+        for name in (names if isinstance(document, list) else ())
+        if all(captured(path, name) is None and name not in keys for path, *keys in ends)
+    )
+    return table._replace(columns=tuple(columns), skipped=skipped, document=None)
+
+
+def _beside(match: _Match, steps: Sequence[str], own: Sequence[str]) -> object:
+    """Return the value at the path ``own``, which shares its beginning with a matched path."""
+    shared = 0
+    while shared < min(len(own), len(steps)) and own[shared] == steps[shared]:
+        shared += 1
+    node = match.nodes[shared] if shared < len(match.nodes) else _NOTHING
+    for step in own[shared:]:
+        node = _child(node, match.captured.get(step[1:-1], step) if _WILD.fullmatch(step) else step)
+    return node
+
+
+def values_by_path(table: Table) -> Iterator[tuple[str, list[str]]]:
+    """Yield each path that a schema can use in a table, with the distinct values there."""
+    records = table.document() if table.document else None
+    if isinstance(records, list) and records and isinstance(records[0], Mapping):
+        for path in filter(None, paths_in(records[0])):
+            nodes = (reduce(_child, path.split("/"), record) for record in records)
+            texts = (str(node) for node in nodes if node is not _NOTHING and node is not None)
+            yield path, [*filter(None, dict.fromkeys(texts))]
+        return
+    for column in table.columns:
+        if len(column.shape) == 1:
+            yield path_of(column.name), [*filter(None, map(str, column.texts.values))]
+        elif column.labels is not None:
+            pairs = (
+                zip(*row, strict=True) for row in zip(column.labels, column.cells, strict=True)
+            )
+            cells = (" ".join(f"{label}:{score:g}" for label, score in row) for row in pairs)
+            yield path_of(column.name), [*dict.fromkeys(cells)]
+        elif column.name:
+            rows = column.cells.reshape(column.shape[0], -1)[:, :_SHOWN_NUMBERS].tolist()
+            yield column.name, [*dict.fromkeys(map(str, rows))]
+
+
+def paths_in(node: object, at: str = "") -> Iterator[str]:
+    """Yield paths that lead to the values in nested data, following each list's first element."""
+    children = [*islice(_children(node), 50)]
+    if not isinstance(node, Mapping):
+        children = [one for one in children[:1] if isinstance(one[1], Mapping)]
+    if not children:
+        yield at.rstrip("/")
+    for key, child in children:
+        yield from paths_in(child, f"{at}{key}/")

@@ -1,0 +1,81 @@
+"""What the user asks the reader for, beside the answers themselves."""
+
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple, TypeAlias
+
+from poqi_runner.reading.schema import FORMS, Schema
+
+Options: TypeAlias = Sequence[str] | Sequence[Sequence[str]] | Mapping[Hashable, Sequence[str]]
+"""Possible answers: one list shared by all questions, or one list per question (in question order,
+or in a dict keyed by question name)."""
+
+Match: TypeAlias = Callable[[str, Sequence[str]], str | None]
+"""Function ``(text, options)`` that returns the option named in the text, or None."""
+
+ReadProgress: TypeAlias = Callable[[float, int], object]
+"""Progress callback that receives ``(files read, total files)``; the first can be fractional."""
+
+
+def unwatched(done: float, total: int) -> None:
+    """Ignore a progress report."""
+
+
+class ReadRequest(NamedTuple):
+    """How the answers of models are read.  Everything is optional.
+
+    Attributes:
+        schemas: where things are, for each part of the data; empty to use the file ``schema.toml``
+            beside the data.  If no schema says where the answers are, that is inferred.
+        settings: single keys, such as options of a command, which apply to every schema.
+        usecols: the columns with outputs, as a hint for inference.
+        models_in: where the models are, as a hint for inference; see ``--models-in``.
+        wanted: names or patterns of the models that take part, in order; None for all.
+        unwanted: names or patterns of models to leave out.  If both ``wanted`` and ``unwanted`` are
+            None, files with ``crossval`` in their name are left out.
+        classes: the class names in order; empty to take those in the data.
+        finds_classes: True to look for the ``classes`` inside votes that are longer texts.
+        samples: the sample names in order, or a file with them; empty to take those in the data.
+        first: the number of leading samples to keep; None for all.
+        truth: a file with the true labels, or the labels themselves; None to look for them in the
+            data; False if they are not needed.
+        options: the possible answers to look for in free text.
+        match: finds the option in a text; None for :func:`poqi.match_option`.
+        text_type: what free texts state, if the user says so.
+        faults: f, if the user has chosen it; no more models than this can add a picture.
+        needs_table: True if the caller needs a place for every vote, whose number is limited.
+        hashes: gives the hash of each input by its name, if the user gives the inputs.
+    """
+
+    schemas: tuple[Schema, ...] = ()
+    settings: Schema = Schema()
+    usecols: tuple[str, ...] = ()
+    models_in: str | None = None
+    wanted: Sequence[str] | None = None
+    unwanted: Sequence[str] | None = None
+    classes: tuple[Hashable, ...] = ()
+    finds_classes: bool = False
+    samples: Sequence[Hashable] | Path = ()
+    first: int | None = None
+    truth: Path | Sequence[Hashable] | bool | None = None
+    options: Options = ()
+    match: Match | None = None
+    text_type: str | None = None
+    faults: int | None = None
+    needs_table: bool = False
+    hashes: Callable[[], Mapping[str, bytes]] | None = None
+
+    @property
+    def parts(self) -> tuple[Schema, ...]:
+        """The schemas with the settings filled in; at least one."""
+        return tuple(self.settings.over(one) for one in self.schemas) or (self.settings,)
+
+    @property
+    def kind(self) -> str | None:
+        """The kind of the answers, if the user has said it."""
+        schema = self.parts[0]
+        if self.options or self.text_type:
+            return "texts"
+        if schema.kind in FORMS or any(part.box for part in self.parts):
+            return "boxes"
+        return schema.kind or {"tags": "multilabel", "number": "numbers"}.get(schema.role)

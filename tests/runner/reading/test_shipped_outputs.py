@@ -1,0 +1,51 @@
+"""The outputs that come with PoQI are as accurate as their files and the guide say."""
+
+import re
+from pathlib import Path
+
+import numpy as np
+import pytest
+from read_files import reading_of
+
+from poqi_runner.paper.datasets import data_set
+from poqi_runner.paper.published import NETWORKS
+from poqi_runner.reading.bundled import SHIPPED, read_outputs, shipped_outputs
+
+DOCUMENTED = re.compile(r"^\| (\S+) \| (\S+) \| (\d+) \| ([0-9.]+) \| [0-9.]+ \|$", re.MULTILINE)
+
+
+@pytest.mark.parametrize("name", SHIPPED)
+def test_the_shipped_outputs_are_what_their_note_says(name: str) -> None:
+    path = shipped_outputs(name)
+    file, (outputs, labels) = read_outputs(path), reading_of(path).labelled_outputs()
+    assert np.bincount(labels.values).tolist() == [1000] * 10, "balanced, as published"
+    assert list(file.names) == [known for known in NETWORKS if known in file.names], "Table I"
+    nodes = file.note["nodes"]
+    assert isinstance(nodes, list)
+    for node, vectors, held in zip(nodes, outputs.vectors, file.names, strict=True):
+        assert isinstance(node, dict)
+        assert node["name"] == node["network"] == held
+        assert node["accuracy"] == np.mean(vectors.argmax(axis=1) == labels.values)
+        training = node["training"]
+        assert isinstance(training, dict), "no outputs of other people's weights are shipped"
+        assert (training["data_set"], training["network"]) == (name, held)
+        assert training["test_accuracy"] == node["accuracy"]
+
+
+def test_the_documentation_has_the_accuracies_that_the_notes_have() -> None:
+    text = (Path(__file__).parents[3] / "docs" / "guide" / "evaluating.md").read_text(
+        encoding="utf-8"
+    )
+    noted = []
+    for name in SHIPPED:
+        nodes = read_outputs(shipped_outputs(name)).note["nodes"]
+        assert isinstance(nodes, list)
+        for node in nodes:
+            assert isinstance(node, dict)
+            training, accuracy = node["training"], node["accuracy"]
+            assert isinstance(training, dict)
+            assert isinstance(accuracy, float)
+            title = data_set(name).title
+            row = (title, str(node["network"]), str(training["epochs"]), f"{100 * accuracy:.2f}")
+            noted.append(row)
+    assert DOCUMENTED.findall(text) == noted
