@@ -80,17 +80,13 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
     from poqi_runner.models.inputs import InputColumns, read_input_set
     from poqi_runner.models.model import RunOptions
 
-    request, said = request_of(arguments), list[str]()
+    request = request_of(arguments)
     if arguments.model and (request.parts[0].role or request.schemas[1:]) and arguments.schema:
         raise CommandError("with --model, --schema takes only keys such as extract; leave it out")
 
     def tell(progress: ModelProgress) -> None:
         if progress.change:
             _say(f"{progress.name} was asked anew: {progress.change}")
-        if progress.preparation and progress.preparation not in said[-1:]:
-            said.append(progress.preparation)
-            hint = " (--prepare changes that)" * ("pictures" in progress.preparation)
-            _say(f"from {progress.name} on, torch gets {progress.preparation}{hint}")
         print_warnings(command, progress.warnings)
 
     try:
@@ -140,6 +136,10 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
         if error.name != "PIL":
             raise
         raise CommandError(f"pictures need Pillow; {install_hint('models')}") from None
+    for preparation in dict.fromkeys(asked.preparation.values()):
+        names = [name for name, own in asked.preparation.items() if own == preparation]
+        who = "each model" if len(names) == len(asked.files) else ", ".join(names)
+        _say(f"for {who}, {preparation}" + "; --prepare changes that" * ("pictures" in preparation))
     cached, total = sum(asked.cached.values()), len(inputs) * len(asked.files)
     _say(
         f"{cached:,} of {total:,} answers from the cache in {cache}"

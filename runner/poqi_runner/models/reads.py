@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import cache
 from importlib.util import source_from_cache
-from itertools import product
+from itertools import islice, product
 from pathlib import Path
 from stat import S_ISDIR, S_ISREG
 from types import FrameType
@@ -216,7 +216,11 @@ def _note_event(event: str, arguments: tuple[object, ...]) -> None:
         return
     files: Iterable[object] = ()
     if event in ("open", "sqlite3.connect"):
-        files = arguments[:1]
+        # Warnings and tracebacks read the source of whoever has called the model.
+        is_quoted = any(
+            frame.f_code.co_filename.endswith("tokenize.py") for frame in islice(_frames(), 1)
+        )
+        files = () if is_quoted else arguments[:1]
     elif event in ("os.listdir", "os.scandir") and _is_on_purpose():
         files = [arguments[0] or "."]
     elif event == "subprocess.Popen" and isinstance(arguments[1], list | tuple):
