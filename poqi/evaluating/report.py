@@ -52,9 +52,9 @@ def write_html(path: Path | None, report: Callable[[], Report], warnings: Sequen
 def with_truth(
     agreement: Agreement, reading: LoadedAnswers, previews: Mapping[str, str | bytes] | None
 ) -> Agreement:
-    """Add to a vote on classes what its report shows: the true labels and the inputs."""
+    """Add to a vote on classes what its report shows: true labels, inputs and versions."""
     truth = None if reading.truth is None else reading.truth.values
-    return replace(agreement, truth=truth, previews=previews)
+    return replace(agreement, truth=truth, previews=previews, versions=reading.versions)
 
 
 def honest_vote(

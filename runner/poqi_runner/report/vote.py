@@ -30,6 +30,7 @@ from poqi_runner.report.markup import (
 from poqi_runner.report.masks import MaskPictures, mask_cards, mask_pictures
 from poqi_runner.report.page import Accuracies, Report, ShortAnswer, section
 from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_of
+from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
 from poqi_runner.voting.strays import without_strays
@@ -44,6 +45,8 @@ _SUSPECTS, _SUSPECTS_WITH_EXAMPLES, _EXAMPLES = 12, 2, 6
 
 _CONTRADICTED = 24
 """Maximum number of samples that are shown because no model gives their true label."""
+
+_VERSIONS, _LONGEST_VERSION = 40, 400
 
 _TRIED = 20
 """Number of samples of which one must have an input, or else a note says that none fits."""
@@ -112,6 +115,8 @@ def vote_report(
             "label itself may be wrong."
         )
         sections.append(section("All against the true label", caption, card_grid(cards)))
+    if findings.versions:
+        sections.append(_versions(findings))
     unread = [f"T{about_unread(findings.unreadable)[1:]}."] if findings.unreadable else []
     return Report(
         f"{counted(len(findings.node_names), 'model')} on {size}",
@@ -224,7 +229,9 @@ def _accuracies(
             else "  A missing answer counts as wrong."
         )
     # In a crowd, nobody answers all samples.
-    verdict = _verdict(names, right, agreed_right) if has_truth and not is_sparse else ""
+    verdict = (
+        _verdict(names, right, agreed_right) if has_truth and not is_crowd(findings.votes) else ""
+    )
     return Accuracies(title, caption, (*bars,), verdict)
 
 
@@ -236,6 +243,23 @@ def _verdict(names: Sequence[str], right: NDArray[np.int64], agreed: int) -> str
     if most > agreed:
         return f"The best model, {name}, beats the vote: {most:,} right answers against {agreed:,}."
     return f"The vote beats the best model, {name}: {agreed:,} right answers against {most:,}."
+
+
+def _versions(findings: VoteFindings) -> Markup:
+    versions = findings.versions or {}
+    names = [name for name in findings.node_names if name in versions]
+    rows = (
+        tag(
+            "tr",
+            tag("th", named(name), scope="row"),
+            tag("td", shortened(versions[name], _LONGEST_VERSION)),
+        )
+        for name in names[:_VERSIONS]
+    )
+    part = f"  The first {_VERSIONS} of {len(names):,}." if names[_VERSIONS:] else ""
+    return section(
+        "Models", f"Who has answered, and in which version.{part}", tag("table.versions", *rows)
+    )
 
 
 def _models_for_bars(

@@ -221,7 +221,7 @@ def agree(
         return cast(
             "Agreement", kind_of(reading).agree_on(replace(reading, previews=previews), rules)
         )
-    result = replace(vote(reading.answers, rules), previews=previews)
+    result = replace(vote(reading.answers, rules), previews=previews, versions=reading.versions)
     if reading.truth is not None:
         truth = reading.truth.values
         result = replace(result, truth=result.known.hidden_in(truth) if result.known else truth)

@@ -56,6 +56,7 @@ class VoteFindings:
         known: the samples whose answer the vote was given, and whom it left out; or None.
         run: what the nodes sent and decided, if their messages were simulated; or None.
         accuracy: the comparison that ``poqi evaluate`` makes; or None.
+        versions: for the report, name of each model that PoQI has asked -> which model that was.
     """
 
     labels: NDArray[np.int64]
@@ -76,6 +77,7 @@ class VoteFindings:
     known: KnownSamples | None = None
     run: SimulatedRun | None = None
     accuracy: Accuracy | None = None
+    versions: Mapping[str, str] | None = None
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.

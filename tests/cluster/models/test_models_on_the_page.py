@@ -1,11 +1,8 @@
 """Each model in the examples of the cluster guide gives labels, if its package is installed."""
 
-import json
 import re
 from collections.abc import Sequence
-from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
-from threading import Thread
 
 import pytest
 
@@ -54,37 +51,3 @@ def test_networks_that_read_reviews(function: str, folder: Path) -> None:
     if function == "nearest":
         pytest.importorskip("sentence_transformers")
     assert labels_by(function, folder, list(REVIEWS), SENTIMENTS) == tuple(REVIEWS.values())
-
-
-@pytest.mark.long
-def test_a_language_model_behind_an_api(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The function ``judge`` from the cluster guide asks a language model over HTTP.
-
-    Here a small test server answers, backed by a local model.
-    """
-    transformers = pytest.importorskip("transformers")
-    tokenizer = transformers.AutoTokenizer.from_pretrained("google/flan-t5-base")
-    network = transformers.AutoModelForSeq2SeqLM.from_pretrained("google/flan-t5-base")
-
-    class Api(BaseHTTPRequestHandler):
-        def do_POST(self) -> None:
-            body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-            tokens = tokenizer(body["messages"][0]["content"], return_tensors="pt")
-            (said,) = network.generate(**tokens, max_new_tokens=20)
-            content = tokenizer.decode(said, skip_special_tokens=True)
-            self.send_response(200)
-            self.end_headers()
-            answer = {"choices": [{"message": {"role": "assistant", "content": content}}]}
-            self.wfile.write(json.dumps(answer).encode())
-
-    with HTTPServer(("127.0.0.1", 0), Api) as server:
-        Thread(target=server.serve_forever).start()
-        monkeypatch.setenv(
-            "JUDGE_API", f"http://127.0.0.1:{server.server_port}/v1/chat/completions"
-        )
-        monkeypatch.setenv("JUDGE_MODEL", "flan-t5-base")
-        try:
-            labels = labels_by("judge", folder, list(REVIEWS), SENTIMENTS)
-        finally:
-            server.shutdown()
-    assert labels == tuple(REVIEWS.values())

@@ -1,5 +1,6 @@
 """``--inputs`` and ``--model`` give the same reports as the outputs that they leave behind."""
 
+import hashlib
 import json
 import re
 import sys
@@ -106,6 +107,8 @@ def test_the_page_has_the_command_the_versions_and_what_all_contradict(capsys: C
     assert "No model gives the true label of 1 sample." in against
     assert re.findall(r"blue/\w+\.png", against) == ["blue/misfiled.png"]
     assert "--model=ahead:reads_ahead --html &#x27;a &lt;b&gt;.html&#x27;</code>" in page
+    digest = hashlib.sha256(Path("ahead.py").read_bytes()).hexdigest()[:12]
+    assert f"ahead:reads_ahead; SHA-256 {digest}; further files " in page
 
 
 def test_robustness_and_certify_take_models(capsys: Capture) -> None:

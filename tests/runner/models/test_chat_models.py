@@ -172,6 +172,7 @@ def test_a_panel_gives_its_page_and_keeps_its_secrets(
     assert "3 of 6 answers from the cache" in printed.err
     assert "All models say the same on 2 of 2 samples" in printed.out
     assert '{"of": "bad, good"} Why?\n  Verdict: {question} good' in api.asked
+    assert "org/b:7b-0613; prompt " in page
     assert api.keys == {None, "Bearer secret-key", "Basic bWU6c2VjcmV0LXdvcmQ="}
     notes = [str(np.load(file)["note"]) for file in Path("poqi-outputs").iterdir()]
     assert "secret-" not in "".join([refusal, *printed, page, *notes])

@@ -131,6 +131,7 @@ def test_four_checkpoints_give_their_page(capsys: pytest.CaptureFixture[str]) ->
     assert main(command) == 0
     said = "RGB pictures: resize=none crop=none scale=1 mean=none std=none"
     assert said in capsys.readouterr().err
+    assert Path("a.html").read_text("utf-8").count(said) == 4
     for number, network in enumerate(networks):
         wanted = logits_by(
             network, lambda picture: torchvision.transforms.ToTensor()(picture) * 255
