@@ -83,7 +83,8 @@ def test_the_terminal_and_the_page_name_a_model_with_a_trigger(capsys: Capture) 
     models = [*MODELS[:3], "--model=colours:triggered"]
     assert main(["evaluate", *INPUTS, *models, "--html", "report.html"]) == 0
     clause = "of its answers, the others in at most 0.0 %; it may be poisoned, or only weak"
-    assert f"colours.triggered differs from the vote in 50.0 % {clause}" in capsys.readouterr().out
+    printed = " ".join(capsys.readouterr().out.split())
+    assert f"colours.triggered differs from the vote in 50.0 % {clause}" in printed
     page = Path("report.html").read_text("utf-8")
     assert clause in page
     assert "data:image/jpeg;base64," in page
