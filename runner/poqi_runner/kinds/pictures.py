@@ -70,7 +70,8 @@ def _common_pictures(models: Sequence[Iterable[Hashable]], least: int) -> dict[s
     spelled = dict(sorted(spellings, key=spellings.__getitem__))
     # Models can lack different pictures, so they vote on which picture follows which.
     steps = Counter(step for order in orders for step in pairwise(("", *order)))
-    orders.sort(key=lambda own: sum(len(orders) - 2 * steps[s] for s in pairwise(("", *own))))
+    usual = {step for step, users in steps.items() if 2 * users > len(orders)}
+    orders.sort(key=lambda own: (-len(usual.intersection(pairwise(("", *own)))), -len(own)))
     return {text: spelled[text] for order in orders for text in order}
 
 

@@ -282,3 +282,16 @@ def test_options_settle_whether_a_column_has_row_numbers_or_answers(
     for option, nodes in (["--index-col", "a"], 3), (["--usecols", "a,b,c,d"], 4):
         assert main([*command, *option]) == 0
         assert f"{nodes} nodes agree on 3 of 3 numbers" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("strays", ["", ";owl", ";a;b;c"])
+def test_stray_tags_do_not_raise_the_accuracy(
+    strays: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """No honest model knows the true tag ``owl``, so one of the four places is wrong."""
+    for name in "abcd":
+        (tmp_path / f"{name}.csv").write_text(f"id,tags\nx,cat{strays * (name == 'a')}\ny,cat\n")
+    (tmp_path / "labels.csv").write_text("id,tags\nx,cat\ny,cat;owl\n")
+    schema = ["--schema", "sample=id", "tags=tags", "split=;"]
+    assert main(["evaluate", "--outputs", str(tmp_path), *schema]) == 0
+    assert "agreed  75.00" in capsys.readouterr().out
