@@ -267,7 +267,15 @@ def test_one_file_changes_no_box_that_all_other_detectors_find(trials, tmp_path,
         names = random.choice([0, 1, 5, 6, 7, "05", "5.png", "x"], random.integers(5))
         pictures = {name: [near(random, np.array(car), 3)] * 2 for name in names}
         lie = rows_of(pictures, one_of(random, "car", "Car", "bus", 1, ""))
-        lie = one_of(random, lie, lie, lie.replace("max", "center"), lie.replace(",", ";", 3), "")
+        lie = one_of(
+            random,
+            lie,
+            lie,
+            lie.replace("xmax,ymax", "w,h"),
+            lie.replace("max", "center"),
+            lie.replace(",", ";", 3),
+            "",
+        )
         (tmp_path / "a.csv").write_text(lie)
         assert main(f"evaluate --outputs {tmp_path} --samples 2 --save-labels -".split()) == 0
         agreed = pd.read_csv(StringIO(capsys.readouterr().out)).to_numpy().tolist()

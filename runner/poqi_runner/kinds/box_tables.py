@@ -68,7 +68,7 @@ class BoxTables(NamedTuple):
 
     Attributes:
         models: model name -> picture -> boxes, as a dict in the format of torchvision.
-        columns: the columns and the format of the first table.
+        columns: the columns and the format of most tables.
         warnings: messages about files that do not count, or that may have been misread.
     """
 
@@ -207,8 +207,9 @@ def boxes_in_tables(
         by_text = {str(picture): boxes for picture, boxes in own.items()}
         for text in order:
             complete[name][pictures[text]] = by_text.get(text, {"boxes": [], "labels": []})
-    first = max((own for _, own in firsts), key=lambda own: own.score is not None)
-    return BoxTables(complete, first._replace(form=first.form or usual), (*warnings,))
+    layouts = Counter(own._replace(form=own.form or usual) for _, own in firsts)
+    columns = max(layouts, key=lambda own: (layouts[own], own.score is not None))
+    return BoxTables(complete, columns, (*warnings,))
 
 
 def _columns_of(table: Table, form: str | None, named: BoxColumns) -> BoxColumns:
