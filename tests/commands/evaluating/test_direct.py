@@ -76,7 +76,7 @@ def test_scores_keep_the_protocol_of_the_paper_and_classes_have_names(capsys) ->
 def test_a_voter_of_a_crowd_is_measured_on_the_samples_that_it_answers(tmp_path, capsys) -> None:
     rows = "a,b,c,d,truth", "x,x,,,x", "y,,,,y", "y,,,,y", "x,,x,x,", "y,,,,y"
     (tmp_path / "votes.csv").write_text("\n".join(rows), encoding="utf-8")
-    schema = "--schema", "answer=a,b,c,d", "truth=truth", "--assumed-faults", "0"
+    schema = "--usecols", "a,b,c,d", "--label-col", "truth", "--assumed-faults", "0"
     assert main(["evaluate", "--outputs", str(tmp_path / "votes.csv"), *schema, "--json"]) == 0
     accuracy = json.loads(capsys.readouterr().out)["accuracy"]
     assert (accuracy["nodes"], accuracy["poqi"]) == ([1, 1, None, None], 1)
