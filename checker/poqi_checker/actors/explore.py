@@ -131,10 +131,10 @@ class ProtocolRuns(Generic[Kind]):
         settings: ProtocolSettings,
         lies: Lies,
     ) -> None:
-        self._prototypes, self._conditions, self.faults = prototypes, conditions, faults
+        self.prototypes, self._conditions, self.faults = prototypes, conditions, faults
         self.lies = lies
         self._settings = settings
-        self._within = cast("Callable[[Process], object] | None", within)
+        self.within = cast("Callable[[Process], object] | None", within)
         self._tracker = AttributeTracker([type(one) for one in prototypes])
         self._method_facts = MethodFacts()
         self._checkpoint: Checkpoint | None = None
@@ -148,17 +148,22 @@ class ProtocolRuns(Generic[Kind]):
         never, *liveness = self._conditions
         return [*never, *self._settings.history_properties, *chain(*liveness)]
 
+    @property
+    def can_be_proved_by_cases(self) -> bool:
+        """Whether :mod:`.proof` can follow the faults, and check all properties."""
+        return not self.faults.crashing and len(self.properties) == len(self._conditions.never)
+
     def _system(self, network: MessageNetwork, faults: Faults) -> HandlerSystem:
         return HandlerSystem(
-            self._prototypes,
+            self.prototypes,
             self._tracker,
             self._method_facts,
-            processes=[one for one in range(len(self._prototypes)) if one not in faults.lying],
+            processes=[one for one in range(len(self.prototypes)) if one not in faults.lying],
             network=network,
             crashing=faults.crashing,
             restarts=self._settings.restarts,
             records=bool(self._settings.histories.rules),
-            within=self._within,
+            within=self.within,
         )
 
     def _honest_system(self) -> HandlerSystem:
@@ -174,7 +179,7 @@ class ProtocolRuns(Generic[Kind]):
         """
         network, restarts = self._settings.network, self._settings.restarts
         restarting = self.faults.crashing if restarts else ()
-        self.lies.learn(sent_at_random(self._prototypes, network, self._within, restarting))
+        self.lies.learn(sent_at_random(self.prototypes, network, self.within, restarting))
 
     def _common_rules(
         self, system: HandlerSystem, observer: ConditionObserver[Kind]
@@ -190,6 +195,10 @@ class ProtocolRuns(Generic[Kind]):
         if abstraction is not None:
             refinement = Refinement(abstraction, cast("ConditionObserver[Process]", observer), {})
         return TransitAndHistoryRules(network, histories, system.processes, refinement)
+
+    def observer_with(self, tracker: AttributeTracker) -> ConditionObserver[Kind]:
+        """Return an observer of the ``never`` properties, whose reads ``tracker`` follows."""
+        return ConditionObserver(tracker, self._conditions.never, tested=self._settings.tested)
 
     def _observer(self) -> ConditionObserver[Kind]:
         reports_errors = bool(self._method_facts.failure)
@@ -331,7 +340,7 @@ class ProtocolRuns(Generic[Kind]):
     def _without_liveness(self) -> "ProtocolRuns[Kind]":
         never = Conditions(self._conditions.never, {}, {}, {})
         return ProtocolRuns(
-            self._prototypes, never, self.faults, self._within, self._settings, self.lies
+            self.prototypes, never, self.faults, self.within, self._settings, self.lies
         )
 
     def _is_reported(self, result: ModelResult) -> bool:

@@ -57,6 +57,13 @@ class Turn:
         Any further calls return their first option.
         """
 
+    def next_script(self) -> list[int]:
+        """Return the options for the next call of the same method; empty after the last."""
+        chosen = list(self.chosen)
+        while chosen and chosen[-1][0] + 1 == chosen[-1][1]:
+            chosen.pop()
+        return [option for option, _ in chosen[:-1]] + [option + 1 for option, _ in chosen[-1:]]
+
 
 class Process:
     """The base class for the processes of a custom protocol.

@@ -405,11 +405,9 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             choices = tuple(map(str, turn.options)) if shuffle is None else ()
             sends = self.network.with_publications(turn.sent)
             results.append(_MethodResult(ProcessState(after), sends, choices, records))
-            while chosen and chosen[-1][0] + 1 == chosen[-1][1]:
-                chosen.pop()
-            if not chosen:
+            script = turn.next_script()
+            if not script:
                 return results
-            script = [option for option, _ in chosen[:-1]] + [chosen[-1][0] + 1]
 
     def shown_at_first(self, process: int, state: ProcessState) -> Seen:
         """Return the attributes that properties read in the initial state ``state``."""

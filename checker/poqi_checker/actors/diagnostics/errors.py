@@ -75,7 +75,8 @@ row.  So a stuck call is interrupted after one to two intervals.
 """
 
 _CALLERS = tuple(
-    f"poqi_checker.actors.{part}" for part in ("network.", "properties.", "step", "state", "freeze")
+    f"poqi_checker.actors.{part}"
+    for part in ("network.", "proof.", "properties.", "step", "state", "freeze")
 )
 """Prefixes of the names of all modules that call a user's functions."""
 

@@ -42,6 +42,7 @@ class Assembly:
     def __init__(self, terms: Terms, messages: Collection[Term], lying: Collection[int]) -> None:
         self._terms, self._lying = terms, frozenset(lying)
         self._signatures = frozenset[Term]().union(*(one.signatures for one in messages))
+        self._unforged: dict[Term, bool] = {}
         renamed = (it for message in messages for it in self._with_own_name(message))
         self.whole = list(dict.fromkeys(chain(messages, filter(self._is_unforged, renamed))))
         self._values: dict[Hashable, dict[Term, None]] = defaultdict(dict)
@@ -63,7 +64,13 @@ class Assembly:
                 yield renamed(message, replaced, liar)
 
     def _is_unforged(self, term: Term) -> bool:
-        return all(one.head.label in self._lying for one in term.signatures - self._signatures)
+        known = self._unforged.get(term)
+        if known is None:
+            is_honest = term.form is Form.SIGNATURE and term.head.label not in self._lying
+            known = self._unforged[term] = (
+                term in self._signatures if is_honest else all(map(self._is_unforged, term.parts))
+            )
+        return known
 
     def _counted(self, changed: Term) -> bool:
         """Count a replacement, and return whether it forges nothing."""

@@ -11,7 +11,7 @@ from poqi_checker.actors.freeze import Strict, StrictNumbering, freeze, thaw
 from poqi_checker.actors.network.assembly import Assembly, TooManyLiesError
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.network.signatures import Publication, signatures_in
-from poqi_checker.actors.network.terms import Term, Terms
+from poqi_checker.actors.network.terms import Terms
 from poqi_checker.actors.process import Packet, Process, Turn, initial_attributes, timer_methods
 from poqi_checker.actors.properties.observation import process_with
 from poqi_checker.actors.state import RESTART, names_on_disk
@@ -34,12 +34,12 @@ class Lies:
         largest: the largest message after each lesson that has brought a larger one.
     """
 
-    def __init__(self, *, assembles: bool) -> None:
+    def __init__(self, *, assembles: bool, terms: Terms | None = None) -> None:
         self.assembles, self.is_cut, self.has_assembled = assembles, False, False
-        self.terms = Terms()
+        self.terms = terms or Terms()
         self.largest: list[Hashable] = []
         self._said: StrictNumbering[Hashable] = StrictNumbering()
-        self._told: dict[tuple[int, ...], list[Term]] = {}
+        self._told: dict[tuple[int, ...], list[Hashable]] = {}
 
     def __len__(self) -> int:
         return len(self._said)
@@ -60,10 +60,11 @@ class Lies:
             largest = max([*self.largest[-1:], *self._said.values[known:]], key=size_of)
             self.largest += [] if self.largest and largest is self.largest[-1] else [largest]
 
-    def terms_of(self, lying: tuple[int, ...]) -> Sequence[Term]:
+    def told_by(self, lying: tuple[int, ...]) -> Sequence[Hashable]:
         """Return what the processes ``lying`` can send, if the signatures in it are public."""
         if lying and lying not in self._told:
-            assembly = Assembly(self.terms, list(map(self.terms.of, self.messages)), lying)
+            said = list(map(self.terms.of, self.messages))
+            assembly = Assembly(self.terms, said, lying)
             told = dict.fromkeys(assembly.whole)
             try:
                 for lie in assembly.assembled() if self.assembles else ():
@@ -73,15 +74,9 @@ class Lies:
             except TooManyLiesError:
                 self.is_cut = True
             self.has_assembled |= self.is_cut or len(told) > len(assembly.whole)
-            self._told[lying] = list(told)
+            known = set(said)
+            self._told[lying] = [*self.messages, *(lie.value for lie in told if lie not in known)]
         return self._told.get(lying, ())
-
-    def told_by(self, lying: tuple[int, ...]) -> Sequence[Hashable]:
-        """Return the lies of :meth:`terms_of` as frozen messages."""
-        lies: StrictNumbering[Hashable] = StrictNumbering()
-        for lie in (*self.messages, *(it.value for it in self.terms_of(lying))) if lying else ():
-            lies.number(lie)
-        return lies.values
 
     def remarks(self) -> Iterator[str]:
         """Yield a note on a counterexample with lies, if no message is signed."""

@@ -32,6 +32,10 @@ def signatures_in(message: object) -> Iterator[Signed]:
 def publications(message: Hashable, lying: Collection[int]) -> tuple[Packet, ...]:
     """Return a packet for each signature of an honest process in a frozen message."""
     honest = (one for one in signatures_in(message) if one.signer not in lying)
-    return tuple(
-        dict.fromkeys(Packet(one.signer, (), Publication(freeze(thaw(one)))) for one in honest)
-    )
+    return tuple(dict.fromkeys(Packet(one.signer, (), Publication(_alone(one))) for one in honest))
+
+
+def _alone(signature: Signed) -> Hashable:
+    """Return a frozen signature without what it shares with other parts of its message."""
+    thawed = thaw(signature)
+    return signature if thawed is signature else freeze(thawed)

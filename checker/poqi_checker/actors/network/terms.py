@@ -5,7 +5,7 @@ Equal values with the same types are one :class:`Term`, so terms are compared by
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import fields, is_dataclass
-from enum import Enum, auto
+from enum import IntEnum, auto
 from functools import cached_property
 from typing import NamedTuple, cast
 
@@ -13,7 +13,7 @@ from poqi_checker.actors.freeze import Frozen, Shared, Strict, freeze, thaw
 from poqi_checker.actors.process import Signed
 
 
-class Form(Enum):
+class Form(IntEnum):
     """How a term consists of its parts."""
 
     LEAF = auto()
@@ -43,17 +43,17 @@ class Head(NamedTuple):
 
 
 class Term:
-    """A value in a message or in the state of a process.
-
-    Attributes:
-        outermost: the signatures in the term that are not inside another signature.
-    """
+    """A value in a message or in the state of a process."""
 
     def __init__(self, head: Head, parts: "tuple[Term, ...]") -> None:
         self.head, self.parts, self.form = head, parts, head.form
-        self.outermost: tuple[Term, ...] = (self,)
-        if head.form is not Form.SIGNATURE:
-            self.outermost = tuple(one for part in parts for one in part.outermost)
+
+    @cached_property
+    def outermost(self) -> "tuple[Term, ...]":
+        """The signatures in the term that are not inside another signature."""
+        if self.form is Form.SIGNATURE:
+            return (self,)
+        return tuple(signature for part in self.parts for signature in part.outermost)
 
     @cached_property
     def signatures(self) -> "frozenset[Term]":
