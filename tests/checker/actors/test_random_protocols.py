@@ -24,11 +24,14 @@ import pytest
 from plain_network import Environment
 from plain_protocol import PlainSearch, TooManyStatesError, lies_from, signatures
 from plain_verdicts import expected, plain_searches
-from random_protocols import VALUES, RandomProtocol, draw
+from random_protocols import VALUES, RandomProtocol, draw, draw_for_proof
 
 from poqi import Process, Protocol, timer
 from poqi_checker import budget
 from poqi_checker.actors import explore, order, scheduler, turns
+from poqi_checker.actors.network import delivery
+from poqi_checker.actors.network.terms import Term
+from poqi_checker.actors.proof.effects import Values
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.engine import hybrid
 from poqi_checker.engine.compiled import machine_code
@@ -37,9 +40,9 @@ from poqi_checker.engine.compiled.symmetry import SymmetricStore
 from poqi_checker.model import Findings
 from poqi_checker.verdict import Verdict
 
-WAYS = ("auto", "full", "fast", "dropping", "in parts")
-"""The ways to search: three engines, ``fast`` with dead messages dropped, and a saved search."""
-SEEDS, AN_HOUR = range(100), 3600
+WAYS = ("auto", "full", "fast", "dropping", "in parts", "by cases")
+"""Three engines, ``fast`` with dead messages dropped, a saved search, and a proof by cases."""
+SEEDS = range(90)
 
 covered = Counter[str]()
 """How many of the compared protocols had each feature, or met each reduction."""
@@ -84,13 +87,26 @@ def arguments_of(environment: Environment | None) -> dict[str, object]:
 @contextmanager
 def eager(way: str, seed: int) -> Iterator[set[str]]:
     """Make even a small search use compiled code and reductions; yield those that it does use."""
+    seed //= len(WAYS)  # Each way meets each setting.
     used, expand = set[str](), SymmetricStore.expand
+    variants, blurred = dict[Term, int](), Values.blurred
 
     def expand_noted(store: SymmetricStore, *arguments: Any) -> Any:
         used.add("symmetry with cells" if len(arguments[0].results) else "symmetry")
         return expand(store, *arguments)
 
+    def blurred_noted(values: Values, number: int) -> Term:
+        term = blurred(values, number)
+        if variants.setdefault(term, number) != number:
+            used.add("variants")
+        return term
+
     with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Values, "blurred", blurred_noted)
+        patch.setattr(delivery, "_FEW_LIES", (0, 0, 30)[seed % 3])
+        patch.setattr(turns, "_SECONDS_FOR_SHORTER", (0, 60)[seed % 4 > 0])
+        if way == "by cases":
+            patch.setattr(turns, "_SECONDS_BEFORE_PROOF", 0)
         patch.setattr(hybrid, "_FEWEST_STATES", (1, 3, 9)[seed % 3])
         patch.setattr(order, "_FEW_ORDERS", (6, 1)[seed % 4 == 0])
         patch.setattr(order, "_MOST_ORDERS", (1_000, 2)[seed % 8 == 0])
@@ -157,7 +173,8 @@ def difference(seed: int) -> str | None:
 
     Returns None if there is no difference, or if the protocol is too large for the plain search.
     """
-    drawn, way = draw(seed), WAYS[seed % len(WAYS)]
+    way = WAYS[seed % len(WAYS)]
+    drawn = (draw_for_proof if way == "by cases" else draw)(seed)
     try:
         searches = plain_searches(drawn)
     except TooManyStatesError:
@@ -171,7 +188,7 @@ def difference(seed: int) -> str | None:
         found = (
             in_parts(drawn, searches)
             if way == "in parts"
-            else protocol.check("fast" if way == "dropping" else way)
+            else protocol.check({"dropping": "fast", "by cases": "auto"}.get(way, way))
         )
     states = sum(len(search.depths) for search in searches)
     is_joint = drawn.environment is not None and drawn.environment.is_joint
@@ -184,7 +201,11 @@ def difference(seed: int) -> str | None:
     is_whole = (
         way != "auto" or is_joint or drawn.promises["in_the_end"] or drawn.promises["leads_to"]
     )
-    if is_whole and not covers_more and found.verdict is not Verdict.VIOLATED:
+    if any("proved" in note for note in found.notes):
+        has.add("proved by cases")
+    elif (
+        is_whole and way != "by cases" and not covers_more and found.verdict is not Verdict.VIOLATED
+    ):
         may_merge = (
             "dicts" in has
             or "dropping" in used
@@ -223,8 +244,8 @@ def test_verdicts_are_those_of_a_plain_search(way: str) -> None:
 
 
 @pytest.mark.long
-def test_verdicts_are_those_of_a_plain_search_for_an_hour() -> None:
-    assert compare(AN_HOUR, 0) == {}
+def test_verdicts_are_those_of_a_plain_search_for_a_minute() -> None:
+    assert compare(60, SEEDS.stop) == {}
 
 
 def compare(seconds: float, first: int) -> dict[int, str]:

@@ -155,7 +155,7 @@ class PlainNetworkSearch(PlainSearch):
                 for copy in arriving
             ]
             for event, fair, method, copy in events:
-                for now in self.run(one, local.memory, method):
+                for now in self.after(one, local.memory, event, method):
                     uses_up = copy is not None and self.environment.network != "repeats"
                     rest = self.without(shared, copy) if uses_up else shared
                     yield (

@@ -240,6 +240,8 @@ class PlainSearch:
         self.kinds, self.crashing, self.lying, self.within = kinds, crashing, lying, within
         self.attributes: dict[str, dict[str, Any]] = {"": {}}
         self.lies = lies
+        self.results: dict[Any, list[Local]] = {}
+        self.possible: dict[frozenset[str], list[str]] = {}
         self.honest = [one for one in range(len(kinds)) if one not in lying]
 
     def honest_signatures(self, messages: Iterable[str]) -> frozenset[str]:
@@ -268,6 +270,14 @@ class PlainSearch:
                 self.attributes.setdefault(after, vars(one))
                 sent = frozenset(packet for packet in one.effects if isinstance(packet, Packet))
                 yield Local(after, sent, log=tuple(one.effects))
+
+    def after(
+        self, me: int, memory: str, event: Any, method: Callable[[Any], object]
+    ) -> list[Local]:
+        """Return the results of :meth:`run` for the ``method`` that handles ``event``."""
+        if (me, memory, event) not in self.results:
+            self.results[me, memory, event] = list(self.run(me, memory, method))
+        return self.results[me, memory, event]
 
     def begins(self, one: int) -> list[Local]:
         """Return the initial states of the process ``one``."""
@@ -304,7 +314,7 @@ class PlainSearch:
             return
         public = self.honest_signatures(packet.words for packet in packets)
         for event, fair, method in self.events(one, local, packets, public):
-            for after, new, _, _ in self.run(one, memory, method):
+            for after, new, _, _ in self.after(one, memory, event, method):
                 yield (one, event), fair, Local(after, sent | new)
 
     def events(
@@ -321,8 +331,11 @@ class PlainSearch:
         kind = self.kinds[one]
         timers = [name for name in dir(kind) if hasattr(getattr(kind, name), "is_timer")]
         heard = {(sender, message): True for sender, to, message in packets if one in to}
-        possible = [lie for lie in self.lies if self.honest_signatures([lie]) <= public]
-        lies = {(liar, lie): False for liar in self.lying for lie in possible}
+        if public not in self.possible:
+            self.possible[public] = [
+                lie for lie in self.lies if self.honest_signatures([lie]) <= public
+            ]
+        lies = {(liar, lie): False for liar in self.lying for lie in self.possible[public]}
         events: list[tuple[Any, bool, Callable[[Any], object]]] = [
             *((name, True, lambda it, name=name: getattr(it, name)()) for name in timers),
             *((it, fair, self.handling(*it)) for it, fair in (heard | lies).items()),

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from itertools import count
 from random import Random
 from types import MappingProxyType
 from typing import Any, NamedTuple
@@ -275,6 +276,30 @@ def _condition(random: Random, processes: int, theme: str) -> Callable[[list[Any
     if theme == "containers" and random.random() < 0.5:
         return random.choice((is_second, orders_differ, holds_several))
     return random.choice((has_value, has_value, several_have, nobody_has, is_marked, has_heard))
+
+
+def draw_for_proof(seed: int) -> RandomProtocol:
+    """Return a random protocol that a proof by cases can take, with many ``never`` properties.
+
+    Each forbids a combination of values, so a proof must tell which ones can occur together.
+    """
+    random = Random(seed)
+    drawn = next(it for it in map(draw, count(seed << 10)) if it.faults["liars"])
+
+    def forbidding(values: dict[int, int]) -> Callable[[list[Any]], bool]:
+        return lambda all: values.items() <= {one.me: one.x for one in all}.items()
+
+    never = dict(drawn.promises["never"])
+    for _ in range(6):
+        some = random.sample(range(len(drawn.kinds)), random.choice((2, 2, len(drawn.kinds))))
+        values = {me: random.choice(VALUES) for me in sorted(some)}
+        never[f"never {values}"] = forbidding(values)
+    environment = drawn.environment if random.random() < 0.2 else None
+    return drawn._replace(
+        faults={**drawn.faults, "crashes": 0},
+        promises={**{key: {} for key in drawn.promises}, "never": never},
+        environment=environment and environment._replace(restarts=True, forbidden={}, allowed=None),
+    )
 
 
 def draw(seed: int) -> RandomProtocol:
