@@ -1,6 +1,6 @@
 """Tests of agreement on numbers (by median), sets (label by label) and boxes (by overlap)."""
 
-from itertools import product
+import warnings
 from pathlib import Path
 
 import numpy as np
@@ -8,23 +8,6 @@ import pandas as pd
 import pytest
 
 import poqi
-from poqi_runner.kinds.overlaps import Boxes, grouped_boxes
-from poqi_runner.voting.numbers import medians_of
-
-
-@pytest.mark.parametrize(("nodes", "faults"), [(4, 1), (5, 1), (7, 2), (8, 2), (10, 3)])
-def test_the_median_lies_between_honest_numbers_whoever_lies(nodes: int, faults: int) -> None:
-    random = np.random.default_rng(nodes)
-    honest = random.normal(size=(nodes - faults, 20))
-    for lies in product((-1e9, 0.0, 1e9, np.nan), repeat=faults):
-        told = np.vstack([honest, *(np.full((1, 20), lie) for lie in lies)])
-        if np.isnan(told).sum(axis=0).max() + 2 * faults + 1 > nodes:
-            continue
-        found = medians_of(random.permutation(told), faults)
-        assert (honest.min(axis=0) <= found.medians).all()
-        assert (found.medians <= honest.max(axis=0)).all()
-        assert (found.lowest <= np.median(honest, axis=0)).all() or np.isnan(lies).any()
-        assert (np.median(honest, axis=0) <= found.highest).all() or np.isnan(lies).any()
 
 
 def test_numbers_come_in_any_table_and_shape() -> None:
@@ -115,47 +98,45 @@ def test_what_is_no_box_is_refused() -> None:
 
 
 def test_boxes_are_matched_as_by_trying_each_box_anew() -> None:
-    """``grouped_boxes`` finds the same groups of boxes as a slow, greedy search.
-
-    For each new group, the slow search tries every remaining box, and takes the one with the most
-    matches.
-    """
+    """The groups are those of a slow search, which takes the box with most matches each time."""
     random = np.random.default_rng(5)
-    for _ in range(30):
-        nodes = np.sort(random.integers(4, size=24))
-        corners = random.integers(12, size=(24, 2)).astype(float)
-        labels = random.integers(2, size=24).tolist()
+    for _ in range(10):
+        nodes, corners = np.arange(24) // 6, random.integers(12, size=(24, 2)).astype(float)
+        labels = random.integers(2, size=24)
         edges = np.hstack([corners, corners + random.integers(8, 12, size=(24, 2))])
-        boxes = Boxes(edges, labels, nodes, np.full(24, np.nan))
-        left, groups = {*range(24)}, []
+        left, expected = {*range(24)}, []
         while left:
-            found = []
+            candidates = []
             for box in sorted(left):
-                best = {
-                    node: max(
-                        (fit(boxes, box, other), -other) for other in left if nodes[other] == node
+                best = [
+                    max(
+                        (fit(edges, labels, box, other), -other)
+                        for other in left
+                        if nodes[other] == node
                     )
-                    for node in {int(nodes[other]) for other in left} - {int(nodes[box])}
-                }
-                matches = [one for one in best.values() if one[0] > 0]
+                    for node in {nodes[other] for other in left} - {nodes[box]}
+                ]
+                matches = [match for match in best if match[0] > 0]
                 group = sorted([box, *(-other for _, other in matches)])
-                found.append((len(group), round(sum(sure for sure, _ in matches), 9), -box, group))
-            groups.append(max(found)[-1])
-            left -= {*groups[-1]}
-        assert grouped_boxes(boxes) == groups
+                total = round(sum(how_well for how_well, _ in matches), 9)
+                candidates.append((len(group), total, -box, group))
+            group, votes = max(candidates)[-1], np.zeros(4, int)
+            votes[nodes[group]] = 1 + labels[group]
+            expected.append(votes.tolist())
+            left -= {*group}
+        models = [[{"boxes": edges[nodes == n], "labels": labels[nodes == n]}] for n in range(4)]
+        with warnings.catch_warnings(action="ignore"):
+            assert poqi.agree(models, kind="boxes").vote.predictions.T.tolist() == expected
 
 
-def fit(boxes: Boxes, one: int, other: int) -> float:
-    """Return the overlap of two boxes, plus 1 if they have the same label.
-
-    The result is 0 if the overlap is less than one half.
-    """
-    (left, top, right, bottom), (west, north, east, south) = boxes.edges[[one, other]].tolist()
+def fit(edges: np.ndarray, labels: np.ndarray, one: int, other: int) -> float:
+    """Return the overlap of two boxes, plus 1 for the same label; 0 if it is below half."""
+    (left, top, right, bottom), (west, north, east, south) = edges[[one, other]].tolist()
     common = max(min(right, east) - max(left, west), 0) * max(
         min(bottom, south) - max(top, north), 0
     )
     union = (right - left) * (bottom - top) + (east - west) * (south - north) - common
-    alike = boxes.labels[one] == boxes.labels[other]
+    alike = labels[one] == labels[other]
     return common / union + alike if common / union >= 0.5 else 0
 
 

@@ -5,10 +5,10 @@ A model without a box in the group votes for "nothing".
 """
 
 from collections import Counter
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import NamedTuple, TypeAlias, cast
+from typing import TypeAlias, cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -80,11 +80,11 @@ class AgreedBoxes:
         """The agreed boxes of each picture, as arrays; their scores are NaN if there are none."""
         return [
             Detected(
-                np.asarray(found["boxes"]),
-                [*found["labels"]],
-                np.asarray(found.get("scores", np.full(len(found["labels"]), np.nan))),
+                np.asarray(picture["boxes"]),
+                [*picture["labels"]],
+                np.asarray(picture.get("scores", np.full(len(picture["labels"]), np.nan))),
             )
-            for found in self.answers
+            for picture in self.answers
         ]
 
     def save(self, path: str | Path) -> None:
@@ -113,9 +113,9 @@ class AgreedBoxes:
 
     def __repr__(self) -> str:
         rows = [["sample", "box", "agreed", "votes"]]
-        for index, found in enumerate(self.answers):
+        for index, picture in enumerate(self.answers):
             for box, label, support in zip(
-                found["boxes"], found["labels"], found["support"], strict=True
+                picture["boxes"], picture["labels"], picture["support"], strict=True
             ):
                 edges = " ".join(f"{edge:g}" for edge in np.asarray(box).tolist())
                 votes = f"{support} of {len(self.vote.predictions)}"
@@ -133,68 +133,66 @@ def agree_on(reading: LoadedAnswers, rules: Rules) -> AgreedBoxes:
     """Let models agree on the objects in each picture."""
     read = reading.boxes
     assert read is not None
-    pictures = [*zip(*read.models.values(), strict=True)]
-    boxes_by_picture = [*map(boxes_in, pictures)]
-    groups = [
-        (index, one) for index, boxes in enumerate(boxes_by_picture) for one in grouped_boxes(boxes)
-    ]
-    classes = sorted({label for boxes in boxes_by_picture for label in boxes.labels}, key=str)
+    given = [*zip(*read.models.values(), strict=True)]
+    pictures = [*map(boxes_in, given)]
+    groups = [*map(grouped_boxes, pictures)]
+    classes = sorted({label for boxes in pictures for label in boxes.labels}, key=str)
     numbers = {label: number for number, label in enumerate(classes, 1)}
-    without_box = np.array([[0 if one.is_whole else ABSTAINS for one in own] for own in pictures])
-    votes = without_box.T[:, [index for index, _ in groups]].astype(np.int64, order="C")
-    for item, (index, group) in enumerate(groups):
-        boxes = boxes_by_picture[index]
+    objects = [(picture, group) for picture, own in enumerate(groups) for group in own]
+    without_box = np.where([[own.is_whole for own in answers] for answers in given], 0, ABSTAINS)
+    votes = np.ascontiguousarray(without_box.repeat([*map(len, groups)], axis=0).T)
+    for item, (picture, group) in enumerate(objects):
         for box in group:
-            votes[boxes.nodes[box], item] = numbers[boxes.labels[box]]
-    answers = NodeAnswers(
-        votes,
-        reading.answers.nodes,
-        ("nothing", *classes),
-        tuple((index, number) for number, (index, _) in enumerate(groups)),
-    )
-    decided = _with_firm_groups(vote(answers, rules), boxes_by_picture, groups)
-    found: list[list[_AgreedBox]] = [[] for _ in pictures]
+            votes[pictures[picture].nodes[box], item] = numbers[pictures[picture].labels[box]]
+    names = tuple((picture, item) for item, (picture, _) in enumerate(objects))
+    decided = vote(NodeAnswers(votes, reading.answers.nodes, ("nothing", *classes), names), rules)
+    # For each picture: the number of each agreed object -> the boxes that have its class.
+    supporters: list[dict[int, list[int]]] = [{} for _ in pictures]
     for item in np.flatnonzero(decided.labels > 0).tolist():
-        index, group = groups[item]
-        boxes = boxes_by_picture[index]
-        own = [box for box in group if numbers[boxes.labels[box]] == decided.labels[item]]
-        if own:  # Liars can make the nodes decide a class that no box of the group has.
-            edges = medians_of(boxes.edges[own], 0).medians
-            against = int(np.count_nonzero(votes[:, item] != ABSTAINS)) - len(own)
-            found[index].append(_AgreedBox(item, edges, _score(boxes.scores[own], against)))
-    bare = sum(any(np.isnan(one.scores).any() for one in own) for own in read.models.values())
-    scored = sum(any(np.isfinite(one.scores).any() for one in own) for own in read.models.values())
-    return AgreedBoxes(tuple(_detections(found, decided, scored >= bare)), decided, read.samples)
+        picture, group = objects[item]
+        labels = pictures[picture].labels
+        # Liars can make the nodes decide a class that no box of the group has.
+        if own := [box for box in group if numbers[labels[box]] == decided.labels[item]]:
+            supporters[picture][item] = own
+    if decided.evidence is not None:
+        # Any other object withstands no liar: a lone box can become part of any group.
+        most_liars = np.zeros(len(objects), np.int64)
+        for boxes, items in zip(pictures, supporters, strict=True):
+            most_liars[[*items]] = are_firm(boxes, [objects[item][1] for item in items])
+        decided = replace(decided, evidence=decided.evidence._replace(most_liars=most_liars))
+    scores = [np.concatenate([boxes.scores for boxes in own]) for own in read.models.values()]
+    scored = sum(bool(np.isfinite(own).any()) for own in scores)
+    with_scores = scored >= sum(bool(np.isnan(own).any()) for own in scores)
+    agreed = _detections(pictures, supporters, decided, with_scores)
+    return AgreedBoxes(tuple(agreed), decided, read.samples)
 
 
-def _with_firm_groups(
-    decided: Agreement, pictures: Sequence[Boxes], groups: Sequence[tuple[int, list[int]]]
-) -> Agreement:
-    """Let only those objects withstand a liar whose boxes it cannot group in another way."""
-    if decided.evidence is None:
-        return decided
-    holding: dict[int, list[int]] = {}
-    for item in np.flatnonzero(decided.holds_if_one_lies & (decided.labels > 0)).tolist():
-        holding.setdefault(groups[item][0], []).append(item)
-    # A lone box that "nothing" outvotes can become part of any group.
-    most_liars = np.zeros(len(groups), np.int64)
-    for picture, items in holding.items():
-        most_liars[items] = are_firm(pictures[picture], [groups[item][1] for item in items])
-    return replace(decided, evidence=decided.evidence._replace(most_liars=most_liars))
-
-
-class _AgreedBox(NamedTuple):
-    """One box on which the models agree.
-
-    Attributes:
-        item: the index of the box's group in the vote.
-        edges: the left, top, right and bottom edge.
-        score: the agreed score; NaN if the models give none.
-    """
-
-    item: int
-    edges: NDArray[np.float64]
-    score: float
+def _detections(
+    pictures: Sequence[Boxes],
+    supporters: Sequence[Mapping[int, list[int]]],
+    decided: Agreement,
+    with_scores: bool,
+) -> Iterator[Detections]:
+    """Yield the agreed boxes of each picture as a dict, in the format of torchvision."""
+    answers, support, holding = decided.answers, decided.support, decided.holds_if_one_lies
+    voters = (decided.predictions != ABSTAINS).sum(axis=0)
+    for boxes, objects in zip(pictures, supporters, strict=True):
+        items = [*objects]
+        edges = [medians_of(boxes.edges[own], 0).medians for own in objects.values()]
+        agreed: Detections = {
+            "boxes": np.reshape(edges, (-1, 4)),
+            "labels": answers[items].tolist(),
+            "support": support[items].tolist(),
+            "holds_if_one_lies": holding[items].tolist(),
+        }
+        if with_scores:
+            agreed["scores"] = np.array(
+                [
+                    _score(boxes.scores[own], voters[item] - len(own))
+                    for item, own in objects.items()
+                ]
+            )
+        yield agreed
 
 
 def _score(scores: NDArray[np.float64], against: int) -> float:
@@ -206,24 +204,6 @@ def _score(scores: NDArray[np.float64], against: int) -> float:
     """
     ascending = sorted([*scores[~np.isnan(scores)].tolist(), *[0.0] * against]) or [0.0]
     return ascending[len(ascending) // 2]
-
-
-def _detections(
-    found: Sequence[Sequence[_AgreedBox]], decided: Agreement, with_scores: bool
-) -> Iterator[Detections]:
-    """Yield the agreed boxes of each picture as a dict, in the format of torchvision."""
-    answers, support, holding = decided.answers, decided.support, decided.holds_if_one_lies
-    for picture in found:
-        items = [one.item for one in picture]
-        boxes: Detections = {
-            "boxes": np.array([one.edges for one in picture]).reshape(-1, 4),
-            "labels": answers[items].tolist(),
-            "support": support[items].tolist(),
-            "holds_if_one_lies": holding[items].tolist(),
-        }
-        if with_scores:
-            boxes["scores"] = np.array([one.score for one in picture])
-        yield boxes
 
 
 def compare(result: AgreedBoxes, reading: LoadedAnswers) -> Comparison:
@@ -274,16 +254,16 @@ def write(result: AgreedBoxes, reading: LoadedAnswers, comparison: Comparison) -
 
 def _agreed_table(result: AgreedBoxes, columns: BoxColumns) -> Columns:
     """Return a row for each agreed box, with the number of models that detected it."""
-    found = result.detected
-    edges = from_corners(np.concatenate([one.edges for one in found]), columns.form).round(4)
-    pictures = zip(result.samples, found, strict=True)
+    detected = result.detected
+    edges = from_corners(np.concatenate([boxes.edges for boxes in detected]), columns.form).round(4)
+    pictures = zip(result.samples, detected, strict=True)
     agreed: dict[str, Sequence[object]] = {
-        columns.picture: [name for name, one in pictures for _ in one.labels],
-        columns.label: [label for one in found for label in one.labels],
+        columns.picture: [name for name, boxes in pictures for _ in boxes.labels],
+        columns.label: [label for boxes in detected for label in boxes.labels],
     }
     cells = [edges.tolist()] if len(columns.edges) == 1 else edges.T.tolist()
     agreed |= zip(columns.edges, cells, strict=True)
     if columns.score is not None and "scores" in result.answers[0]:
-        agreed[columns.score] = [score for one in found for score in one.scores.tolist()]
-    agreed[AGREEING_MODELS] = [votes for one in result.answers for votes in one["support"]]
+        agreed[columns.score] = [score for boxes in detected for score in boxes.scores.tolist()]
+    agreed[AGREEING_MODELS] = [votes for boxes in result.answers for votes in boxes["support"]]
     return agreed
