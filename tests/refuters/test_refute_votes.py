@@ -40,11 +40,14 @@ def assert_withstood(before, after, liars: list[str], *, by_name: bool = False) 
         assert answers.get(sample) == before.answers[row], (sample, liars)
 
 
-def assert_honest(votes: dict, after: poqi.Agreement, liars: list[str], same=None):
+def assert_honest(
+    votes: dict, after: poqi.Agreement, liars: list[str], same=None, *, by_name=False
+):
     """Check that up to f liars have not chosen an answer."""
     same = same or (lambda answer: answer)
     if 3 * len(liars) < len(votes):
-        for sample, answer in enumerate(after.answers):
+        names = after.samples if by_name and after.samples else range(len(after.labels))
+        for sample, answer in zip(names, after.answers, strict=True):
             honest = [dict(enumerate(votes[name])).get(sample) for name in votes.keys() - liars]
             assert answer is None or same(answer) in map(same, honest), (sample, liars)
 
@@ -139,7 +142,7 @@ def rows_of(votes: dict) -> list[tuple]:
 
 def test_votes_in_one_table_of_a_crowd_or_of_all(trials) -> None:
     for random in trials(15):
-        silence = pick(random, None, 0.45, 0.55, 0.6, 0.7)
+        silence = pick(random, None, None, 0, 0.45, 0.55, 0.6, 0.7)
         votes, _ = honest_votes(random, random.integers(4, 16), random.integers(5, 20), silence)
         rules = {"weights": pick(random, None, None, "learned"), **KEYS}
         before = poqi.agree(pd.DataFrame(rows_of(votes), columns=[*KEYS.values()]), **rules)
@@ -154,6 +157,10 @@ def test_votes_in_one_table_of_a_crowd_or_of_all(trials) -> None:
         rows = rows_of(votes | lies) + rows_of(pick(random, {}, {liars[0]: rivals[::-1]}))
         after = poqi.agree(pd.DataFrame(rows, columns=[*KEYS.values()]), **rules)
         assert_withstood(before, after, liars, by_name=True)
+        # Liars cannot make few voters, or those who answer everything, pass for a crowd.
+        is_panel = len(votes) < 8 or not any(None in own for own in votes.values())
+        if is_panel and len(after.nodes) == len(votes):
+            assert_honest(votes, after, liars, by_name=True)
 
 
 def test_votes_in_a_file_for_each_model(trials, tmp_path: Path, capsys) -> None:
@@ -191,6 +198,14 @@ def test_votes_in_a_file_for_each_model(trials, tmp_path: Path, capsys) -> None:
         after = agreed(votes, lies).agreed_label
         for sample, answer in before.agreed_label[before.liars_withstood >= len(liars)].items():
             assert after.get(sample) == answer, (sample, lies)
+        for sample, answer in after.items() if 3 * len(liars) < len(votes) else ():
+            honest = (
+                f"q{row}"
+                for name in votes.keys() - liars
+                for row, vote in enumerate(votes[name])
+                if vote == answer
+            )
+            assert not answer or sample in honest, (sample, lies)
 
 
 def test_the_order_of_the_models_changes_no_answer(trials) -> None:
