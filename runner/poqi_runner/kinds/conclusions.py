@@ -91,12 +91,20 @@ _VERDICT = re.compile(
 )
 """What introduces a verdict of a few words, wherever it stands."""
 
+_WORDS_OF_VERDICTS = ("verdict", "grade", "judg", "ruling", "decision", "winner", "[result]", "</")
+"""Without any of these words, a verdict can only be at the end, which is quicker to search."""
+
+_LINE = 80
+"""Number of characters in which a label, or a closing verdict, is looked for."""
+
+_LAST_WORDS = re.compile(r":\s\S{1,40}(?: \S{1,40}){0,3}$", re.M)
+
 _LABELLED = re.compile(
     rf"{_SENTENCE}(?P<label>[a-z]{{2,20}}(?:[ _][a-z]{{2,20}}){{0,2}}) ?:\s"
-    r"(?=(?P<value>\S{1,40}(?: \S{1,40}){0,3})$)",
+    r"(?=(?P<value>.+)\Z)",
     re.I | re.M,
 )
-"""Label that a few words follow up to the end of the line, as in ``Score: 4``."""
+"""Label before the last words of a line, as in ``Score: 4``."""
 
 NEGATION = re.compile(
     r"(?:\b(?:not|never|neither|nor|than|instead of)|n't)(?: [\w']+){0,3} $", re.I
@@ -138,7 +146,8 @@ def plain_text(reply: str) -> str:
 
     An object in JSON is replaced by its answer.
     """
-    text = _without_objects(_FENCE.sub("", without_reasoning(reply)).strip())
+    text = _FENCE.sub("", without_reasoning(reply)).strip()
+    text = _without_objects(text) if "{" in text else text
     text = "\n".join(filter(None, (" ".join(line.split()) for line in text.splitlines())))
     text = _NEXT_QUESTION.split(text, maxsplit=1)[0]
     if len(text) > 2 * _READ_AT_EACH_END:
@@ -257,8 +266,10 @@ def _verdict(text: str, answers: list[re.Match[str]]) -> Conclusion | None:
     # A solution can pass a grade or a matrix on the way to the answer that it announces.
     start = max((mark.start() for mark in announced if "verdict" not in mark[0].lower()), default=0)
     brackets = [*_IN_BRACKETS.finditer(text)] if "[[" in text else []
-    verdicts = [*_VERDICT.finditer(text)]
-    if brackets and (brackets[-1].start() >= start or verdicts or "verdict" in text.lower()):
+    lower = text.lower()
+    is_judged = any(word in lower for word in _WORDS_OF_VERDICTS)
+    verdicts = [*_VERDICT.finditer(text, 0 if is_judged else max(len(text) - _LINE, 0))]
+    if brackets and (brackets[-1].start() >= start or verdicts or "verdict" in lower):
         last = brackets[-1]
         if not verdicts or verdicts[-1].start() < last.start():
             line = text[text.rfind("\n", 0, last.start()) + 1 :].lower()
@@ -277,7 +288,10 @@ def _verdict(text: str, answers: list[re.Match[str]]) -> Conclusion | None:
 
 def _labelled_line(text: str, answers: list[re.Match[str]]) -> Conclusion | None:
     """Return the words after a label such as ``Score:`` in the first or the last line."""
-    for line in reversed([*_LABELLED.finditer(text)][-_MOST_CONCLUSIONS:]):
+    colons = [*_LAST_WORDS.finditer(text)]
+    for colon in (*reversed(colons[-_MOST_CONCLUSIONS:]), *colons[:1]):
+        if not (line := _LABELLED.search(text, max(colon.start() - _LINE, 0), colon.end())):
+            continue
         label, rest = line["label"], text[line.end("value") + 1 :]
         is_last = not rest or bool(_REMARK.search(rest.partition(":")[0][:20]) and ":" in rest[:21])
         if _REMARK.search(label) or _MARK.search(line[0]):

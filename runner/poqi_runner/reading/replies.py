@@ -66,6 +66,8 @@ def without_reasoning(reply: str) -> str:
         >>> without_reasoning("<reasoning>Is it Rome?</reasoning>Paris")
         'Paris'
     """
+    if not any(mark in reply for mark in ("<", "\u25c1", "THINK", "assistantfinal")):
+        return reply
     said, start, depth = "", 0, 0
     for tag in _REASONING.finditer(reply):
         if tag.lastgroup is None:
