@@ -101,7 +101,7 @@ _LAST_WORDS = re.compile(r":\s\S{1,40}(?: \S{1,40}){0,3}$", re.M)
 
 _LABELLED = re.compile(
     rf"{_SENTENCE}(?P<label>[a-z]{{2,20}}(?:[ _][a-z]{{2,20}}){{0,2}}) ?:\s"
-    r"(?=(?P<value>.+)\Z)",
+    r"(?=(?P<value>(?:(?!: ).)+)\Z)",
     re.I | re.M,
 )
 """Label before the last words of a line, as in ``Score: 4``."""
