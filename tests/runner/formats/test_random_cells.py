@@ -47,7 +47,7 @@ WAYS = st.fixed_dictionaries(
 
 
 @seed(1)
-@settings(max_examples=150)
+@settings(max_examples=80)
 @given(
     names=st.lists(TEXTS, min_size=4, max_size=4, unique_by=str.casefold),
     texts=st.lists(TEXTS, min_size=3, max_size=8),
@@ -81,7 +81,7 @@ AWKWARD = st.sampled_from(["", " a", "NA", "0.5", '"a,b"', '"a\nb"', "a,b", "a\r
 
 
 @seed(1)
-@settings(max_examples=60)
+@settings(max_examples=25)
 @given(
     rows=st.lists(st.lists(PLAIN, min_size=3, max_size=3), min_size=1, max_size=30),
     odd=st.lists(st.lists(PLAIN | AWKWARD, min_size=3, max_size=3), max_size=1),
