@@ -46,6 +46,30 @@ MAY_IMPORT = {
     "poqi_cluster": {*BELOW, "poqi_runner", "poqi_cluster"},
     "poqi": set(PACKAGES),
 }
+ORDER = {
+    "poqi_core": "messages node protocols runs",
+    "poqi_common": "",
+    "poqi_traces": "itf text drawings custom",
+    "poqi_checker": "engine actors poqi_protocol examples",
+    "poqi_runner": "errors arrays provenance formats reading kinds guessing models load simulation "
+    "voting report paper",
+    "poqi_cluster": "network storage membership monitoring models client history node server admin",
+    "poqi": "command_line checking evaluating explorer commands",
+}
+"""The folders of each package, and some modules beside them.  Each imports only earlier ones."""
+
+BACKWARDS = {
+    "poqi_core.node.state": {"protocols"},  # A state begins with the first rewards.
+    "poqi_traces.itf.file": {"text", "custom"},  # A file has either kind of trace, and its story.
+    "poqi_cluster.monitoring.health": {"node"},  # Health is that of the node's loop.
+    # The help lists the commands.
+    "poqi.command_line.help": {"commands"},
+    "poqi.command_line.completion": {"commands"},
+    # A result saves itself as a page.
+    **{f"poqi_runner.voting.{name}": {"report"} for name in ("result", "export", "boxes", "masks")},
+}
+"""Module -> the later folders that it may import nevertheless."""
+
 PURE = {
     "copy",
     "collections",
@@ -248,6 +272,32 @@ def import_graph() -> networkx.DiGraph:
 def test_no_modules_import_each_other_in_a_circle() -> None:
     groups = networkx.strongly_connected_components(import_graph())
     assert [sorted(group) for group in groups if len(group) > 1] == []
+
+
+@pytest.mark.parametrize("package", PACKAGES)
+def test_a_folder_imports_only_the_folders_before_it(package: str) -> None:
+    order = ORDER[package].split()
+    inside = {path.relative_to(folder(package)).parts[0] for path in sources(package)}
+    assert {name for name in inside if not name.endswith(".py")} <= {*order}, "add it to ORDER"
+    assert {*order} <= {name.removesuffix(".py") for name in inside}
+    parts = {
+        module: part
+        for module in import_graph()
+        for part in order
+        if f"{module}.".startswith(f"{package}.{part}.")
+    }
+    assert [
+        (module, imported)
+        for module, imported in import_graph().subgraph(parts).edges
+        if order.index(parts[imported]) > order.index(parts[module])
+        and parts[imported] not in BACKWARDS.get(module, ())
+    ] == []
+
+
+def test_reading_by_a_schema_reaches_nothing_of_the_guess() -> None:
+    reached = networkx.descendants(import_graph(), "poqi_runner.kinds.assembly")
+    assert "poqi_runner.reading.fields" in reached
+    assert [module for module in reached if module.startswith("poqi_runner.guessing")] == []
 
 
 @pytest.mark.parametrize("public", ["poqi", "poqi.client", "poqi.sklearn"])
