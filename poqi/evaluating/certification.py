@@ -28,12 +28,12 @@ from poqi_checker.poqi_protocol.worst_case import (
 )
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress, TaskProgress
+from poqi_common.words import percent
 from poqi_core import Config
 from poqi_core.readings import Readings
 from poqi_runner.errors import setting
 from poqi_runner.kinds.outputs import Outputs
 from poqi_runner.kinds.truth import TrueLabels
-from poqi_runner.report.markup import percent
 from poqi_runner.report.page import ShortAnswer
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers

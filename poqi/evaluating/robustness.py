@@ -15,12 +15,12 @@ from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
 from poqi_common.terminal import fitted, table
+from poqi_common.words import percent
 from poqi_core.readings import HARDENED, Readings
 from poqi_runner.kinds.outputs import Outputs
 from poqi_runner.kinds.truth import TrueLabels
 from poqi_runner.kinds.votes import labels_or_abstentions
 from poqi_runner.report.charts import figure_table
-from poqi_runner.report.markup import percent
 from poqi_runner.report.page import Report, ShortAnswer, section
 from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY

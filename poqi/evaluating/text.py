@@ -7,9 +7,9 @@ from statistics import fmean
 
 from poqi.evaluating.fields import partly_decided
 from poqi_common.terminal import fitted, printable
+from poqi_common.words import percent
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.names import ColumnRole
-from poqi_runner.report.markup import percent
 from poqi_runner.report.suspicion import outsider_of
 from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.voting.accuracy import Accuracy

@@ -7,7 +7,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.report.markup import Markup, named, percent, shortened, tag
+from poqi_common.words import percent
+from poqi_runner.report.markup import Markup, named, shortened, tag
 
 _FEW = 8
 """Number of models up to which a narrow matrix has room for figures in its cells."""

@@ -51,20 +51,6 @@ def shortened(text: str, length: int, gap: str = "…") -> str:
     return f"{text[: length - end - len(gap)]}{gap}{text[-end:]}"
 
 
-def percent(share: float, decimals: int = 1) -> str:
-    """Format a share without a unit.  Every share is rounded down, as a guarantee must be.
-
-    So 100.0 means all, and 0.0 means none: a share in between is at least ``<0.1``.
-    """
-    if share != share:
-        return "–"
-    unit = 10**decimals
-    steps = min(int(100 * unit * share + 1e-9), 100 * unit - (1 if share < 1 else 0))
-    if share > 0 and not steps:
-        return f"<{1 / unit:.{decimals}f}"
-    return f"{steps / unit:.{decimals}f}"
-
-
 def counted(number: int, noun: str) -> str:
     """Return a number with its noun, such as "1 model" or "1,200 classes"."""
     return f"{number:,} {noun}{'' if number == 1 else 'es' if noun.endswith(('s', 'x')) else 's'}"

@@ -7,9 +7,10 @@ from typing import NamedTuple
 
 import numpy as np
 
+from poqi_common.words import percent
 from poqi_runner.report.cards import CardRow, card
 from poqi_runner.report.examples import DISPUTED, Dissent, highest, identity
-from poqi_runner.report.markup import Markup, percent
+from poqi_runner.report.markup import Markup
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.tally import Integers, part_of
 

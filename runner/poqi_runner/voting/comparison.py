@@ -6,8 +6,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.words import percent
 from poqi_runner.arrays import AnyArray
-from poqi_runner.report.markup import percent
 from poqi_runner.voting.findings import VoteFindings
 
 

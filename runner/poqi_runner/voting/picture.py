@@ -6,8 +6,8 @@ from itertools import combinations_with_replacement
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.words import percent
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.report.markup import percent
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.table import MODELS_SHOWN
 from poqi_runner.voting.tally import Integers, labels_of, votes_of_models

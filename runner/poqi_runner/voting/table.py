@@ -9,10 +9,10 @@ from numpy.typing import NDArray
 
 from poqi_common.output import AGREED_SETS
 from poqi_common.terminal import table
+from poqi_common.words import percent
 from poqi_runner.errors import setting
 from poqi_runner.kinds.texts import about_unread
 from poqi_runner.kinds.votes import SparseVotes
-from poqi_runner.report.markup import percent
 from poqi_runner.voting.certainty import Evidence
 from poqi_runner.voting.decisions import UNDECIDED
 from poqi_runner.voting.findings import VoteFindings
