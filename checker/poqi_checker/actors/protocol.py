@@ -43,6 +43,9 @@ from poqi_traces.custom.trace import ToldRun, own_from_text
 if TYPE_CHECKING:
     from poqi_checker.actors.checkpoint import SearchFolder
 
+_SECONDS_TO_LEARN_LIES = 20.0
+"""How long a search may take whose messages liars need for a recorded run."""
+
 
 def _still_violates(make_setup: Callable[[], ProcessRunSetup], run: ToldRun, name: str) -> bool:
     return still_violates(make_setup(), run, name)
@@ -339,6 +342,12 @@ class Protocol(Runnable, Generic[Kind]):
         beside = [*self.history, *(() if self.refines is None else [self.refines.name])]
         if beside and set(beside).isdisjoint(asked.properties):
             yield from self.only([*asked.properties, *beside]).run_setups().values()
+        # A lie can use a message that only another lie brings about, which a search must find.
+        known = len(self._lies)
+        if self.liars:
+            asked.check(budget=Budget(seconds=_SECONDS_TO_LEARN_LIES))
+        if len(self._lies) > known:
+            yield from asked.run_setups().values()
 
     def run_setups(self) -> Mapping[str, Callable[[], ProcessRunSetup]]:
         """Map each choice of faulty processes to a function that creates a :class:`.RunSetup`.

@@ -31,7 +31,7 @@ _SECONDS_FOR_SHORTER = 2.0
 """How long other liars are tried for shorter runs, once every property is violated."""
 _SECONDS_BEFORE_WHOLE, _PATIENCE = 20.0, 10
 """When whole messages are tried beside assembled ones, and how much longer those may then take."""
-_SECONDS_BEFORE_PROOF, _PROOF_SHARE, _PROOF_SECONDS = 2.0, 10, 90.0
+_SECONDS_BEFORE_PROOF, _PROOF_SHARE, _PROOF_SECONDS = 2.0, 10, 60.0
 """When a proof by cases begins, how many times the searches' time it gets, and up to what lead."""
 
 TOO_MANY_LIES = "liars can put together more messages than were tried"

@@ -33,7 +33,7 @@ class Unread:
     def __init__(self, kind: type[Process]) -> None:
         self._kind = kind
         self.wanted: str | None = None
-        self.methods = {"_turn", "__class__"}
+        self.methods = {"_turn", "__class__", "receive"}
 
     @contextmanager
     def only(self, given: Collection[str]) -> Iterator[None]:

@@ -126,6 +126,7 @@ MISTAKES = {
     "hotstuff-lock": (HOTSTUFF, "return not self.lock or", "return True or"),
 }
 """Name -> the source of a protocol, a check in it, and what is left without the check."""
+QUICK = "broadcast-value", "broadcast-distinct", "broadcast-only-the-first", "notaries-value"
 
 
 def protocol_in(source: str) -> Protocol:
@@ -135,7 +136,7 @@ def protocol_in(source: str) -> Protocol:
 
 
 def cases(names) -> list:
-    return [pytest.param(it, marks=[pytest.mark.long] * ("hotstuff" in it)) for it in names]
+    return [pytest.param(it, marks=[pytest.mark.long] * (it not in QUICK)) for it in names]
 
 
 @pytest.mark.parametrize("name", cases(MISTAKES))
@@ -199,7 +200,7 @@ def lies_alone(relays) -> bool:
     return [(it.me, it.has_spoken) for it in relays] == [(0, False), (1, True)]
 
 
-@pytest.mark.parametrize("engine", ["auto", "full"])
+@pytest.mark.parametrize("engine", [pytest.param("auto", marks=pytest.mark.long), "full"])
 def test_a_liar_whose_lies_grow_does_not_keep_the_last_from_its_turn(engine: str) -> None:
     (result,) = (
         Protocol([Relay] * 3, liars=1, never={"it": lies_alone})
@@ -224,6 +225,26 @@ def test_the_answer_says_that_lies_grow() -> None:
     found = protocol.check("full", Budget(states=60))
     assert (found.verdict, found.exhausted) == (Verdict.UNDETERMINED, Resource.STATES)
     assert any("messages of liars seem to grow" in it and "signer=" in it for it in found.notes)
+
+
+def test_a_run_is_replayed_although_only_another_lie_brings_about_its_lie() -> None:
+    class Parrot(Process):
+        def start(self):
+            self.heard = None
+            self.send(self.others, ("word", self.me, self.me))
+
+        def receive(self, sender, message):
+            if message == ("word", 0, 1):
+                self.send(self.others, "pardon?")
+            elif message == "pardon?":
+                self.heard = message
+
+    def created() -> Protocol:
+        return Protocol([Parrot] * 2, liars=1, never={"it": lambda all: all[0].heard})
+
+    (result,) = created().check().results
+    assert ["pardon?" in step.event for step in result.run.steps] == [False, True]
+    created().replay(result.run, "it")
 
 
 class Adder(Process):

@@ -284,7 +284,12 @@ def draw_for_proof(seed: int) -> RandomProtocol:
     Each forbids a combination of values, so a proof must tell which ones can occur together.
     """
     random = Random(seed)
-    drawn = next(it for it in map(draw, count(seed << 10)) if it.faults["liars"])
+    event = random.choice(("", "", "proved by"))  # Some must have certificates.
+    drawn = next(
+        it
+        for it in map(draw, count(seed << 10))
+        if it.faults["liars"] and any(event in name for name, _ in it.kinds[0].rules)
+    )
 
     def forbidding(values: dict[int, int]) -> Callable[[list[Any]], bool]:
         return lambda all: values.items() <= {one.me: one.x for one in all}.items()

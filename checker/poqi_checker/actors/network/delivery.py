@@ -205,10 +205,9 @@ class MessageListener:
         Return the number of that message's arrival event; None if no message has an effect.
         """
         held, unread = object.__getattribute__(process, EVERYTHING), self._unread
-        if "receive" not in held and not hasattr(type(process), "receive"):
-            unread.methods.add("receive")
+        receive = getattr(process, "receive", None)
+        if receive is None:
             return None
-        receive = process.receive  # type: ignore[attr-defined]
         sent, chosen = turn.sent, turn.chosen
         read = () if shuffle is None else shuffle.read
         before, count = list(held.items()), len(held)

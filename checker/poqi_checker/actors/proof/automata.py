@@ -22,6 +22,7 @@ from poqi_core.interning import Numbering
 UNBORN, FAILED = -1, -2
 """The states of a process before ``start``, and after an error."""
 
+_STEPS_AT_ONCE = 10_000
 _BITS = 16
 _FIELD = (1 << _BITS) - 1
 
@@ -147,15 +148,16 @@ class Automaton:
             rule = self._rules[effect, old_signatures] = Rule(keeps, sets, facts)
         return rule
 
-    def grow(self) -> Iterator[bool]:
-        """Extend each context once, and yield whether it had something new."""
+    def grow(self) -> Iterator[None]:
+        """Extend each context once; yield after each piece of work, and so only if there is any."""
         for context in self.contexts:  # The list grows meanwhile.
             for given in list(self._each_variant(context.given)):
                 if context.made.get(given, 0) < len(context.calls):
                     self._make_calls(context, given)
-                    yield True
-            if self._apply(context) | self._sort(context):
-                yield True
+                    yield
+            yield from self._apply(context)
+            if self._sort(context):
+                yield
         if not self._effects.unread.methods.isdisjoint(self._numbers):
             raise NoProofError
 
@@ -173,19 +175,23 @@ class Automaton:
                 old = held | signed(call[1]) if call[1] >= 0 else held
                 context.rules.setdefault(self._rule(effect, old), {})[call] = None
 
-    def _apply(self, context: Context) -> bool:
-        has_grown, states = False, self.states
+    def _apply(self, context: Context) -> Iterator[None]:
+        states, steps = self.states, self.steps
         for rule in context.rules:
             applied = context.applied.get(rule, 0)
             if applied < len(context.states):
                 keeps, sets, sources = rule.keeps, rule.sets, context.states[applied:]
-                context.applied[rule], has_grown = len(context.states), True
+                context.applied[rule] = len(context.states)
                 self.steps += len(sources)
                 for target in dict.fromkeys([state & keeps | sets for state in sources]):
                     if target not in states:
                         states[target] = len(states)
                         self._root.states.append(target)
-        return has_grown
+                if self.steps > steps + _STEPS_AT_ONCE:
+                    steps = self.steps
+                    yield
+        if self.steps > steps:
+            yield
 
     def _sort(self, context: Context) -> bool:
         has_grown = False

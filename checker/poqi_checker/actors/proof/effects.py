@@ -190,22 +190,31 @@ class Effects:
             return second
         return (Effect(fails=True),)
 
+    def _created(self, given: Given, turn: Turn, *, reverses: bool) -> Process:
+        process = object.__new__(self.kind)
+        held, thawed = object.__getattribute__(process, EVERYTHING), self._values.thawed
+        for name, number in given:
+            held[name] = thawed(number, reverses=reverses)
+        held["_turn"] = turn
+        return process
+
     def _called(self, given: Given, call: Call, *, reverses: bool) -> Answer:
         """Make a call once for each combination of the options of ``choose``."""
         values, unread, (cause, message) = self._values, self.unread, call
+        within = None if cause == START else self._within
         effects, script = list[Effect](), list[int]()
         while True:
-            turn, process = Turn(self.process, self._kinds, script), object.__new__(self.kind)
-            held = object.__getattribute__(process, EVERYTHING)
-            for name, number in given:
-                held[name] = values.thawed(number, reverses=reverses)
-            held["_turn"], unread.wanted = turn, None
+            turn, unread.wanted = Turn(self.process, self._kinds, script), None
+            process = self._created(given, turn, reverses=reverses)
             try:
-                if cause == START or self._within is None or self._within(process):
-                    if isinstance(cause, str):
-                        getattr(process, cause)()
-                    else:
-                        process.receive(cause, values.thawed(message, reverses=reverses))  # type: ignore[attr-defined]
+                if within is not None and not within(self._created(given, turn, reverses=reverses)):
+                    return unread.wanted or ()
+                if isinstance(cause, str):
+                    getattr(process, cause)()
+                else:
+                    content = values.thawed(message, reverses=reverses)
+                    process.receive(cause, content)  # type: ignore[attr-defined]
+                held = object.__getattribute__(process, EVERYTHING)
                 del held["_turn"]
                 writes = tuple(zip(held, values.numbers_of(held.values()), strict=True))
                 if turn.sent or writes != given or cause == START:

@@ -31,8 +31,8 @@ from poqi_core.interning import Numbering
 
 _FIRST_STATES, _MORE_STATES = 400, 8
 """The size of an automaton at which another liar may get a turn, and the factor for the next."""
-_MOST_STEPS, _MOST_CALLS = 20_000_000, 5_000_000
-"""The limits of a proof: the steps of all automata, and the calls of methods."""
+_MOST_STATES, _MOST_STEPS, _MOST_CALLS = 1_000_000, 20_000_000, 5_000_000
+"""The limits of a proof: the states and steps of all automata, and the calls of methods."""
 _MOST_ENDS = 200_000
 """The most combinations of what properties see of each process."""
 _MOST_SUSPICIONS = 10
@@ -126,7 +126,8 @@ class Prover(Generic[Kind]):
         if lies.is_cut:
             raise NoProofError
         for _ in automata.grow():
-            if self.steps > _MOST_STEPS or sum(it.calls for it in self._effects) > _MOST_CALLS:
+            calls = sum(effects.calls for effects in self._effects)
+            if self.states > _MOST_STATES or self.steps > _MOST_STEPS or calls > _MOST_CALLS:
                 raise NoProofError
             yield max(len(automaton.states) for automaton in automata.automata)
 
