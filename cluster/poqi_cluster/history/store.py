@@ -158,6 +158,8 @@ class HistoryFile:
             told = f"cannot {self._verb} {self.path}: {error}"
             if self._verb == "write" and not isinstance(error, sqlite3.OperationalError | OSError):
                 told += "; move the damaged file away, and the node fetches it from its peers"
+            elif "no such table" in told:
+                told += "; a plain copy of a running node's file is not whole, but a backup is"
             raise ClusterError(told) from None
 
     def _number(self, query: str, *values: float) -> int:
