@@ -77,7 +77,7 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
         return
     # Lazy imports, so that commands without models start faster.
     from poqi_runner.models.ask import Job, ModelProgress, ask_in_turn
-    from poqi_runner.models.inputs import InputColumns, read_input_set
+    from poqi_runner.models.inputs import InputColumns, labels_in, read_input_set
     from poqi_runner.models.model import RunOptions
 
     request = request_of(arguments)
@@ -117,14 +117,10 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
         )
         is_other = request.kind in ONLY_FOR_EVALUATE or request.parts[0].has_replies
         cache = arguments.cache or Path(CACHE)
-        job = Job(
-            options,
-            cache,
-            arguments.batch_size,
-            bool(arguments.fresh),
-            not is_other,
-            not arguments.labels,
-        )
+        labels = None
+        if arguments.labels is not None and not is_other:
+            labels = labels_in(arguments.labels, request.settings.dialect)
+        job = Job(options, cache, arguments.batch_size, bool(arguments.fresh), not is_other, labels)
         asked = ask_in_turn(arguments.model, inputs, job, tell)
     except DataError as error:
         raise CommandError(str(error)) from None

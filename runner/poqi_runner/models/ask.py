@@ -67,7 +67,7 @@ class Job(NamedTuple):
 
     Attributes:
         has_classes: False if the answers are not classes as they stand, but numbers, for example.
-        uses_truth: False if the true labels come from elsewhere than the inputs.
+        labels: the true labels, if they come from elsewhere than the inputs.
     """
 
     options: RunOptions
@@ -75,7 +75,7 @@ class Job(NamedTuple):
     batch_size: int | None = None
     fresh: bool = False
     has_classes: bool = True
-    uses_truth: bool = True
+    labels: Sequence[str] | None = None
 
 
 class ModelProgress(NamedTuple):
@@ -190,7 +190,7 @@ def ask_in_turn(
         if all(are_unnamed(own.classes) for own in outlooks.values()):
             classes = classes or inputs.classes
         if job.has_classes:
-            check_classes(outlooks, inputs.truth if job.uses_truth else (), classes)
+            check_classes(outlooks, inputs.truth if job.labels is None else job.labels, classes)
         for name in waiting:
             waiting[name].greet()
     done: dict[str, ModelProgress] = {}
@@ -223,7 +223,11 @@ def _named(models: GivenModels) -> dict[str, object]:
     Raises:
         ModelLoadError: there are no models, or two have the same name.
     """
-    if isinstance(models, str | os.PathLike) or not isinstance(models, Iterable):
+    # A forest can list its trees, and a Sequential its layers.
+    is_one = hasattr(models, "predict") or (
+        callable(models) and "List" not in type(models).__name__
+    )
+    if is_one or isinstance(models, str | os.PathLike) or not isinstance(models, Iterable):
         models = [models]
     found: dict[str, object] = {}
     pairs = models.items() if isinstance(models, Mapping) else (("", one) for one in models)
@@ -444,6 +448,8 @@ class _Asking:
         if self._model is None and isinstance(self._given, str):
             with self._watching():
                 self._model = load_model(self._given, self._job.options)
+            if self._imported:
+                self._imported.reads.loaded()
             self._note_reads()
         self._model = self._model or model_of_object(self._name, self._given, self._job.options)
         return self._model

@@ -1,8 +1,9 @@
 """The outputs file of one model, which is also its cache.
 
-The file has the arrays ``samples``; ``scores`` with ``classes``, or else ``answers``; ``truth`` if
-it is known; ``hashes`` of the inputs; and a ``note`` that identifies the model.  Answers to inputs
-that a later run lacks move to a hidden file of the same form, so that nobody pays for them twice.
+The file has the arrays ``samples``; ``scores`` with ``classes``, or else ``answers`` or
+``replies``; ``truth`` if it is known; ``hashes`` of the inputs; and a ``note`` about the model.
+Answers to inputs that a later run lacks move to a hidden file of the same form, so that nobody pays
+for them twice.
 """
 
 import json
@@ -17,6 +18,7 @@ from poqi_common.fileio import replacing
 from poqi_core.version import format_fields
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting, writing
+from poqi_runner.formats.table import column_of_text
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.inputs import HASH_BYTES, InputSet
 from poqi_runner.models.reads import Dependencies
@@ -24,6 +26,10 @@ from poqi_runner.provenance import FORMAT, Note, check_format
 
 UNANSWERED = bytes(HASH_BYTES)
 """Hash that the file has for an input about which the model must still be asked."""
+
+
+_MOST_CHARACTERS = 1 << 22
+"""Size above which replies are kept as JSON, since an array pads each text to the longest."""
 
 
 class ScoreRow(NamedTuple):
@@ -124,7 +130,12 @@ class CachedAnswers:
         return is_unnamed and arrays["scores"].shape[1:] == (len(self._classes),)
 
     def _arrays(self, hashes: Sequence[bytes], keys: Mapping[str, AnyArray]) -> dict[str, AnyArray]:
-        arrays = {**keys, **_arrays_of([self.answers.get(one) for one in hashes], self.path.stem)}
+        said, arrays = [self.answers.get(one) for one in hashes], {**keys}
+        longest = max(len(str(text)) for text in said) if self.about.get("kind") == "texts" else 0
+        if longest * len(said) > _MOST_CHARACTERS:
+            arrays["replies"] = np.frombuffer(json.dumps(said).encode(), np.uint8)
+        else:
+            arrays |= _arrays_of(said, self.path.stem)
         note = {
             **format_fields(FORMAT),
             "model": self._identity,
@@ -174,13 +185,22 @@ def _keys_in(arrays: Mapping[str, AnyArray]) -> object:
 
 def _answers_in(arrays: Mapping[str, AnyArray]) -> dict[bytes, Said]:
     said: list[Said]
-    values = arrays["scores" if "scores" in arrays else "answers"]
+    values = unpacked(arrays)["scores" if "scores" in arrays else "answers"]
     if values.ndim > 1:
         said = rows_of(values, tuple(arrays["classes"].tolist() if "classes" in arrays else ()))
     else:
         said = [None if one == "" or one != one else one for one in values.tolist()]
     pairs = zip(hashes_in(arrays), said, strict=True)
     return {one: answer for one, answer in pairs if one != UNANSWERED}
+
+
+def unpacked(arrays: Mapping[str, AnyArray]) -> dict[str, AnyArray]:
+    """Return the arrays of a file, with long ``replies`` as its ``answers``."""
+    plain = {**arrays}
+    if "replies" in plain:
+        texts = json.loads(plain.pop("replies").tobytes())
+        plain["answers"] = column_of_text([text or "" for text in texts])
+    return plain
 
 
 def hashes_in(arrays: Mapping[str, AnyArray]) -> list[bytes]:

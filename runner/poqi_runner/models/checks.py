@@ -142,7 +142,19 @@ def check_classes(
     labels = [*dict.fromkeys(truth)]
     if not classes or not labels or kinds.keys() & {"numbers", "multilabel"}:
         return
-    # Numbers and truth values can stand for any classes.
+    if (
+        all(map(str.isdecimal, labels))
+        and (given or are_known)
+        and not any(map(str.isdecimal, classes))
+    ):
+        if (highest := max(map(int, labels))) > len(classes) and not classes_of_labels(
+            labels, classes
+        ):
+            raise DataError(
+                f"the true label {highest} fits none of the {len(classes)} classes: "
+                f"{listed(classes)}"
+            )
+    # Other numbers, and truth values, can stand for any classes.
     if any(
         label.lstrip("-")[:1].isdigit() or label.lower() in ("true", "false") for label in labels
     ):

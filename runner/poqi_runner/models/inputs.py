@@ -21,9 +21,9 @@ import numpy as np
 
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.arrow import SOURCES
-from poqi_runner.formats.cells import as_text, to_numbers
+from poqi_runner.formats.cells import as_text, is_missing, to_numbers
 from poqi_runner.formats.numpy import read_arrays
-from poqi_runner.formats.registry import READ, ending_of, read_tables
+from poqi_runner.formats.registry import READ, ending_of, read_tables, table_in
 from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.files import READERS, lines_of, naming_file, values_in
@@ -178,6 +178,20 @@ def read_input_set(
             found, truth=(), meaning=f"{found.meaning}; true labels are not used, since {lacking}"
         )
     return found
+
+
+def labels_in(path: Path, dialect: TableOptions) -> list[str]:
+    """Return true labels from a file, for a first check; none if it is unclear where they are.
+
+    Raises:
+        DataError: the file cannot be read.
+    """
+    columns = table_in(path, dialect._replace(header=None), set()).scalars
+    named = [name for name in columns if role_by_name(name) in (ColumnRole.TRUTH, ColumnRole.LABEL)]
+    if len(names := named or [*columns]) != 1:
+        return []
+    # The first row may be a header.
+    return [text for text in as_text(columns[names[0]].cells)[1:] if not is_missing(text)]
 
 
 def _at(path: Path, columns: InputColumns, dialect: TableOptions) -> InputSet:

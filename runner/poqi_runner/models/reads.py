@@ -53,6 +53,22 @@ class Reads:
         self.files: dict[str, list[Json] | None] = {}
         self.written: set[str] = set()
         self.variables: set[str] = set()
+        self._read_back: set[str] = set()
+
+    def opened(self, path: Path, *, is_written: bool) -> None:
+        """Note a file that the model opens."""
+        if is_written:
+            self.written.add(str(path.absolute()))
+        else:
+            self.add_file(path)
+            self._read_back |= self.written & {str(path.absolute())}
+
+    def loaded(self) -> None:
+        """Let the files count that the model has written and then read, such as a download."""
+        for path in filter(os.path.exists, self._read_back & self.written):
+            self.written.remove(path)
+            self.files[path] = _status(Path(path))
+        self._read_back.clear()
 
     def add_file(self, file: str | os.PathLike[str]) -> None:
         """Note a file or a folder's listing.  One that is missing counts, as it may appear."""
@@ -231,10 +247,8 @@ def _note_event(event: str, arguments: tuple[object, ...]) -> None:
     is_written = event == "open" and isinstance(arguments[2], int) and arguments[2] & _WRITES
     paths = [Path(os.fsdecode(f)) for f in files if isinstance(f, str | bytes | os.PathLike)]
     for path, reads in product(paths, _watchers):
-        if is_written:
-            reads.written.add(str(path.absolute()))
-        elif event == "open" or _status(path) is not None:
-            reads.add_file(path)
+        if event == "open" or _status(path) is not None:
+            reads.opened(path, is_written=bool(is_written))
 
 
 @cache

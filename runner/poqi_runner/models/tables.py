@@ -19,7 +19,7 @@ from poqi_runner.formats.numpy import table_of_arrays
 from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import Table
 from poqi_runner.kinds.options import match_option
-from poqi_runner.models.cache import UNANSWERED, hashes_in
+from poqi_runner.models.cache import UNANSWERED, hashes_in, unpacked
 from poqi_runner.models.load import kind_of_digest
 from poqi_runner.models.result import AskedModels
 from poqi_runner.provenance import Note
@@ -29,7 +29,7 @@ from poqi_runner.reading.schema import Schema
 
 _OF_ROWS = {"samples", "scores", "answers", "truth"}
 
-_ARRAYS = {*_OF_ROWS, "classes", "hashes"}
+_ARRAYS = {*_OF_ROWS, "classes", "hashes", "replies"}
 
 _ROLES = {"scores": "scores", "answers": "answer", "numbers": "number", "multilabel": "tags"}
 """Name of an array, or kind of answers -> its key in a schema."""
@@ -75,7 +75,7 @@ def described(
         names = {*table.other_arrays, *(column.name for column in table.columns)}
         if {"samples", "hashes"} <= names <= _ARRAYS and table.is_file and not others:
             arrays = {**table.other_arrays, **{own.name: own.cells for own in table.columns}}
-            saved[name] = _Saved(table, arrays, _note_of(name, table.path, source))
+            saved[name] = _Saved(table, unpacked(arrays), _note_of(name, table.path, source))
     if not saved:
         return request, {}
     versions = {name: version_in(own.note) for name, own in saved.items()}
@@ -136,22 +136,28 @@ def _match_inputs(
         ]
         for name, own in saved.items()
     }
-    # Of two equally large groups of files, one must win as a whole.
     counts = Counter((sample, content) for own in rows.values() for sample, content, _ in own)
-    inputs = {sample: content for (sample, content), _ in reversed(counts.most_common())}
-    if request.hashes is not None:
-        given = request.hashes()
-        if {*given.values()}.isdisjoint(content for _, content in counts):
-            warnings.append(
-                "no file answers exactly these inputs; unless the models got only some of their "
-                "columns, a page shows other inputs than those that were answered"
-            )
+    inputs = {**request.hashes()} if request.hashes else {}
+    if inputs and {*inputs.values()}.isdisjoint(content for _, content in counts):
+        warnings.append(
+            "no file answers exactly these inputs; unless the models got only some of their "
+            "columns, a page shows other inputs than those that were answered"
+        )
+        inputs = {}
+
+    def support(name: str) -> float:
+        return sum(counts[row[:2]] for row in rows[name]) / max(len(rows[name]), 1)
+
+    misplaced, left_out = {}, {}
+    for name in sorted(rows, key=support, reverse=True):
+        own_inputs = {sample: content for sample, content, _ in rows[name]}
+        shared = own_inputs.keys() & inputs.keys()
+        is_renamed = not shared and not {*inputs.values()}.isdisjoint(own_inputs.values())
+        if is_renamed or any(inputs[sample] != own_inputs[sample] for sample in shared):
+            misplaced[name] = rows[name]
         else:
-            inputs |= given
-    left_out = {}
-    for name, own in rows.items():
-        if all(inputs[sample] == content for sample, content, _ in own):
-            continue
+            inputs |= own_inputs
+    for name, own in misplaced.items():
         row_of = {content: row for _, content, row in own}
         in_place = {(sample, content): row for sample, content, row in own}
         kept = {
@@ -179,7 +185,7 @@ def _kind_of(saved: _Saved, request: ReadRequest) -> str:
     classes = [*map(text_of, request.classes or request.parts[0].classes or asked)]
     if kind != "texts" or not classes or request.kind == "texts" or request.parts[0].has_replies:
         return kind
-    if saved.arrays["answers"].dtype.kind == "U":
+    if saved.arrays["answers"].dtype.kind in "UO":
         named = cache(lambda text: text and match_option(text, classes))
         saved.arrays["answers"] = np.array(
             [named(text) or "" for text in saved.arrays["answers"].tolist()]

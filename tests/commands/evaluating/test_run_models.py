@@ -82,7 +82,7 @@ def test_the_poisoned_model_is_named_and_the_outputs_can_be_read_again(capsys: C
 def test_the_terminal_and_the_page_name_a_model_with_a_trigger(capsys: Capture) -> None:
     models = [*MODELS[:3], "--model=colours:triggered"]
     assert main(["evaluate", *INPUTS, *models, "--html", "report.html"]) == 0
-    clause = "of its answers, the others in at most 0.0 %; it may be poisoned, or only weak"
+    clause = "of its answers, the next in 0.0 %; it may be poisoned, or only weak"
     printed = " ".join(capsys.readouterr().out.split())
     assert f"colours.triggered differs from the vote in 50.0 % {clause}" in printed
     page = Path("report.html").read_text("utf-8")
@@ -153,11 +153,13 @@ def test_classes_that_do_not_meet_are_both_listed(capsys: Capture) -> None:
         ("evaluate --inputs photos --model colours:names --model colours:nmes", "not have it"),
         ("evaluate --inputs photos --model colours:names --classes rot,blau", "fit none of the"),
         ("evaluate --inputs photos --model colours:names --prepare std=0", "std takes one pos"),
+        ("evaluate --inputs photos/red --model colours:names --classes a,b --labels l.csv", "'x'"),
         ("evaluate --outputs photos --fresh", "--fresh is for --model"),
         ("robustness --inputs photos/red --model colours:names", "needs true labels"),
     ],
 )
 def test_misuse_is_refused_before_a_model_runs(command: str, reason: str, capsys: Capture) -> None:
+    Path("l.csv").write_text("sample,label\n0.png,x\n1.png,x\n")
     assert main(command.split()) == 2
     assert reason in capsys.readouterr().err
     assert not Path("poqi-outputs").exists()

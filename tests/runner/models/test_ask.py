@@ -108,6 +108,8 @@ READERS = {
     "a path in an object": "class Net: pass\nnet = Net(); net.path = Path(FAR) / 'weights.dat'",
     "a file that is opened in a call": "def read(): open(FAR + '/weights' + '.dat').close()",
     "a file that appears": "def read():\n try: open(FAR + '/late.dat')\n except OSError: pass",
+    "a download": "if not os.path.exists(FAR + '/late.dat'): open(FAR + '/late.dat', 'w').close()\n"
+    "open(FAR + '/late.dat').close()",
     "a listing": "os.listdir(FAR)",
     "a variable that appears": "os.getenv('NEW')",
     "a variable in a call": "def read(): return 'NEW' in os.environ",
@@ -142,7 +144,7 @@ def test_each_way_to_read_something_counts_for_each_model(
     before = (far / "weights.dat").stat()
     (far / "weights.dat").write_text("2")
     os.utime(far / "weights.dat", ns=(before.st_atime_ns, before.st_mtime_ns))
-    (far / "late.dat").touch()
+    (far / "late.dat").write_text("2")
     monkeypatch.setenv("NEW", "")
     monkeypatch.setenv("KEY", "secret-2")
     assert cached() == [0, 0]
@@ -179,7 +181,7 @@ def test_a_saved_answer_votes_only_on_its_own_input(seed: int) -> None:
     """Each model repeats its input, so any vote on another sample would be another text."""
     random, texts = np.random.default_rng(seed), [f"text{number}" for number in range(12)]
     poqi.ask(dict.fromkeys("abc", list), texts[:8])
-    others = {name: random.choice(texts, random.integers(1, 9)).tolist() for name in "de"}
+    others = {name: random.choice(texts, random.integers(1, 16)).tolist() for name in "de"}
     for name, own in {**others, "f": texts[8:]}.items():
         poqi.ask({name: list}, own)
     result = poqi.agree("poqi-outputs", faults=0)
@@ -230,6 +232,8 @@ def test_true_labels_that_fit_no_class_are_refused_before_any_model_runs() -> No
     table = pd.DataFrame({"size": [0, 1], "label": ["Katze", "Hund"]})
     with pytest.raises(ValueError, match="'Katze', 'Hund' fit none of the classes 'cat', 'dog'"):
         poqi.ask(["zoo:length", "pets.joblib"], table)
+    with pytest.raises(ValueError, match="label 7 fits none of the 2 classes"):
+        poqi.ask(["zoo:length"], table.assign(label=[0, 7]), classes=["cat", "dog"])
     assert calls() == []
 
 

@@ -194,6 +194,15 @@ def test_without_classes_the_replies_are_texts_whose_verdict_can_be_named(api: A
     assert [line.split(",")[1] for line in Path("agreed.csv").read_text().split()[1:]] == ["C", "I"]
 
 
+def test_one_long_reply_does_not_make_all_long(api: Api) -> None:
+    texts = ["Hm. " * 50_000 + "The answer is 7.", *(f"The answer is {n}." for n in range(24))]
+    for cached in (0, 25):
+        asked = poqi.ask([f"chat:m@{api.address}"], texts, prompt="{input}")
+        assert (asked.cached["m"], asked.files["m"].stat().st_size < 300_000) == (cached, True)
+    for source in (asked, "poqi-outputs"):
+        assert poqi.agree(source).answers.tolist() == ["7", *map(str, range(24))]
+
+
 @pytest.mark.parametrize(
     ("after", "prompt", "reason"),
     [

@@ -97,6 +97,7 @@ def test_a_module_runs_in_evaluation_mode_and_stays_as_it_is() -> None:
     network, steps = own_network(), torchvision.transforms
     scores = scores_of(network, device="cpu")
     assert network.training
+    assert [*poqi.ask(network, PICTURES).files] == ["Net"]
     np.testing.assert_allclose(scores, logits_by(network, steps.ToTensor()), atol=1e-5)
     flipped = steps.Compose([steps.RandomHorizontalFlip(1), steps.ToTensor()])
     np.testing.assert_allclose(
