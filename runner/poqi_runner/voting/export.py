@@ -23,6 +23,7 @@ from poqi_common.png import png
 from poqi_common.terminal import print_warnings
 from poqi_core.readings import Readings
 from poqi_runner.arrays import AnyArray
+from poqi_runner.formats.csv import COMPRESSED
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.report.page import Report
@@ -168,7 +169,7 @@ def warnings_about_labels(readings: Readings) -> Iterator[str]:
 
 def _with_known_ending(path: Path, endings: Sequence[str]) -> Path:
     """Add the ending of the format in which a command writes a file such as ``agreed.out``."""
-    if path.suffix.lower() in ("", ".txt", *TABLES, *ARRAYS, *PICTURES, *PAGES):
+    if path.suffix.lower() in ("", ".txt", *TABLES, *ARRAYS, *PICTURES, *PAGES, *COMPRESSED):
         return path
     usual = next((ending for ending in (".csv", ".npz") if ending in endings), "")
     return path.with_name(path.name + usual)
