@@ -252,3 +252,8 @@ def test_one_share_is_shown_as_one_number() -> None:
         "81.6",
         "81",
     }
+
+
+def test_undecided_samples_are_counted_even_if_no_models_differ() -> None:
+    page = poqi.agree([["cat", None]] * 3 + [["cat", "evil"]])._repr_html_()
+    assert "1 is undecided, as no answer has enough votes; faults=0" in page

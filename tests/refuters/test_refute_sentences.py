@@ -57,7 +57,7 @@ def test_the_report_of_a_vote(trials) -> None:
         united = sum(len(row) == 1 and row.total() > 1 for row in rows)
         assert figure("say the same on # of", page) == united
         assert figure("differ on # sample", page) == sum(len(row) > 1 for row in rows)
-        for text in repr(result), page if any(len(row) > 1 for row in rows) else repr(result):
+        for text in repr(result), page:
             assert figure("# (?:is a tie|are ties)", text) == sum(a == b >= needed for a, b in tops)
             undecided = sum(0 < first < needed for first, _ in tops)
             assert figure("# (?:is|are) undecided, as no answer", text) == undecided

@@ -110,6 +110,7 @@ def vote_report(
     if findings.versions:
         sections.append(_versions(findings))
     unread = [f"T{about_unread(findings.unreadable)[1:]}."] if findings.unreadable else []
+    notes = _notes(findings, pictures.names if pictures else findings.samples)
     return Report(
         f"{counted(len(findings.node_names), 'model')} on {size}",
         (*_facts(findings, dissent),),
@@ -117,7 +118,7 @@ def vote_report(
         suspicion_of(marked, len(findings.node_names)),
         _lies(findings, place),
         (*sections,),
-        (*_notes(findings, pictures.names if pictures else findings.samples), *strays),
+        (*notes, *strays, *(() if cards else doubts_of(findings))),
         accuracies,
         (*doubts_of(findings), *unread),
     )
