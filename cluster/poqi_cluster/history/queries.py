@@ -146,8 +146,7 @@ class DamageQuery(HistoryQuery[FileDamage], frozen=True):
 
 AnyQuery: TypeAlias = ExtentQuery | EntriesQuery | HashesQuery | SearchQuery | DamageQuery
 
-QUERIES = {kind.route: kind for kind in get_args(AnyQuery)}
-"""Last part of a route -> its question."""
+_QUERIES = {kind.route: kind for kind in get_args(AnyQuery)}
 
 
 def query_of(route: str, parameters: Mapping[str, str]) -> AnyQuery:
@@ -157,7 +156,7 @@ def query_of(route: str, parameters: Mapping[str, str]) -> AnyQuery:
         KeyError: there is no such route.
         ValueError: a parameter is missing or wrong.
     """
-    query: AnyQuery = convert(dict(parameters), QUERIES[route], strict=False)
+    query: AnyQuery = convert(dict(parameters), _QUERIES[route], strict=False)
     return query
 
 

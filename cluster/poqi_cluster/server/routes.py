@@ -26,7 +26,7 @@ from poqi_cluster.auth import Client, is_member, needs_token
 from poqi_cluster.config import TLS_FILE
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.checkpoint import TLOG, history_id
-from poqi_cluster.history.queries import QUERIES, ExtentQuery, query_of, tile_in
+from poqi_cluster.history.queries import ExtentQuery, query_of, tile_in
 from poqi_cluster.inputs import Inputs, inputs_of, read_inputs, request_of
 from poqi_cluster.membership.changes import TooFewError
 from poqi_cluster.models.worker import FunctionProcess
@@ -184,7 +184,11 @@ class HttpApi:
                 web.get("/v1/status", self._status),
                 web.get("/v1/members", self._members),
                 web.post("/v1/members", self._change_members),
-                *(web.get(_HISTORY + route, self._history) for route in QUERIES),
+                web.get("/v1/history/checkpoint", self._history),
+                web.get("/v1/history/entries", self._history),
+                web.get("/v1/history/hashes", self._history),
+                web.get("/v1/history/search", self._history),
+                web.get("/v1/history/damage", self._history),
                 web.get(TLOG + "{history}/{name:.+}", self._tlog),
                 web.get("/health", self._health),
                 web.get("/metrics", self._metrics),
