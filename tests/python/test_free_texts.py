@@ -6,13 +6,11 @@ In these tests, no list of possible answers is given.
 import json
 from pathlib import Path
 from random import Random
-from typing import cast
 
 import pandas as pd
 import pytest
 
 import poqi
-from poqi_runner.kinds.statements import TextType, read_text
 
 CAPITALS = ["Paris", "Rome", "New York", "St. Petersburg"]
 SENTENCES = [
@@ -144,8 +142,8 @@ STATED = {
 
 
 def test_each_type_of_answer_is_read_or_left_in_doubt() -> None:
-    stated = {text: read_text(text) for text in STATED}
-    assert {text: one and one.spelling for text, one in stated.items()} == STATED
+    stated = {text: poqi.agree([text] * 4, kind="texts").answers[0] for text in STATED}
+    assert stated == STATED
 
 
 EQUAL_ANSWERS = [
@@ -193,10 +191,10 @@ def test_a_type_finds_unmarked_answers_and_rules_out_others() -> None:
         "letter": [None, "B", None, None],
         "yes-no": [None, None, None, "Yes"],
     }.items():
-        result = poqi.agree([texts] * 4, text_type=cast("TextType", text_type))
+        result = poqi.agree([texts] * 4, text_type=text_type)
         assert result.answers.tolist() == answers
     with pytest.raises(ValueError, match="is one of letter, yes-no, number, formula"):
-        poqi.agree([texts] * 4, text_type=cast("TextType", "date"))
+        poqi.agree([texts] * 4, text_type="date")
 
 
 @pytest.mark.parametrize("lie", ["capital", "The capital", "is Paris", "\\boxed{" * 50, None])
@@ -231,6 +229,7 @@ def labels_of(*texts: str) -> list[int]:
     [
         ("5 km", "5 kilometres", "5 m"),
         ("$5", "5 dollars", "\N{EURO SIGN}5"),
+        ("5 (km)", '{"answer": 5, "unit": "km"}', "5 (miles)"),
         ("5 apples", "5", "5 pears"),
         ("5 km per hour", "5 km/hour", "5 km per second"),
         ("So he has 3 cats.", "3 cats", "So he has 3 dogs."),
@@ -284,7 +283,12 @@ VERDICTS = {
     "Score: 4\nThe answer is 7, as it says.": "4",
     "Feedback: the answer is 7. [RESULT] 2": "2",
     "The answer is 7. <verdict>yes</verdict>": "yes",
+    "The answer is B.\nVERDICT - PASS": "PASS",
+    "The answer is B. I would rate it 4.": "4",
+    "The correct answer is B.\n\nC": "C",
+    "The model wrote \\boxed{12}.\nScore: 0": "0",
     "The student's answer is 5.": None,
+    "One says the answer is 4, and one says the answer is 5.": None,
     "Assistant A's answer is slightly better.": None,
     "Answer: B\nScore: 0.9": "B",
     "The answer is B.\nConfidence: 90%": "B",
@@ -312,6 +316,7 @@ VERDICTS = {
     '{"style": 3, "facts": 5}': None,
     '{"reason": "The answer is Oslo. But': None,
     f"Great question! {ESSAY}": None,
+    f"1. {ESSAY}": None,
     f"{ESSAY} The answer is detailed. {ESSAY}": None,
     f"{ESSAY}\nAnswer: Paris\n{ESSAY}": "Paris",
     "The answer is " + "very " * 100 + "good.": None,

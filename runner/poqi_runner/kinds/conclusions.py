@@ -58,7 +58,10 @@ _OTHERS = (
     r"truth|candidate|user|his|her|their|whose|first|second|which|each|both|either|neither)"
 )
 
-_QUOTING = re.compile(rf"(?:{_OTHERS}) (?:final )?$", re.I)
+_QUOTING = re.compile(
+    rf"(?:{_OTHERS}|\b(?:says|said|claims|claimed|answered|wrote)(?: that)?:? the) (?:final )?$",
+    re.I,
+)
 """Words before a mark by which the answer is somebody else's."""
 
 _VERDICTS = r"verdict|grade|judge?ment|ruling|decision|winner"
@@ -81,10 +84,12 @@ _SENTENCE = r"(?:^|(?<=[.!] ))(?:[#>-]{1,6} )?"
 _IN_BRACKETS = re.compile(r"(?<![\w\]])\[\[ ?(\w[\w<>=/. +-]{0,30})\]\]")
 
 _VERDICT = re.compile(
-    rf"{_SENTENCE}(?:(?:my|the|final|overall) ){{0,2}}(?:{_VERDICTS})(?: ?[:=]\s?|\n|(?: is):\s)"
+    rf"{_SENTENCE}(?:(?:my|the|final|overall) ){{0,2}}(?:{_VERDICTS})(?: ?[:=]\s?|\n| is:\s| - )"
     r"(?=\S{1,40}(?: \S{1,40}){0,2}(?:$|(?<=[.,!]) | [-(]| because))"
     rf"|\[RESULT\]|<(?:{_VERDICTS}|score|rating|label)>"
-    r"|(?<=\n)(?=(?:(?:in)?correct|pass|fail|yes|no|true|false|tie)[.!]?\Z)"
+    r"|(?<=\n)(?=(?:(?:in)?correct|pass|fail|yes|no|true|false|tie|(?-i:\(?[A-Z]\)?))[.!]?\Z)"
+    r"|\b(?:my (?:\w+ )?(?:rating|score|grade) is|"
+    r"i(?: would|'d)? (?:rate|grade|score) (?:it|this)(?: as| an?)?) (?=\S+(?: \S+){0,3}\Z)"
     rf"|(?:\b(?:submission|response)|(?:{_OTHERS}) answer) is (?:therefore |thus )?"
     r"(?=(?:(?:in|not )?correct|wrong|right)[.!]?\Z)",
     re.I | re.M,
@@ -181,6 +186,8 @@ def _without_objects(text: str) -> str:
         value = None
         with suppress(RecursionError):
             value = key and text_of_json(fields[key])
+        if value and isinstance(unit := fields.get("unit", fields.get("units")), str):
+            value = f"{value} {unit}"
         if not value or is_whole:
             return value or ""
         mark = "Verdict" if key and _is_called(key, _VERDICTS) else "Final answer"
@@ -191,7 +198,9 @@ def _without_objects(text: str) -> str:
 
 
 def _is_called(label: str, words: str) -> bool:
-    return bool(re.fullmatch(rf"(?:(?:my|the|is|final|overall)[ _]?)*(?:{words})", label, re.I))
+    return bool(
+        re.fullmatch(rf"(?:(?:my|the|is|final|overall|total)[ _]?)*(?:{words})", label, re.I)
+    )
 
 
 def _key_of_answer(fields: Mapping[str, object]) -> str | None:
@@ -200,6 +209,7 @@ def _key_of_answer(fields: Mapping[str, object]) -> str | None:
     for narrower in (
         [key for key in keys if _is_called(key, f"{_VERDICTS}|{_LABELS}")],
         [key for key in keys if key.casefold().startswith("final")],
+        [key for key in keys if not _is_called(key, "score")],
         [key for key in keys if _is_called(key, f"{_VERDICTS}|answer|label|prediction")],
     ):
         keys = [key for key in keys if key in narrower] or keys
@@ -283,7 +293,11 @@ def _verdict(text: str, answers: list[re.Match[str]]) -> Conclusion | None:
         is_bare = not verdicts[-1][0]  # A last line such as "Yes" can also repeat the answer.
         if not is_bare or (answers and not announced):
             return next(_after_marks(verdicts[-1:]), Conclusion(""))
-    return None if announced else _labelled_line(text, answers)
+    # A judge can copy a boxed answer, and then give it a score.
+    is_scored = re.search(r"\n\W*(?:\w+ )?(?:score|rating):.*\Z", lower[-_LINE:])
+    if any(mark[0].endswith(":") or not is_scored for mark in announced):
+        return None
+    return _labelled_line(text, answers)
 
 
 def _labelled_line(text: str, answers: list[re.Match[str]]) -> Conclusion | None:

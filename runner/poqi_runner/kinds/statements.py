@@ -237,7 +237,7 @@ def _yes_or_no(text: str) -> Statement | None:
 
 def _number(text: str) -> Statement | None:
     """Read a number, with a currency or unit, or as the result of a calculation."""
-    text = _bare(text).rstrip("!")
+    text = _bare(re.sub(r"(?<=\d) \((\w+)\)", _unit_in_brackets, text)).rstrip("!")
     variable = re.findall(r"^([a-zA-Z]) ?=", text)
     if re.fullmatch(r"(?:[a-zA-Z] ?=|[-+*/x\d.,$() ]*=)+[^=]+", text):
         text = text.rpartition("=")[2].strip()
@@ -246,6 +246,11 @@ def _number(text: str) -> Statement | None:
     if found is None or not _UNIT.fullmatch(text, found.end()):
         return None
     return _statement_of(found, [*_words_after(found), *(f"for {name}" for name in variable)])
+
+
+def _unit_in_brackets(aside: re.Match[str]) -> str:
+    """Drop the brackets in ``5 (km)``, but not those around a remark."""
+    return f" {aside[1]}" if {aside[1], aside[1].removesuffix("s")} & _MEASURES.keys() else aside[0]
 
 
 def _words_after(number: re.Match[str]) -> list[str]:
@@ -316,6 +321,7 @@ def _without_conclusion(text: str, text_type: TextType | None) -> Statement | No
     end = without_latex(sentences[-1]) if len(sentences[-1]) <= LONGEST_ANSWER else ""
     # Neither the number that begins a list nor the first step of a calculation is the answer.
     is_list = re.search(r"^\(?[1Aa][.):] (?s:.*)\s\(?[2Bb][.):] ", text) is not None
+    is_list |= text.startswith(("1. ", "1) ")) and len(text) > LONGEST_ANSWER
     is_step = len(sentences) > 1 and "=" in start
     first = None if is_list or is_step else _typed(start, text_type)
     last = None if len(sentences) == 1 else _typed(_LEAD_IN.sub("", end), text_type)

@@ -15,11 +15,11 @@ from warnings import catch_warnings
 
 _NAMES_OF_REASONING = (
     r"(?:\w+:)?think(?:ing)?|thoughts?|reason(?:ing)?|reflection|scratch_?pad|analysis|rationale"
-    r"|(?:inner|internal)_monologue|(?:thought|thinking|reasoning)_process|chain_of_thought|cot"
+    r"|plan|explanation|(?:inner|internal)_monologue|(?:thought|thinking|reasoning)_process|chain_of_thought|cot"
 )
 
 _REASONING = re.compile(
-    rf"[<\u25c1](?P<slash>/)?(?:{_NAMES_OF_REASONING})(?: [\w-]+=[^<>]{{1,80}})?[>\u25b7]"
+    rf"[<\u25c1]\|?(?P<slash>/)?(?:{_NAMES_OF_REASONING})(?: [\w-]+=[^<>]{{1,80}})?\|?[>\u25b7]"
     r"|(?-i:\[(?P<bracket>/)?THINK(?:ING)?\])"
     r"|<\|(?:begin|start|(?P<end>end))_(?:of_)?(?:thought|thinking)\|>"
     r"|<\|channel\|>(?:analysis|(?P<final>final))<\|message\|>|(?P<joined>assistantfinal)",
