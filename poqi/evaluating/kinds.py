@@ -1,7 +1,6 @@
 """``poqi evaluate`` for tags, numbers, masks and boxes: the vote, the truth, and the files."""
 
 import argparse
-from collections.abc import Sequence
 from dataclasses import replace
 
 from poqi.evaluating.inputs import how_it_was_read
@@ -31,6 +30,10 @@ def evaluate_kind(arguments: argparse.Namespace, reading: LoadedAnswers) -> int:
         what = f"--kind {arguments.kind}" if arguments.kind else "these answers"
         what = f"with {what}" if reading.boxes is None else "for boxes"
         raise CommandError(f"--json is not supported {what}; write the answers with --save-labels")
+    if arguments.reading:
+        raise CommandError("--reading applies only to scores and votes; use --profile instead")
+    # The command's default, paper, would take too long for a million pixels.
+    profile = "hardened" if arguments.profile in (None, "paper") else arguments.profile
     kind, path = kind_of(reading), arguments.save_labels
     shown = replace(
         reading, answers=reading.answers._replace(guess=""), previews=arguments.previews
@@ -38,7 +41,7 @@ def evaluate_kind(arguments: argparse.Namespace, reading: LoadedAnswers) -> int:
     print_warnings("evaluate", reading.answers.warnings)
     try:
         with TaskProgress("counting the votes"):
-            result = kind.agree_on(shown, rules_of(arguments, reading.names))
+            result = kind.agree_on(shown, rules_of(arguments, reading, profile))
             comparison = kind.compare(result, reading)
     except ValueError as error:
         raise CommandError(str(error)) from None
@@ -58,24 +61,25 @@ def evaluate_kind(arguments: argparse.Namespace, reading: LoadedAnswers) -> int:
     return Exit.OK
 
 
-def rules_of(arguments: argparse.Namespace, nodes: Sequence[str]) -> Rules:
-    """Build the rules of the vote from the command-line options.
+def rules_of(arguments: argparse.Namespace, reading: LoadedAnswers, profile: str) -> Rules:
+    """Collect the rules that all kinds of answers have from the command-line options.
 
     Raises:
-        CommandError: ``--reading`` is given, or ``--attack`` is given without ``--faulty-nodes``.
+        CommandError: ``--attack`` is given without ``--faulty-nodes``, or ``--weights`` is invalid.
         poqi_runner.errors.DataError: ``--faulty-nodes`` names an unknown model, or names one
             twice.
     """
-    if arguments.reading:
-        raise CommandError("--reading applies only to scores and votes; use --profile instead")
     if arguments.attack is not None and not arguments.faulty_nodes:
         raise CommandError("--attack says how faulty nodes lie; name them with --faulty-nodes")
+    try:
+        weights = parse_weights(arguments.weights)
+    except ValueError as error:
+        raise CommandError(str(error)) from None
     return Rules(
-        faulty=faulty_numbers(arguments.faulty_nodes, nodes),
+        faulty=faulty_numbers(arguments.faulty_nodes, reading.names, reading.aliases),
         faults=arguments.assumed_faults,
         attack=arguments.attack,
+        profile=profile,
         seed=arguments.seed,
-        weights=parse_weights(arguments.weights),
-        # The command's default, paper, would take too long for a million pixels.
-        profile="hardened" if arguments.profile in (None, "paper") else arguments.profile,
+        weights=weights,
     )

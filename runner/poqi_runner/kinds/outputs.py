@@ -94,11 +94,9 @@ class VoteOutputs(Outputs):
     Attributes:
         scores: the one-hot scores.  If there are many classes, a sample has scores for only a few:
             its true class, the classes that received votes, and some spare ones for liars.
-        total_classes: the number of classes in the whole data set.
     """
 
     scores: VoteScores
-    total_classes: int
 
 
 @dataclass(frozen=True, eq=False)
@@ -247,9 +245,7 @@ class LoadedAnswers:
             scores = scores_of_votes(answers.labels, self.classes, truth and truth.values)
         except ValueError as error:
             raise DataError(str(error)) from None
-        outputs = VoteOutputs(
-            self.sources, scores.vectors, *about, scores=scores, total_classes=self.classes
-        )
+        outputs = VoteOutputs(self.sources, scores.vectors, *about, scores=scores)
         return outputs, truth and truth._replace(values=scores.indexes_of(truth.values))
 
     def scores(self) -> VoteScores:
