@@ -37,13 +37,13 @@ def document_in(path: Path, text: TextIO) -> object:
         text.seek(0)
         if error.msg != "Extra data":
             raise DataError(f"{path}: line {error.lineno} is not valid JSON") from None
-        return [*_records(path, text)]
+        return [*records_in(path, text)]
     if content == []:
         raise DataError(f"{path} is an empty list, which does not say what a model answers")
     return content
 
 
-def _records(path: Path, lines: Iterable[str]) -> Iterator[object]:
+def records_in(path: Path, lines: Iterable[str]) -> Iterator[object]:
     """Yield the JSON value on each line, and skip empty lines."""
     for number, line in enumerate(lines, 1):
         if line.strip():

@@ -1,14 +1,16 @@
 """Read the inputs in one file: a picture, an array, lines of text, or JSON."""
 
-import json
-from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from io import StringIO
 from pathlib import Path
 
 import numpy as np
 
 from poqi_runner.errors import DataError
+from poqi_runner.formats.csv import decoded
+from poqi_runner.formats.json import document_in, records_in
+from poqi_runner.formats.table import TableOptions
 from poqi_runner.models.pictures import MOST_PIXELS, NoPictureError, pixels_in
 
 
@@ -32,57 +34,48 @@ def naming_file(path: Path) -> Iterator[None]:
     """Convert a failure to read inputs in a ``with`` block to a :class:`.DataError`."""
     try:
         yield
+    except DataError:
+        raise
     except (OSError, ValueError, EOFError, SyntaxError) as error:
         reason = error.strerror if isinstance(error, OSError) and error.strerror else error
         raise DataError(f"cannot read {path}: {reason}") from None
 
 
-def _array(path: Path) -> object:
-    """Read the array in a ``.npy`` file."""
-    return np.load(path, allow_pickle=False)
-
-
-def lines_of(path: Path, *, keeps_indents: bool = False) -> list[str]:
-    """Read the lines of a text file in UTF-8 or UTF-16."""
-    data = path.read_bytes()
-    encoding = "utf-16" if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig"
-    try:
-        text = data.decode(encoding)
-    except UnicodeDecodeError:
-        raise ValueError("it is not UTF-8 text; save it as UTF-8") from None
-    lines = text.replace("\r\n", "\n").replace("\r", "\n").rstrip().split("\n")
-    if lines == [""]:
-        raise ValueError("it is empty")
-    return lines if keeps_indents else [line.strip() for line in lines]
-
-
-def _values(path: Path) -> list[object]:
-    """Read a JSON value from each line of a file."""
-    values = []
-    for number, line in enumerate(lines_of(path), 1):
+def text_in(path: Path) -> str:
+    """Read a text file, without the blanks at its end."""
+    with path.open("rb") as file, decoded(file, path, TableOptions()) as stream:
         try:
-            values += [json.loads(line)] if line else []
-        except ValueError as error:
-            raise ValueError(
-                f"line {number} is not valid JSON: {error}; a single value over several lines "
-                "belongs in a .json file"
-            ) from None
-    return values
+            text = stream.read().replace("\r\n", "\n").replace("\r", "\n").rstrip()
+        except UnicodeDecodeError:  # No option names the encoding of inputs.
+            raise ValueError("it is not UTF-8 text; save it as UTF-8") from None
+    if not text:
+        raise ValueError("it is empty")
+    return text
+
+
+def lines_of(path: Path) -> list[str]:
+    """Read the lines of a text file."""
+    return [line.strip() for line in text_in(path).split("\n")]
+
+
+def _records(path: Path) -> list[object]:
+    try:
+        return [*records_in(path, lines_of(path))]
+    except DataError as error:
+        raise DataError(f"{error}; a value over several lines belongs in a .json file") from None
 
 
 def _document(path: Path) -> object:
     """Read inputs from a JSON file: a list, a single input, or a list in the field ``inputs``."""
-    document = json.loads("\n".join(lines_of(path)))
-    if isinstance(document, dict):
-        return document.get("inputs", [document])
-    return document
+    document = document_in(path, StringIO(text_in(path)))
+    return document.get("inputs", [document]) if isinstance(document, dict) else document
 
 
 READERS: dict[str, Callable[[Path], object]] = {
-    ".npy": _array,
+    ".npy": np.load,
     ".txt": lines_of,
     ".json": _document,
-    ".jsonl": _values,
-    ".ndjson": _values,
+    ".jsonl": _records,
+    ".ndjson": _records,
 }
 """File extension -> reader function.  Files with other extensions are read as pictures."""

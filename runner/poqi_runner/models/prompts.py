@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 
 from poqi_runner.errors import DataError, setting
-from poqi_runner.models.files import lines_of, naming_file
+from poqi_runner.models.files import naming_file, text_in
 from poqi_runner.models.model import ModelLoadError, RunOptions, listed
 from poqi_runner.models.names import ModelAddress
 
@@ -27,7 +27,7 @@ def prompt_of(address: ModelAddress, options: RunOptions) -> str:
     with suppress(OSError):  # A prompt can be too long for a path.
         if prompt and Path(prompt).is_file():
             with naming_file(Path(prompt)):
-                prompt = "\n".join(lines_of(Path(prompt), keeps_indents=True))
+                prompt = text_in(Path(prompt))
     if not {*_PLACE.findall(prompt)} - {"classes"}:
         wrong = f"{prompt[:80]!r} is neither a file nor has it {{input}}; " * bool(prompt)
         example = setting("prompt", "Is this review negative or positive? {input}")

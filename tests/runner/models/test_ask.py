@@ -39,6 +39,7 @@ def length(texts):
 def dies(texts):
     if "t16" in texts and not os.path.exists("calm"):
         os.kill(os.getpid(), signal.SIGKILL)
+    time.sleep(3)  # Answers are saved every few seconds.
     return length(texts)
 """
 TEXTS = ["a", "bb", "ccc", "dddd"]
@@ -246,12 +247,10 @@ def test_a_copy_of_the_folder_follows_its_own_files(
     assert arrays_of(poqi.ask(["zoo:length"], TEXTS))["scores"].max() == 2
 
 
+@pytest.mark.long
 def test_a_killed_run_goes_on() -> None:
     texts = [f"t{number}" for number in range(24)]
-    program = (
-        "import poqi, poqi_runner.models.ask as a; a._SAVE_SECONDS = 0; a._SAVE_SHARE = 1e9; "
-        f"poqi.ask(['zoo:dies'], {texts}, batch_size=8)"
-    )
+    program = f"import poqi; poqi.ask(['zoo:dies'], {texts}, batch_size=16)"
     assert subprocess.run([sys.executable, "-c", program], capture_output=True).returncode == -9
     assert calls() == texts[:16]
     Path("calm").touch()

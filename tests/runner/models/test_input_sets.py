@@ -2,6 +2,8 @@
 
 import json
 import pickle
+import re
+import sys
 from io import BytesIO
 from pathlib import Path
 
@@ -13,8 +15,7 @@ from PIL import Image
 from pyarrow import parquet
 
 import poqi
-from poqi_runner.errors import DataError
-from poqi_runner.models.inputs import InputColumns, read_input_set
+from poqi.main import main
 
 
 @pytest.fixture(autouse=True)
@@ -27,24 +28,42 @@ def photos(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     Path("photos/dog/all").symlink_to("..")
 
 
-def test_subfolders_are_true_labels() -> None:
-    inputs = pickle.loads(pickle.dumps(read_input_set("photos")))
-    assert inputs.names == ["cat/9.JPG", "cat/10.png", "dog/old/1.png"]
-    assert inputs.truth == ["cat", "cat", "dog"]
-    assert "files left out: 'notes.txt'" in inputs.meaning
-    assert Image.open(BytesIO(inputs["cat/9.JPG"])).size == (160, 80)
-    assert inputs.get("fox.png") is None
-    assert not read_input_set([Path("photos/cat"), Path("photos/dog/old")]).truth
+def read(inputs: object, **options: object) -> tuple[list[object], list[str], list[str] | None]:
+    """Return the inputs as a model gets them, their names, and their true labels."""
+    given: list[object] = []
+
+    def model(batch: list[object]) -> list[int]:
+        given.extend(batch)
+        return [0] * len(batch)
+
+    asked = poqi.ask([model], inputs, **options)
+    return given, [*asked.inputs], asked.truth
+
+
+def test_subfolders_are_true_labels(capsys: pytest.CaptureFixture[str]) -> None:
+    assert read("photos")[1:] == (
+        ["cat/9.JPG", "cat/10.png", "dog/old/1.png"],
+        ["cat", "cat", "dog"],
+    )
+    previews = pickle.loads(
+        pickle.dumps(poqi.ask([lambda batch: [0] * len(batch)], "photos"))
+    ).inputs
+    assert Image.open(BytesIO(previews["cat/9.JPG"])).size == (160, 80)
+    assert previews.get("fox.png") is None
+    assert read([Path("photos/cat"), Path("photos/dog/old")])[2] is None
     Path("photos/cat/10.png").rename("photos/10.png")
-    assert not read_input_set("photos").truth
-    assert "10.png has none" in read_input_set("photos").meaning
+    assert read("photos")[2] is None
+    main(["evaluate", "--inputs", "photos", "--model", "absent.onnx"])
+    assert re.search("files left out: 'notes.txt'.* 10.png has none", capsys.readouterr().err)
 
 
-def test_the_hash_follows_the_content_and_not_the_name() -> None:
-    before = read_input_set("photos").hashes
+def test_the_cache_follows_the_content_and_not_the_name(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    Path("mine.py").write_text("def first(batch): return [0] * len(batch)")
+    poqi.ask(["mine:first"], "photos")
     Path("photos/cat/10.png").rename("photos/cat/11.png")
     Image.new("RGB", (400, 200), "blue").save("photos/dog/old/1.png")
-    assert [*map(bytes.__eq__, before, read_input_set("photos").hashes)] == [True, True, False]
+    assert poqi.ask(["mine:first"], "photos").cached == {"mine.first": 2}
 
 
 TEXTS = ["[1, 2]", 'She said "no", twice', "NA"]
@@ -63,58 +82,52 @@ def test_a_table_gives_its_texts_unchanged(name: str) -> None:
         Path(name).write_text("\n".join(map(json.dumps, TABLE.to_dict("records"))))
     elif name:
         TABLE.to_csv(name, index=False, sep="\t" if "tsv" in name else ",")
-    inputs = read_input_set(name or TABLE)
-    assert (inputs.cells, inputs.names, inputs.truth) == (TEXTS, ["007", "8", "9"], ["1", "0", "1"])
+    assert read(name or TABLE) == (TEXTS, ["007", "8", "9"], ["1", "0", "1"])
 
 
 def test_several_columns_are_records_unless_one_is_chosen() -> None:
     Path("a.csv").write_text("age,job,mood\n30,baker,good\n,cook,bad\n")
-    inputs = read_input_set("a.csv", InputColumns(truth="mood"))
-    assert inputs.cells == [{"age": 30, "job": "baker"}, {"age": None, "job": "cook"}]
-    assert inputs["0"] == "age: 30, job: baker"
-    assert read_input_set("a.csv", InputColumns(used=["job"])).cells == ["baker", "cook"]
+    records = [{"age": 30, "job": "baker"}, {"age": None, "job": "cook"}]
+    assert read("a.csv", label_col="mood") == (records, ["0", "1"], ["good", "bad"])
+    assert read("a.csv", usecols=["job"])[0] == ["baker", "cook"]
 
 
 def test_a_table_can_name_pictures() -> None:
     Path("photos/list.csv").write_text("image,label\ncat/10.png,tabby\ndog/old/1.png,pug\n")
-    inputs = read_input_set("photos/list.csv")
-    assert (inputs.names, inputs.truth) == (["cat/10.png", "dog/old/1.png"], ["tabby", "pug"])
-    assert np.shape(inputs.value(1)) == (200, 400, 3)
+    pictures, names, truth = read("photos/list.csv")
+    assert (names, truth) == (["cat/10.png", "dog/old/1.png"], ["tabby", "pug"])
+    assert np.shape(pictures) == (2, 200, 400, 3)
 
 
 def test_arrays_and_lines() -> None:
-    np.savez("a.npz", images=np.zeros((2, 8, 8), np.uint8), labels=[3, 4])
-    inputs = read_input_set("a.npz")
-    assert (np.shape(inputs.cells), inputs.truth) == ((2, 8, 8), ["3", "4"])
-    assert inputs["1"][:2] == b"\xff\xd8"
+    np.savez("a.npz", images=np.arange(128, dtype=np.uint8).reshape(2, 8, 8), labels=[3, 4])
+    pictures, _, truth = read("a.npz")
+    assert (np.shape(pictures), truth) == ((2, 8, 8), ["3", "4"])
     Path("a.txt").write_text("one, two\nthree, four\n")
-    assert read_input_set("a.txt").cells == ["one, two", "three, four"]
+    assert read("a.txt")[0] == ["one, two", "three, four"]
+    Path("a.jsonl").write_text("[1, 2]\n")
+    assert np.shape(read("a.jsonl")[0]) == (1, 2)
 
 
 @pytest.mark.parametrize(
-    ("name", "content", "columns", "reason"),
+    ("options", "content", "reason"),
     [
-        ("a.txt", "", InputColumns(), "cannot read a.txt: it is empty"),
-        ("a.json", "3", InputColumns(), "a single value"),
-        ("a.json", "[]", InputColumns(), "there are no inputs"),
-        ("a.npz", "PK", InputColumns(), "a.npz is not a"),
-        (
-            "a.csv",
-            "text,label\nx,y\n",
-            InputColumns(truth="mood"),
-            "no column 'mood'; it has 'text'",
-        ),
-        ("a.csv", "text,label,class\nx,y,z\n", InputColumns(), "true labels in 'label', 'class'"),
-        ("a.csv", "n,text\n1,x\n1,y\n", InputColumns(sample="n"), "a name of its own: '1'"),
-        ("a.doc", "text", InputColumns(), "neither a picture"),
+        ("a.txt", "", "cannot read a.txt: it is empty"),
+        ("a.json", "3", "a single value"),
+        ("a.json", "[]", "a.json is an empty list"),
+        ("a.npz", "PK", "a.npz is not a"),
+        ("a.csv --label-col mood", "text,label\nx,y\n", "no column 'mood'; it has 'text'"),
+        ("a.csv", "text,label,class\nx,y,z\n", "true labels in 'label', 'class'"),
+        ("a.csv --index-col n", "n,text\n1,x\n1,y\n", "a name of its own: '1'"),
+        ("a.doc", "text", "neither a picture"),
     ],
 )
 def test_unclear_or_broken_inputs_are_refused(
-    name: str, content: str, columns: InputColumns, reason: str
+    options: str, content: str, reason: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    Path(name).write_text(content)
-    with pytest.raises(DataError, match=reason):
-        read_input_set(name, columns)
+    Path(options.split()[0]).write_text(content)
+    assert main(["evaluate", "--model", "numpy:ravel", "--inputs", *options.split()]) == 2
+    assert reason in capsys.readouterr().err
 
 
 def test_pictures_in_parquet_as_hugging_face_stores_them(tmp_path: Path) -> None:
