@@ -78,6 +78,8 @@ def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
     random = Random(0)
     violated = set()
     changed = [({name: value}, "?AB") for name, value in TAKEN_BACK.items()]
+    # The lowest label wins a tie of the plurality, so only here a liar alone can get its own.
+    changed.append(({"support": "1"}, "?BC"))
     for _ in range(8):
         pattern = random.choice(("?AA", "?AB", "A?A", "A?B", "AB?"))
         changed.append((dict(random.sample(list(TAKEN_BACK.items()), 2)), pattern))
