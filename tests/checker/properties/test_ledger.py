@@ -7,6 +7,7 @@ import json
 
 import pytest
 import tlc
+from ledgers import LedgerProperties, Ledgers, RecordingMembers
 from tla_value import entries, field, parsed
 
 from poqi_checker.budget import Budget
@@ -14,7 +15,6 @@ from poqi_checker.engine.interleavings import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.model import Model
-from poqi_checker.poqi_protocol.ledgers import LedgerProperties, Ledgers, RecordingMembers
 from poqi_checker.poqi_protocol.membership import PROPERTIES, member_changes
 from poqi_checker.verdict import Verdict
 from poqi_core import ledger
