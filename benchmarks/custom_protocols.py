@@ -6,7 +6,8 @@
 Each protocol in ``benchmarks/models`` is written in Python, Promela and TLA+.  The three versions
 have the same state variables and a property that holds, so all tools must count the same number of
 states.  PoQI runs ``poqi check``.  For Spin a verifier is generated, compiled with gcc -O2, and
-run.  TLC reads the TLA+ module.
+run.  TLC reads the TLA+ module.  HotStuff with a liar is compared with Spin alone, on a model
+whose certificates, quorums and lies are reduced by hand, so that the states differ.
 
 In each round the tools run one after the other, the slow ones only in the first.  The table shows
 each tool's lowest processor time.
@@ -39,12 +40,15 @@ from poqi_checker.engine.compiled.machine_code import compile_search_functions
 MODELS = Path(__file__).parent / "models"
 NAMES = ("two_phase_commit", "election", "raft", "broadcast", "abd")
 """The protocols to check, by the names of their files."""
+HOTSTUFF = {"hotstuff_2": ("two_phases", 2), "hotstuff_3": ("three_phases", 3)}
+"""The protocols in ``hotstuff.py``, and their numbers of phases."""
 DEPTH = 10_000
 """Maximum search depth for Spin."""
 HASH_BITS = 22
 """Base-2 logarithm of the size of Spin's hash table.  The table must have more slots than there are
 states."""
 STATES = r"\n([\d,]+) states"
+STATES_OF_SPIN = r"errors: 0\n\s*(\d+) states, stored"
 FIRST_RUN = (
     "import atexit; from poqi.main import entry;"
     "from poqi_checker.engine.compiled.machine_code import _background_processes as compiling;"
@@ -105,7 +109,7 @@ def run_all(name: str, archive: Path, folder: Path, tools: Sequence[str]) -> dic
     tlc = [*java, "-deadlock", f"{name}.tla"]
     ways = {
         "PoQI": ([check], STATES),
-        "Spin": (spin, r"errors: 0\n\s*(\d+) states, stored"),
+        "Spin": (spin, STATES_OF_SPIN),
         "TLC": ([tlc], r"(\d+) distinct states found, 0"),
     }
     return {
@@ -116,13 +120,37 @@ def run_all(name: str, archive: Path, folder: Path, tools: Sequence[str]) -> dic
     }
 
 
+def hotstuff_row(name: str, rounds: int) -> str:
+    """Return the line of the table for one of :data:`HOTSTUFF`, with Spin's number of states."""
+    protocol, phases = HOTSTUFF[name]
+    check = [sys.executable, "-m", "poqi", "check", f"hotstuff.py:{protocol}", "--workers", "1"]
+    spin = (
+        ["spin", f"-DPHASES={phases}", "-a", "hotstuff.pml"],
+        ["gcc", *GCC_OPTIONS, "-o", "pan", "pan.c"],
+        ["./pan", "-E", f"-m{DEPTH}", f"-w{HASH_BITS + 2}"],
+    )
+    with tempfile.TemporaryDirectory() as folder:
+        for model in MODELS.glob("hotstuff.*"):
+            shutil.copy(model, folder)
+        pairs = [
+            (run([check], Path(folder), STATES), run(spin, Path(folder), STATES_OF_SPIN))
+            for _ in range(rounds)
+        ]
+    ours, theirs = map(min, zip(*pairs, strict=True))
+    seconds = f"{'':>8}{ours.seconds:>8.1f}{theirs.seconds:>8.1f}{'':>8}"
+    ratio = ours.seconds / theirs.seconds
+    return f"{name.replace('_', '-'):<20}{theirs.states:>10,}{seconds}{ratio:>9.2f}"
+
+
 def main() -> None:
     """Print how long PoQI, Spin and TLC take for each protocol."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--rounds", type=int, default=1, help="times that PoQI and Spin run (1)")
-    parser.add_argument("names", nargs="*", default=NAMES, metavar="NAME", help="which (all)")
+    parser.add_argument(
+        "names", nargs="*", default=[*NAMES, *HOTSTUFF], metavar="NAME", help="which (all)"
+    )
     arguments = parser.parse_args()
     archive = tlc_archive()
     missing = [program for program in ("spin", "gcc", "java") if shutil.which(program) is None]
@@ -135,6 +163,9 @@ def main() -> None:
     tools = "first", "PoQI", "Spin", "TLC"
     print(f"{'seconds':<20}{'states':>10}{''.join(f'{one:>8}' for one in tools)}  of Spin")
     for name in arguments.names:
+        if name in HOTSTUFF:
+            print(hotstuff_row(name, arguments.rounds), flush=True)
+            continue
         with tempfile.TemporaryDirectory() as folder:
             rounds = [
                 run_all(name, archive, Path(folder), ("PoQI", "Spin") if turn else tools)

@@ -149,7 +149,7 @@ class ProtocolRuns(Generic[Kind]):
         return [*never, *self._settings.history_properties, *chain(*liveness)]
 
     @property
-    def can_be_proved_by_cases(self) -> bool:
+    def can_be_proved_by_splitting(self) -> bool:
         """Whether :mod:`.proof` can follow the faults, and check all properties."""
         return not self.faults.crashing and len(self.properties) == len(self._conditions.never)
 

@@ -32,7 +32,7 @@ _SECONDS_FOR_SHORTER = 2.0
 _SECONDS_BEFORE_WHOLE, _PATIENCE = 20.0, 10
 """When whole messages are tried beside assembled ones, and how much longer those may then take."""
 _SECONDS_BEFORE_PROOF, _PROOF_SHARE, _PROOF_SECONDS = 2.0, 10, 60.0
-"""When a proof by cases begins, how many times the searches' time it gets, and up to what lead."""
+"""When a proof begins, how many times the searches' time it gets, and up to what lead."""
 
 TOO_MANY_LIES = "liars can put together more messages than were tried"
 """Reason for an undetermined verdict."""
@@ -170,7 +170,7 @@ class Sweep(Generic[Kind]):
 
 
 class _Proof(Generic[Kind]):
-    """A proof by cases (:mod:`.proof`), which gets turns beside the searches of a sweep.
+    """A proof by splitting (:mod:`.proof`), which gets turns beside the searches of a sweep.
 
     Attributes:
         is_open: whether the proof may yet be found.
@@ -179,7 +179,7 @@ class _Proof(Generic[Kind]):
     def __init__(self, sweep: Sweep[Kind], budget: Budget) -> None:
         self._sweep, self._budget = sweep, budget
         self.is_open = sweep.may_be_reduced and all(
-            runs.can_be_proved_by_cases for runs in sweep.choices
+            runs.can_be_proved_by_splitting for runs in sweep.choices
         )
         self.is_found, self.has_counterexample, self.seconds = False, False, 0.0
         self._prover: Prover[Kind] | None = None
@@ -222,7 +222,7 @@ class _Proof(Generic[Kind]):
         prover, sweep = self._prover, self._sweep
         assert prover is not None
         note = (
-            f"what holds was proved by ruling out {prover.cases:,} groups of runs; the states and "
+            f"what holds was proved by ruling out {prover.groups:,} groups of runs; the states and "
             "transitions are those of single processes"
         )
         results = sweep.results(), prover.states, prover.steps

@@ -40,8 +40,8 @@ from poqi_checker.engine.compiled.symmetry import SymmetricStore
 from poqi_checker.model import Findings
 from poqi_checker.verdict import Verdict
 
-WAYS = ("auto", "full", "fast", "dropping", "in parts", "by cases")
-"""Three engines, ``fast`` with dead messages dropped, a saved search, and a proof by cases."""
+WAYS = ("auto", "full", "fast", "dropping", "in parts", "by splitting")
+"""Three engines, ``fast`` with dead messages dropped, a saved search, and a proof by splitting."""
 SEEDS = range(90)
 
 covered = Counter[str]()
@@ -105,7 +105,7 @@ def eager(way: str, seed: int) -> Iterator[set[str]]:
         patch.setattr(Values, "blurred", blurred_noted)
         patch.setattr(delivery, "_FEW_LIES", (0, 0, 30)[seed % 3])
         patch.setattr(turns, "_SECONDS_FOR_SHORTER", (0, 60)[seed % 4 > 0])
-        if way == "by cases":
+        if way == "by splitting":
             patch.setattr(turns, "_SECONDS_BEFORE_PROOF", 0)
         patch.setattr(hybrid, "_FEWEST_STATES", (1, 3, 9)[seed % 3])
         patch.setattr(order, "_FEW_ORDERS", (6, 1)[seed % 4 == 0])
@@ -174,7 +174,7 @@ def difference(seed: int) -> str | None:
     Returns None if there is no difference, or if the protocol is too large for the plain search.
     """
     way = WAYS[seed % len(WAYS)]
-    drawn = (draw_for_proof if way == "by cases" else draw)(seed)
+    drawn = (draw_for_proof if way == "by splitting" else draw)(seed)
     try:
         searches = plain_searches(drawn)
     except TooManyStatesError:
@@ -188,7 +188,7 @@ def difference(seed: int) -> str | None:
         found = (
             in_parts(drawn, searches)
             if way == "in parts"
-            else protocol.check({"dropping": "fast", "by cases": "auto"}.get(way, way))
+            else protocol.check({"dropping": "fast", "by splitting": "auto"}.get(way, way))
         )
     states = sum(len(search.depths) for search in searches)
     is_joint = drawn.environment is not None and drawn.environment.is_joint
@@ -202,9 +202,12 @@ def difference(seed: int) -> str | None:
         way != "auto" or is_joint or drawn.promises["in_the_end"] or drawn.promises["leads_to"]
     )
     if any("proved" in note for note in found.notes):
-        has.add("proved by cases")
+        has.add("proved by splitting")
     elif (
-        is_whole and way != "by cases" and not covers_more and found.verdict is not Verdict.VIOLATED
+        is_whole
+        and way != "by splitting"
+        and not covers_more
+        and found.verdict is not Verdict.VIOLATED
     ):
         may_merge = (
             "dicts" in has

@@ -92,7 +92,9 @@ class PlainLies:
         if len(changed) < 2:
             is_mixed = len({repr(one.value) for one in whole}) > 1
             if all(
-                is_mixed or new.signer in self.lying or repr(new.value) == repr(old.value)
+                is_mixed
+                or new.signer in (*self.lying, old.signer)
+                or repr(new.value) == repr(old.value)
                 for new, old in changed
             ):
                 return True

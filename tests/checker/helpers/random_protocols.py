@@ -279,7 +279,7 @@ def _condition(random: Random, processes: int, theme: str) -> Callable[[list[Any
 
 
 def draw_for_proof(seed: int) -> RandomProtocol:
-    """Return a random protocol that a proof by cases can take, with many ``never`` properties.
+    """Return a random protocol that a proof by splitting can take, with many ``never`` properties.
 
     Each forbids a combination of values, so a proof must tell which ones can occur together.
     """

@@ -159,7 +159,7 @@ class Assembly:
 
         - fewer elements, or one element in every place;
         - one other element: any if the elements sign different values, and otherwise one for the
-          same value, or one of a liar; or
+          same value, one of a liar, or one of the same signer that differs in a single part; or
         - the same signers under another value, where the liars' elements may stay as they are.
         """
         terms, head, elements = self._terms, certificate.head, certificate.parts
@@ -169,7 +169,10 @@ class Assembly:
         for index, element in enumerate(elements):
             yield terms.made(head, [element] * len(elements))
             for option in dict.fromkeys(options[index]):
-                if is_mixed or option.statement == element.statement or self._is_own(option):
+                is_close = option.statement == element.statement or (
+                    option.signers == element.signers and _differences(option, element) == 1
+                )
+                if is_mixed or is_close or self._is_own(option):
                     yield terms.replaced(certificate, index, option)
         for statement in dict.fromkeys(option.statement for option in options[0]):
             others = [self._restated(element, iter(statement)) for element in elements]
@@ -203,3 +206,10 @@ class Assembly:
         visit(message, ())
         lies = (changed(message, old, new) for old in shared for new in shared[old])
         return filter(self._counted, lies)
+
+
+def _differences(term: Term, other: Term) -> int:
+    """Return in how many parts two terms differ; another kind counts as one."""
+    if len(term.parts) != len(other.parts):
+        return 1
+    return (term.head != other.head) + sum(map(_differences, term.parts, other.parts))

@@ -1,5 +1,5 @@
-"""Proofs of ``never`` properties by cases, for protocols with liars and too many states.
+"""Proofs of ``never`` properties by splitting, for protocols with liars and too many states.
 
 ``docs/design/reductions.md`` says why they are sound.  Read :mod:`.effects`, :mod:`.automata`,
-:mod:`.cases` and :mod:`.prover` in this order.
+:mod:`.splitting` and :mod:`.prover` in this order.
 """

@@ -283,8 +283,8 @@ class Automata:
                 self._waiting = [lie for lie in lies if lie not in possible]
             has_grown, arriving, self._arriving = False, self._arriving, {}
             for automaton in self.automata:
-                for call in product(self.lying, possible):
-                    automaton.can_receive(call)
+                for told in product(self.lying, possible):
+                    automaton.can_receive(told)
                 for recipient, call in arriving:
                     if recipient == automaton.process:
                         automaton.can_receive(call)

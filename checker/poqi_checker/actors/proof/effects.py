@@ -14,7 +14,7 @@ from poqi_core.interning import Numbering
 
 
 class NoProofError(Exception):
-    """The protocol is too large for a proof by cases, or does what such a proof cannot follow."""
+    """The protocol is too large for a proof by splitting, or does what that cannot follow."""
 
 
 class Values:

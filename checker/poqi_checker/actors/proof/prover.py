@@ -17,8 +17,8 @@ from poqi_checker.actors.diagnostics.errors import NO_ERROR
 from poqi_checker.actors.explore import ProtocolRuns
 from poqi_checker.actors.network.byzantine import Lies
 from poqi_checker.actors.proof.automata import FAILED, Automata
-from poqi_checker.actors.proof.cases import Graph, Suspicion, Violations
 from poqi_checker.actors.proof.effects import Effects, NoProofError, Values, size_of_quorum
+from poqi_checker.actors.proof.splitting import Graph, Suspicion, Violations
 from poqi_checker.actors.proof.witness import Witness
 from poqi_checker.actors.properties.observation import AttributeTracker, Seen
 from poqi_checker.actors.properties.safety import Kind
@@ -40,11 +40,11 @@ _MOST_SUSPICIONS = 10
 
 
 class Prover(Generic[Kind]):
-    """A proof by cases that is worked on in small pieces.
+    """A proof by splitting that is worked on in small pieces.
 
     Attributes:
         states, steps: the size of all automata.
-        cases: the number of cases that were examined.
+        groups: the number of groups that were examined.
     """
 
     def __init__(self, choices: Sequence[ProtocolRuns[Kind]], budget: Budget) -> None:
@@ -60,7 +60,7 @@ class Prover(Generic[Kind]):
         ]
         self._automata: dict[ProtocolRuns[Kind], Automata] = {}
         self._examined: dict[ProtocolRuns[Kind], object] = {}
-        self._suspicions = self.cases = 0
+        self._suspicions = self.groups = 0
 
     @property
     def states(self) -> int:
@@ -142,16 +142,16 @@ class Prover(Generic[Kind]):
         content = graph.digest(violations)
         if self._examined.get(runs) == content:
             return
-        self._examined[runs], cases = content, [graph.whole]
-        while cases:
-            self.cases += 1
-            finding = graph.examine(case := cases.pop(), violations)
+        self._examined[runs], groups = content, [graph.whole]
+        while groups:
+            self.groups += 1
+            finding = graph.examine(group := groups.pop(), violations)
             yield
             if not isinstance(finding, Suspicion):
-                cases += finding
+                groups += finding
             elif repeat_while_learning(partial(self._confirms, runs, finding)):
                 yield
-                cases.append(case)
+                groups.append(group)
                 violations = yield from self._violations(runs)
             else:
                 self._suspicions += 1

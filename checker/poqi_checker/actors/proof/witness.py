@@ -6,7 +6,7 @@ from itertools import count
 from poqi_checker.actors.freeze import Strict
 from poqi_checker.actors.process import Packet
 from poqi_checker.actors.proof.automata import FAILED, UNBORN, Automata
-from poqi_checker.actors.proof.cases import Move, Suspicion
+from poqi_checker.actors.proof.splitting import Move, Suspicion
 from poqi_checker.actors.properties.observation import Seen
 from poqi_checker.actors.state import START, ProcessEvent, ProcessState, has_failed
 from poqi_checker.actors.step import HandlerSystem

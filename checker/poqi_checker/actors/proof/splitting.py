@@ -1,9 +1,9 @@
-"""Rule out violations by cases: a fact becomes true in the run, or it does not.
+"""Rule out violations by splitting runs into those in which a fact becomes true, and the others.
 
-In a real run each process takes one path through its automaton.  A *case* keeps the steps that can
-lie on these paths.  If processes could still end in states that violate a property, the checker
-works out which facts that needs.  Usually two of them exclude each other, such as two votes in one
-view, and the case is split on one of these.
+In a real run each process takes one path through its automaton.  A *group* of runs keeps the steps
+that can lie on these paths.  If processes could still end in states that violate a property, the
+checker works out which facts that needs.  Usually two of them exclude each other, such as two votes
+in one view, and the group is split on one of these.
 """
 
 from collections.abc import Sequence
@@ -37,7 +37,7 @@ class Steps(NamedTuple):
         return Steps(self.sources[chosen], self.rules[chosen], self.targets[chosen])
 
 
-class Case(NamedTuple):
+class Group(NamedTuple):
     """The runs that consist of some ``steps``, and in which the ``facts`` become true."""
 
     steps: Steps
@@ -66,13 +66,13 @@ class Move(NamedTuple):
 
 
 class Suspicion(NamedTuple):
-    """A violation that no further case rules out, with the moves that seem to lead to it."""
+    """A violation that no further group rules out, with the moves that seem to lead to it."""
 
     moves: list[Move]
 
 
 class _Reached(NamedTuple):
-    """What can happen in a case, and how it happens first.
+    """What can happen in a group, and how it happens first.
 
     Attributes:
         steps: the possible steps, sorted by the time at which they become possible.
@@ -111,7 +111,7 @@ class Graph:
 
     Attributes:
         states: the state with each number, and ``owners`` the index of its process.
-        whole: the case of all runs.
+        whole: the group of all runs.
     """
 
     def __init__(self, automata: Automata) -> None:
@@ -145,7 +145,7 @@ class Graph:
         self._needed = _padded([needs for _, needs in clauses], -1)
         steps = Steps(*(np.array(column, np.int64) for column in columns))
         is_useful = (steps.sources != steps.targets) | (self._made[steps.rules, 0] >= 0)
-        self.whole = Case(steps.only(is_useful))
+        self.whole = Group(steps.only(is_useful))
 
     def digest(self, violations: Violations) -> bytes:
         """Return bytes that are the same only for the same graph with the same violations."""
@@ -208,9 +208,9 @@ class Graph:
             masks[self._senders[fact]] |= 1 << bit
         return np.array(masks, np.uint64)[self.owners]
 
-    def _narrowed(self, case: Case) -> tuple[_Reached, Numbers]:
-        """Drop the steps that no run of a case has; also return when a run can end in a state."""
-        steps, facts = case.steps, case.facts[-_WORD:]
+    def _narrowed(self, group: Group) -> tuple[_Reached, Numbers]:
+        """Drop the steps that no run of a group has; also return when a run can end in a state."""
+        steps, facts = group.steps, group.facts[-_WORD:]
         wanted, reached = self._masks(facts), None
         while True:
             before, _, through = self._around(steps, facts, np.zeros_like(wanted))
@@ -247,9 +247,9 @@ class Graph:
                 return fact
         return facts[0]
 
-    def examine(self, case: Case, violations: Violations) -> Sequence[Case] | Suspicion:
-        """Return the cases into which a case is split; none if it has no violation."""
-        reached, times = self._narrowed(case)
+    def examine(self, group: Group, violations: Violations) -> Sequence[Group] | Suspicion:
+        """Return the groups into which a group is split; none if it has no violation."""
+        reached, times = self._narrowed(group)
         (possible,) = np.nonzero(times < _NEVER)
         possible = possible[np.argsort(-times[possible], kind="stable")]
         earliest = np.full(violations.looks.max() + 1, -1)
@@ -260,13 +260,13 @@ class Graph:
             return ()
         end = ends[times[ends].sum(1).argmin()]
         facts, used = self._needs(reached, end)
-        facts = [fact for fact in facts if fact not in case.facts]
+        facts = [fact for fact in facts if fact not in group.facts]
         if not facts:
             return self._suspicion(reached, end, used)
         goals = np.isin(violations.looks, violations.looks[end]) & (times < _NEVER)
         fact, steps = self._doubtful(reached.steps, facts, goals), reached.steps
         without = steps.only(~(self._made == fact).any(1)[steps.rules])
-        return Case(without, case.facts), Case(steps, (*case.facts, fact))
+        return Group(without, group.facts), Group(steps, (*group.facts, fact))
 
     def _suspicion(self, reached: _Reached, ends: Sequence[int], used: set[int]) -> Suspicion:
         """Return the ways to the states ``ends``, and the ``used`` steps that only send."""
