@@ -17,12 +17,12 @@ from sklearn.model_selection import KFold, cross_val_predict
 from sklearn.utils.validation import check_is_fitted
 
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.agreement.result import Agreement
+from poqi_runner.agreement.vote import vote
 from poqi_runner.arrays import AnyArray
 from poqi_runner.kinds.votes import NodeAnswers
-from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
-from poqi_runner.voting.vote import vote
 from poqi_runner.voting.weights import Floats, GivenWeights, weights_of
 
 _FOLDS = 5

@@ -46,6 +46,10 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     "poqi_runner.loading.bundled": ("poqi_runner.reading.bundled",),
     "poqi_runner.loading.outputs": ("poqi_runner.kinds.outputs",),
     "poqi_runner.run_over_data_set": ("poqi_runner.simulation.run",),
+    **{
+        f"poqi_runner.voting.{name}": (f"poqi_runner.agreement.{name}",)
+        for name in ("agree", "boxes", "masks", "numbers", "result", "vote")
+    },
     "runner.outputs_file": ("poqi_runner.reading.bundled",),
 }
 """Old module -> the modules that have its classes and functions today."""

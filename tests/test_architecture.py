@@ -52,7 +52,7 @@ ORDER = {
     "poqi_traces": "itf text drawings custom",
     "poqi_checker": "engine actors poqi_protocol examples",
     "poqi_runner": "errors arrays provenance formats reading kinds guessing models load simulation "
-    "voting report paper",
+    "voting report agreement paper",
     "poqi_cluster": "network storage membership monitoring models client history node server admin",
     "poqi": "command_line checking evaluating explorer commands",
 }
@@ -65,8 +65,6 @@ BACKWARDS = {
     # The help lists the commands.
     "poqi.command_line.help": {"commands"},
     "poqi.command_line.completion": {"commands"},
-    # A result saves itself as a page.
-    **{f"poqi_runner.voting.{name}": {"report"} for name in ("result", "export", "boxes", "masks")},
 }
 """Module -> the later folders that it may import nevertheless."""
 

@@ -20,6 +20,7 @@ from poqi.evaluating.robustness import Robustness
 from poqi.evaluating.robustness import robustness as robustness_of
 from poqi_common.resources import cores
 from poqi_core.readings import profile_named
+from poqi_runner.agreement.export import Results, save
 from poqi_runner.kinds.classes import GivenClasses
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.load import Networks, python_request, read
@@ -28,7 +29,6 @@ from poqi_runner.reading.containers import as_cells
 from poqi_runner.reading.schema import GivenSchema
 from poqi_runner.report.page import Report, ShortAnswer
 from poqi_runner.report.vote import vote_report
-from poqi_runner.voting.export import Results, save
 from poqi_runner.voting.findings import VoteFindings
 
 Truth: TypeAlias = Iterable[Hashable] | str | Path | None

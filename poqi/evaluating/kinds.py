@@ -9,11 +9,11 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.output import print_answer
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import fitted, print_warnings, table
+from poqi_runner.agreement.export import check_save_labels, save_labels
+from poqi_runner.agreement.kinds import kind_of
+from poqi_runner.agreement.numbers import NO_PAGE
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.models import faulty_numbers
-from poqi_runner.voting.export import check_save_labels, save_labels
-from poqi_runner.voting.kinds import kind_of
-from poqi_runner.voting.numbers import NO_PAGE
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.weights import parse_weights
 

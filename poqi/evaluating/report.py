@@ -8,13 +8,13 @@ from pathlib import Path
 from poqi_common.errors import CommandError
 from poqi_common.progress import TaskProgress
 from poqi_core.protocols.thresholds import most_faults
+from poqi_runner.agreement.export import PAGES, Results, check_save_labels, save_labels
+from poqi_runner.agreement.result import Agreement
+from poqi_runner.agreement.vote import vote
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.bundled import CLASS_NAMES, SHIPPED
 from poqi_runner.report.page import Report
-from poqi_runner.voting.export import PAGES, Results, check_save_labels, save_labels
-from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.vote import vote
 
 
 def add_html_option(parser: argparse.ArgumentParser) -> None:

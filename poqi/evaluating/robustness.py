@@ -17,6 +17,7 @@ from poqi_common.resources import cores
 from poqi_common.terminal import fitted, table
 from poqi_common.words import percent
 from poqi_core.readings import HARDENED, Readings
+from poqi_runner.agreement.export import Results, save
 from poqi_runner.kinds.outputs import Outputs
 from poqi_runner.kinds.truth import TrueLabels
 from poqi_runner.kinds.votes import labels_or_abstentions
@@ -27,7 +28,6 @@ from poqi_runner.simulation.attacks import ATTACKS, NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
 from poqi_runner.voting.decisions import Gate, decide
-from poqi_runner.voting.export import Results, save
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.rules import Rules
 

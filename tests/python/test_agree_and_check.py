@@ -343,7 +343,7 @@ def test_import_poqi_loads_no_other_package() -> None:
 @pytest.mark.parametrize(
     "name",
     [
-        "poqi_runner.voting.agree",
+        "poqi_runner.agreement.agree",
         "poqi.evaluating.api",
         "poqi.checking.api",
         "poqi_runner.kinds.options",

@@ -16,9 +16,9 @@ from hypothesis import strategies as st
 from PIL import Image
 
 import poqi
+from poqi_runner.agreement.vote import vote
 from poqi_runner.kinds.votes import NodeAnswers, SparseVotes
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.vote import vote
 
 VOTES = {
     "ann": ["cat", "dog", "fox", "a"],

@@ -17,6 +17,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_common.fileio import write_file
 from poqi_core.readings import EXPERIMENTS, HARDENED, PAPER, Readings, with_changes
 from poqi_core.version import format_fields
+from poqi_runner.agreement.evaluation import evaluate_by_simulation
 from poqi_runner.errors import DataError, writing
 from poqi_runner.load import read
 from poqi_runner.paper.published import AS_PUBLISHED, DATA_SETS, TABLE_II
@@ -26,7 +27,6 @@ from poqi_runner.reading.request import ReadRequest
 from poqi_runner.simulation.attacks import ATTACKS, RANDOM_ATTACKS
 from poqi_runner.voting.accuracy import METHODS
 from poqi_runner.voting.decisions import count_decisions
-from poqi_runner.voting.evaluation import evaluate_by_simulation
 from poqi_runner.voting.rules import Rules
 
 SEEDS = 3

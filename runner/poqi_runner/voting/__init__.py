@@ -1,4 +1,1 @@
-"""Voting and results of ``poqi.agree``, and detection of lying models.
-
-Simulated attacks by lying models are in ``poqi_runner``.
-"""
+"""Counting votes: the rule, weights, known answers, how sure an answer is, and who may lie."""

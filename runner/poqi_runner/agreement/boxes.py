@@ -16,6 +16,11 @@ from numpy.typing import NDArray
 from poqi_common.output import AGREEING_MODELS
 from poqi_common.terminal import table
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_runner.agreement.comparison import Comparison
+from poqi_runner.agreement.export import Columns, Results, save
+from poqi_runner.agreement.numbers import medians_of
+from poqi_runner.agreement.result import Agreement
+from poqi_runner.agreement.vote import vote
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.box_tables import BoxColumns, from_corners
 from poqi_runner.kinds.boxes import Detected
@@ -27,13 +32,8 @@ from poqi_runner.reading.names import words_of
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.page import Report, section
 from poqi_runner.report.vote import vote_report
-from poqi_runner.voting.comparison import Comparison
-from poqi_runner.voting.export import Columns, Results, save
-from poqi_runner.voting.numbers import medians_of
-from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.strays import without_strays
-from poqi_runner.voting.vote import vote
 
 _PRECISIONS = ("mAP", "AP50")
 """Headers of the figures that compare boxes with the true ones."""

@@ -7,6 +7,8 @@ from time import perf_counter
 import numpy as np
 
 from poqi_core.protocols.thresholds import most_faults
+from poqi_runner.agreement.result import Agreement
+from poqi_runner.agreement.vote import simulate, vote
 from poqi_runner.arrays import row_slices
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.votes import NodeAnswers
@@ -15,10 +17,8 @@ from poqi_runner.voting.accuracy import METHODS, accuracy_of, accuracy_of_models
 from poqi_runner.voting.baselines import aggregated, received
 from poqi_runner.voting.certainty import Evidence, certainty_of
 from poqi_runner.voting.decisions import Gate, decide
-from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
-from poqi_runner.voting.vote import simulate, vote
 from poqi_runner.voting.weights import Floats, Weights
 
 

@@ -9,6 +9,12 @@ from warnings import warn
 import numpy as np
 
 from poqi_common.deprecation import renamed
+from poqi_runner.agreement.boxes import AgreedBoxes
+from poqi_runner.agreement.kinds import kind_of
+from poqi_runner.agreement.masks import AgreedMasks
+from poqi_runner.agreement.numbers import AgreedNumbers
+from poqi_runner.agreement.result import Agreement
+from poqi_runner.agreement.vote import vote
 from poqi_runner.kinds.box_tables import not_for_boxes
 from poqi_runner.kinds.classes import GivenClasses
 from poqi_runner.kinds.options import match_option
@@ -19,14 +25,8 @@ from poqi_runner.reading.files import root_of
 from poqi_runner.reading.models import matching
 from poqi_runner.reading.request import Match, Options
 from poqi_runner.reading.schema import SCHEMA_FILE, GivenSchema, SchemaKeys, schemas_of
-from poqi_runner.voting.boxes import AgreedBoxes
-from poqi_runner.voting.kinds import kind_of
 from poqi_runner.voting.known import KnownAnswers
-from poqi_runner.voting.masks import AgreedMasks
-from poqi_runner.voting.numbers import AgreedNumbers
-from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.vote import vote
 from poqi_runner.voting.weights import GivenWeights
 
 

@@ -7,17 +7,17 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_runner.agreement.comparison import Comparison, accuracies, true_like
+from poqi_runner.agreement.export import Results, arrays_of, results_of, save
+from poqi_runner.agreement.result import Agreement
+from poqi_runner.agreement.vote import vote
 from poqi_runner.arrays import AnyArray
 from poqi_runner.kinds.masks import Shape, counted_pixels, split_pixels
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.report.masks import MaskPictures
 from poqi_runner.report.page import Report
 from poqi_runner.report.vote import vote_report
-from poqi_runner.voting.comparison import Comparison, accuracies, true_like
-from poqi_runner.voting.export import Results, arrays_of, results_of, save
-from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.vote import vote
 
 
 @dataclass(frozen=True, eq=False, repr=False)

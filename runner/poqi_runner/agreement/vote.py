@@ -10,6 +10,7 @@ import numpy as np
 from poqi_common.errors import IN_COMMAND
 from poqi_core.history import Entry
 from poqi_core.protocols.thresholds import most_faults
+from poqi_runner.agreement.result import Agreement
 from poqi_runner.errors import setting
 from poqi_runner.kinds.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.simulation.attacks import ATTACKS, Attack
@@ -19,7 +20,6 @@ from poqi_runner.voting.blocs import choose_bloc, without_models
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
 from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide
 from poqi_runner.voting.known import KnownAnswers, KnownSamples, known_labels
-from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats, weights_of

@@ -4,8 +4,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from poqi_common.deprecation import renamed
+from poqi_runner.agreement.export import results_of, save
 from poqi_runner.report.vote import vote_report
-from poqi_runner.voting.export import results_of, save
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.picture import svg_of
 from poqi_runner.voting.table import columns_of_table, make_frame, text_of

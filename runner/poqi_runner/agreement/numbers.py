@@ -12,11 +12,11 @@ from poqi_common.output import AGREED_NUMBERS
 from poqi_common.terminal import table
 from poqi_core.protocols.median import middle
 from poqi_core.protocols.thresholds import most_faults
+from poqi_runner.agreement.comparison import Comparison, compared, on_samples, true_like
+from poqi_runner.agreement.export import PAGES, Results, save
 from poqi_runner.errors import setting
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.voting.comparison import Comparison, compared, on_samples, true_like
 from poqi_runner.voting.decisions import Gate
-from poqi_runner.voting.export import PAGES, Results, save
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import SAMPLE, apart_from, make_frame
 

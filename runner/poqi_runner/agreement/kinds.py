@@ -5,10 +5,10 @@ Each is read by the one reader, and has a module with the three functions of :cl
 
 from typing import Protocol, TypeVar, cast
 
+from poqi_runner.agreement import boxes, masks, numbers, tags
+from poqi_runner.agreement.comparison import Comparison
+from poqi_runner.agreement.export import Results
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.voting import boxes, masks, numbers, tags
-from poqi_runner.voting.comparison import Comparison
-from poqi_runner.voting.export import Results
 from poqi_runner.voting.rules import Rules
 
 _Result = TypeVar("_Result")

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import numpy as np
 
+from poqi_runner.agreement.comparison import Comparison, accuracies, on_samples, true_like
+from poqi_runner.agreement.export import Results, results_of
+from poqi_runner.agreement.result import Agreement
+from poqi_runner.agreement.vote import vote
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.voting.comparison import Comparison, accuracies, on_samples, true_like
-from poqi_runner.voting.export import Results, results_of
-from poqi_runner.voting.result import Agreement
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.strays import without_strays
-from poqi_runner.voting.vote import vote
 
 
 def agree_on(reading: LoadedAnswers, rules: Rules) -> Agreement:
