@@ -80,6 +80,7 @@ def described(
         return request, {}
     versions = {name: version_in(own.note) for name, own in saved.items()}
     are_all = len(saved) == sum(bool(tables[0].columns) for tables in files.models.values())
+    _spell_alike([own.arrays for own in saved.values() if "classes" in own.arrays])
     left_out = _match_inputs(saved, request, files.warnings)
     kinds = {name: _kind_of(own, request) for name, own in saved.items() if name not in left_out}
     if are_all and request.kind is None and (said := Counter(filter(None, kinds.values()))):
@@ -177,6 +178,27 @@ def _match_inputs(
                 f"{name}: {others:,} of its answers are about other inputs, and do not count"
             )
     return left_out
+
+
+def _spell_alike(files: Sequence[dict[str, AnyArray]]) -> None:
+    """Give one list of classes the same names in all files, with all their synonyms.
+
+    For ImageNet, torchvision has "tench" and "crane bird", and Hugging Face "tench, Tinca tinca"
+    and "crane".  Only their places tell the two cranes apart.
+    """
+    fullest = max(
+        (arrays["classes"] for arrays in files), key=lambda names: names.nbytes, default=None
+    )
+    for arrays in files:
+        if fullest is None or arrays["classes"].shape != fullest.shape:
+            continue
+        own, full = (
+            [str(name).split(", ")[0] for name in names] for names in (arrays["classes"], fullest)
+        )
+        others = [(ours, theirs) for ours, theirs in zip(own, full, strict=True) if ours != theirs]
+        are_near = all(ours.split()[:1] == theirs.split()[:1] for ours, theirs in others)
+        if are_near and len(others) <= len(own) // 100 and (not others or {*own} != {*full}):
+            arrays["classes"] = fullest
 
 
 def _kind_of(saved: _Saved, request: ReadRequest) -> str:

@@ -337,6 +337,19 @@ def test_all_forms_of_answers_meet_by_the_names_of_classes(classes: list[str]) -
     assert poqi.agree(alone).answers.tolist() == texts
 
 
+def test_two_libraries_may_spell_one_list_of_classes_differently() -> None:
+    common = [f"class {number}" for number in range(198)]
+    short = [*common, "crane bird", "crane"]
+    full = [*(f"{name}, synonym" for name in common), "crane", "crane (199)"]
+
+    def model(names: list[str]) -> object:
+        return lambda numbers: pd.DataFrame(np.eye(200)[numbers], columns=names)
+
+    result = poqi.agree(poqi.ask([model(short), model(short), model(full)], [0, 198, 199]))
+    assert result.answers.tolist() == ["class 0, synonym", "crane", "crane (199)"]
+    assert result.support.tolist() == [3, 3, 3]
+
+
 def test_given_classes_can_be_corrected_without_asking_again() -> None:
     for classes in ("xyz", "zyx"):
         assert (
