@@ -138,9 +138,9 @@ def read_masks(matched: MatchedAnswers, classes: Sequence[Hashable] = ()) -> Mas
         where = f"picture {matched.samples[index] if matched.samples else index}".strip()
         masks, wrong = _masks_of_picture(dict(zip(faults, cells, strict=True)), classes, where)
         if not masks:
-            if not wrong or len(names) < 2:
+            if len(names) < 2:
                 raise DataError(next(iter(wrong.values()), f"no model has a mask for {where}"))
-            del names[len(pictures)]  # Only a few models name it, and none has a valid mask.
+            del names[len(pictures)]  # Liars may have named it: none has a valid mask.
             continue
         pictures.append(masks)
         for name in faults.keys() - masks.keys():
