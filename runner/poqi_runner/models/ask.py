@@ -19,7 +19,6 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.kinds.classes import GivenClasses, class_names
-from poqi_runner.kinds.options import match_option
 from poqi_runner.models.cache import CachedAnswers, Said, ScoreRow, best_of, rows_of
 from poqi_runner.models.checks import Outlook, check_classes, identity_of, module_of, outlook_of
 from poqi_runner.models.functions import FreshImport, model_of_object
@@ -323,7 +322,7 @@ class _Asking:
                 raise ModelLoadError(message) from None
             raise
         arrays, preparation = self._save(), str(file.about.get("preparation", ""))
-        missing, warnings = self._without_vote(), []
+        missing, warnings = self._unanswered(), []
         if missing:
             first = min(self._failures or missing)
             reason = " ".join(missing[first].split())[:400]
@@ -337,18 +336,13 @@ class _Asking:
             self._name, arrays, self._cached, len(missing), file.change, preparation, warnings
         )
 
-    def _without_vote(self) -> dict[int, str]:
-        """Return the position of each input without a vote, and the reason if it is known."""
-        classes = (
-            self._job.options.classes if self._form == "chat" and self._job.has_classes else ()
-        )
-        missing = {}
+    def _unanswered(self) -> dict[int, str]:
+        """Return the position of each input without an answer, and the reason if it is known."""
+        answers, missing = self._file.answers, {}
         for position, content in enumerate(self._inputs.hashes):
-            if (said := self._file.answers.get(content)) is None:
-                is_empty = self._form == "chat" and content in self._file.answers
+            if answers.get(content) is None:
+                is_empty = self._form == "chat" and content in answers
                 missing[position] = self._failures.get(position, "the reply is empty" * is_empty)
-            elif classes and match_option(str(said), classes) is None:
-                missing[position] = f"the reply does not name one class: {said!r}"
         return missing
 
     def _ask_about_new_inputs(self, batch_size: int | None) -> None:

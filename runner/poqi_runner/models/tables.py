@@ -5,7 +5,6 @@ import json
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from functools import cache
 from pathlib import Path
 from typing import NamedTuple, cast
 from zipfile import BadZipFile
@@ -78,11 +77,15 @@ def described(
             saved[name] = _Saved(table, unpacked(arrays), _note_of(name, table.path, source))
     if not saved:
         return request, {}
-    versions = {name: version_in(own.note) for name, own in saved.items()}
+    versions = {name: _version_of(own) for name, own in saved.items()}
     are_all = len(saved) == sum(bool(tables[0].columns) for tables in files.models.values())
     _spell_alike([own.arrays for own in saved.values() if "classes" in own.arrays])
     left_out = _match_inputs(saved, request, files.warnings)
-    kinds = {name: _kind_of(own, request) for name, own in saved.items() if name not in left_out}
+    kinds = {
+        name: _kind_of(own, request, files.warnings)
+        for name, own in saved.items()
+        if name not in left_out
+    }
     if are_all and request.kind is None and (said := Counter(filter(None, kinds.values()))):
         kind = max(said, key=lambda kind: (said[kind], kind == "classes"))
         left_out |= {
@@ -201,16 +204,19 @@ def _spell_alike(files: Sequence[dict[str, AnyArray]]) -> None:
             arrays["classes"] = fullest
 
 
-def _kind_of(saved: _Saved, request: ReadRequest) -> str:
+def _kind_of(saved: _Saved, request: ReadRequest, warnings: list[str]) -> str:
     """Return a model's kind of answers; replies in words become the classes that they name."""
     kind, asked = str(saved.about("kind")), cast("Sequence[str]", saved.about("classes"))
     classes = [*map(text_of, request.classes or request.parts[0].classes or asked)]
     if kind != "texts" or not classes or request.kind == "texts" or request.parts[0].has_replies:
         return kind
-    if saved.arrays["answers"].dtype.kind in "UO":
-        named = cache(lambda text: text and match_option(text, classes))
-        saved.arrays["answers"] = np.array(
-            [named(text) or "" for text in saved.arrays["answers"].tolist()]
+    replies = [*map(text_of, saved.arrays["answers"].tolist())]
+    named = {reply: match_option(reply, classes) for reply in {*replies} if reply}
+    saved.arrays["answers"] = np.array([named.get(reply) or "" for reply in replies])
+    if unclear := [reply for reply in replies if reply and not named[reply]]:
+        warnings.append(
+            f"{saved.table.path.stem} does not name one class in {len(unclear):,} of its replies, "
+            f"such as {unclear[0][-200:]!r}; {setting('extract', 'REGEX')} says where a verdict is"
         )
     return "classes"
 
@@ -229,10 +235,10 @@ def _schemas_of(saved: Sequence[_Saved], kind: str | None) -> tuple[Schema, ...]
     )
 
 
-def version_in(note: Note) -> str:
-    """Say which model has given the answers in a file, by the file's note."""
+def _version_of(saved: _Saved) -> str:
+    """Say which model has given the answers in a file, and how many it still owes."""
     model, about, files = (
-        part if isinstance(part := note.get(key), dict) else {}
+        part if isinstance(part := saved.note.get(key), dict) else {}
         for key in ("model", "about", "files")
     )
     parts, digest = (
@@ -246,4 +252,7 @@ def version_in(note: Note) -> str:
     if others := sorted({str(stamp[3]) for stamp in stamps} - {digest}):
         joined = hashlib.sha256("".join(others).encode()).hexdigest()
         parts.append(f"further files {joined[:_DIGITS]}")
-    return "; ".join(map(str, filter(None, [*parts, about.get("preparation")])))
+    parts.append(about.get("preparation"))
+    if failed := hashes_in(saved.arrays).count(UNANSWERED):
+        parts.append(f"no answer yet for {failed:,} of the inputs")
+    return "; ".join(map(str, filter(None, parts)))

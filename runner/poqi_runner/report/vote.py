@@ -63,7 +63,9 @@ def vote_report(
         else counted(len(findings.labels), unit)
     )
     place = "pixel" if pictures else "possible tag" if findings.labels_of_sets else unit
-    dissent, is_sparse = dissent_of(findings), is_mostly_empty(findings.votes)
+    # A model that PoQI has run was asked about every sample, unlike a voter in a crowd.
+    is_sparse = is_mostly_empty(findings.votes) and not findings.versions
+    dissent = dissent_of(findings)
     marked = marked_models(findings)
     suspects = {one.model for one in marked}
     accuracies = _accuracies(findings, suspects, place, is_sparse)

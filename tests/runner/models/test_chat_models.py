@@ -118,12 +118,14 @@ def test_each_text_gets_a_class_or_none(api: Api) -> None:
 
 def test_a_model_by_name_answers_alike_and_only_failures_are_asked_again(api: Api) -> None:
     def ask() -> poqi.AskedModels:
-        with pytest.warns(UserWarning, match="no answer for 7 of 11 inputs, such as 5: .* cut off"):
+        with pytest.warns(UserWarning, match="no answer for 5 of 11 inputs, such as 5: .* cut off"):
             return poqi.ask(
                 [f"chat:m@{api.address}"], [*QUESTIONS], classes=CLASSES, prompt="{input}"
             )
 
-    assert poqi.agree(ask()).answers.tolist() == [*QUESTIONS.values()]
+    asked = ask()
+    with pytest.warns(UserWarning, match="m does not name one class in 2 .* 'It is not positive'"):
+        assert poqi.agree(asked).answers.tolist() == [*QUESTIONS.values()]
     api.asked.clear()
     assert ask().cached == {"m": 7}
     assert {*api.asked} == {"filter", "wait forever", *(text for text in QUESTIONS if "|" in text)}
