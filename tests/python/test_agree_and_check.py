@@ -188,8 +188,9 @@ def test_the_published_protocol_can_disagree_where_the_repaired_one_does_not() -
 def test_a_result_shows_its_first_samples() -> None:
     result = poqi.agree(FOUR_NODES, faulty=[3])
     assert repr(result).splitlines()[:6] == [
-        "4 nodes agree on 2 of 3 samples; 0 answers hold if any one node lies. 1 is undecided, "
-        "as no answer has a third of the votes.",
+        "4 nodes agree on 2 of 3 samples; 0 answers hold if any one node lies. An answer needs 2 "
+        "votes, with f = 1 for 4 nodes. 1 is undecided, as no answer has enough votes; faults=0 "
+        "takes the leading one, which may be a liar's.",
         "",
         "sample  agreed     votes   node 0  node 1  node 2  node 3 (faulty)",
         "0       1          3 of 4  1       1       1       2",

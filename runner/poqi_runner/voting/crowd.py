@@ -5,7 +5,8 @@ from bisect import bisect_left
 import numpy as np
 
 from poqi_core.protocols.thresholds import most_faults
-from poqi_runner.voting.tally import VoteTable, size_of, tallies
+from poqi_runner.kinds.votes import SparseVotes
+from poqi_runner.voting.tally import VoteTable, is_mostly_empty, size_of, tallies
 
 _FEWEST = 8
 """Least number of voters in a crowd.  Less than half of fewer voters withstand no liar at all."""
@@ -19,8 +20,13 @@ def is_crowd(table: VoteTable, liars: int = 0) -> bool:
     count only as much as the next.  So liars cannot empty a full table by adding samples.
     """
     models = size_of(table)[0]
-    if models - liars < _FEWEST:
+    if models - liars < _FEWEST or not is_mostly_empty(table):
         return False
+    if (
+        isinstance(table, SparseVotes)
+        and np.bincount(table.sample, minlength=1).max() + liars < models / 2
+    ):
+        return True  # No sample is half full, so nothing needs to be weighed.
     surplus, lacks, has_full_sample = 0.0, np.zeros(models), False
     for tally in tallies(table):
         cast, votes = tally.cast + liars, tally.votes
