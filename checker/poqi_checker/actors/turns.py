@@ -116,7 +116,7 @@ class Sweep(Generic[Kind]):
             with bounded_by(budget):
                 self.lies.told_by(runs.faults.lying)
             part = self._parts[runs] = runs.check(self._engine, budget, checkpoint)
-        if part is not None and part.complete:
+        if part is not None and (part.complete or part.exhausted is None):
             self._known[runs] = known
         else:
             self._turns[runs] *= _LONGER
@@ -217,6 +217,14 @@ class _Proof(Generic[Kind]):
         self.has_counterexample |= len(budget.violated) > violations
         self.seconds += time.thread_time() - began
 
+    def counted_in(self, found: Findings) -> Findings:
+        """Return ``found`` with the states of the proof, if that has led to a counterexample."""
+        prover = self._prover
+        if prover is None or not self.has_counterexample:
+            return found
+        states, transitions = found.states + prover.states, found.transitions + prover.steps
+        return replace(found, states=states, transitions=transitions)
+
     def findings(self) -> Findings:
         """Return the verdicts, once the proof is found."""
         prover, sweep = self._prover, self._sweep
@@ -266,7 +274,7 @@ def explore_every_choice(
             else:
                 found = whole.findings()
                 return replace(found, notes=(ONLY_WHOLE, *sweep.doubts(), *found.notes))
-    found = sweep.findings()
+    found = proof.counted_in(sweep.findings())
     if budget.exhausted in (None, Resource.VIOLATION, Resource.PROPERTIES):
         return found
     return replace(found, notes=tuple(dict.fromkeys((*found.notes, *sweep.doubts()))))

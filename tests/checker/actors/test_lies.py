@@ -168,7 +168,7 @@ def test_the_scope_says_if_liars_only_repeat_whole_messages() -> None:
 
 
 class Relay(Process):
-    """Passes a chain of signatures on with its own, so that liars get ever longer ones."""
+    """A process that adds its signature to a chain, so that liars get ever longer ones."""
 
     def start(self):
         self.has_spoken = False
@@ -248,7 +248,7 @@ def test_a_run_is_replayed_although_only_another_lie_brings_about_its_lie() -> N
 
 
 class Adder(Process):
-    """Counts in a message for two rounds; only a liar who resets the round can go on for ever."""
+    """A process that counts for two rounds; a liar who resets the round can go on forever."""
 
     def start(self):
         self.is_done = False

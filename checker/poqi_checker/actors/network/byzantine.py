@@ -1,5 +1,6 @@
 """What liars can send: the messages of all runs, and what can be put together from them."""
 
+import time
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -20,6 +21,8 @@ _MOST_LIES = 50_000
 """The number of lies at which no more are put together."""
 _FRUITLESS_RUNS, _MOST_RUNS, _MOST_MESSAGES, _STEPS = 30, 300, 300, 200
 """Limits of :func:`sent_at_random`: runs without a new message, all runs, messages, and steps."""
+_MOST_SECONDS = 3.0
+"""Processor seconds after which no more random runs begin, as methods can be slow or hang."""
 _CHOICES, _REPEATS = 8, 0.1
 """How many calls of ``choose`` in a step are random, and how often a message arrives again."""
 
@@ -181,6 +184,7 @@ def sent_at_random(
     random, fruitless, known = Random(0), 0, set[Strict]()
     timers = [(me, name) for me, one in enumerate(prototypes) for name in timer_methods(type(one))]
     timers += [(number, RESTART) for number in restarting]
+    ends = time.thread_time() + _MOST_SECONDS
     for _ in range(_MOST_RUNS):
         run, size = _LiveRun(prototypes, network, within, random), len(known)
         # A search reports the error, with the run that leads to it.
@@ -190,5 +194,5 @@ def sent_at_random(
         known.update(map(Strict, run.sent))
         yield from run.sent
         fruitless = fruitless + 1 if len(known) == size else 0
-        if fruitless == _FRUITLESS_RUNS or len(known) > _MOST_MESSAGES:
+        if fruitless == _FRUITLESS_RUNS or len(known) > _MOST_MESSAGES or time.thread_time() > ends:
             return

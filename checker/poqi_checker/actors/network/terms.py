@@ -18,7 +18,7 @@ class Form(IntEnum):
 
     LEAF = auto()
     SIGNATURE = auto()
-    """Its one part is the signed value."""
+    """A signature, whose one part is the signed value."""
     RECORD = auto()
     """Each part has its own meaning, as in a named tuple."""
     SEQUENCE = auto()
@@ -26,7 +26,7 @@ class Form(IntEnum):
     SET = auto()
 
 
-class Head(NamedTuple):
+class TermHead(NamedTuple):
     """All of a term but its parts.
 
     Attributes:
@@ -45,7 +45,7 @@ class Head(NamedTuple):
 class Term:
     """A value in a message or in the state of a process."""
 
-    def __init__(self, head: Head, parts: "tuple[Term, ...]") -> None:
+    def __init__(self, head: TermHead, parts: "tuple[Term, ...]") -> None:
         self.head, self.parts, self.form = head, parts, head.form
 
     @cached_property
@@ -129,9 +129,9 @@ class Terms:
     """The terms that were made so far."""
 
     def __init__(self) -> None:
-        self._terms: dict[tuple[Head, tuple[Term, ...]], Term] = {}
+        self._terms: dict[tuple[TermHead, tuple[Term, ...]], Term] = {}
 
-    def made(self, head: Head, parts: Iterable[Term]) -> Term:
+    def made(self, head: TermHead, parts: Iterable[Term]) -> Term:
         """Return the term with this head and these parts."""
         if head.form is Form.SET:
             parts = sorted(set(parts), key=lambda part: part.text)
@@ -151,7 +151,7 @@ class Terms:
         if isinstance(value, Shared):
             return self.of(value.content)
         if isinstance(value, Signed) and type(value.signer) is int:
-            head = Head(Form.SIGNATURE, Signed, value.signer)
+            head = TermHead(Form.SIGNATURE, Signed, value.signer)
             return self.made(head, [self.of(value.value)])
         if isinstance(value, Frozen):
             return self._of_object(value)
@@ -160,32 +160,34 @@ class Terms:
             held = tuple((name, getattr(value, name)) for name in names)
             return self._of_object(Frozen(kind, attributes=held)) if held else self._leaf(value)
         if isinstance(value, frozenset) and value:
-            return self.made(Head(Form.SET, kind), map(self.of, value))
+            return self.made(TermHead(Form.SET, kind), map(self.of, value))
         if isinstance(value, tuple) and value:
             return self._of_tuple(value)
         return self._leaf(value)
 
     def _leaf(self, value: Hashable) -> Term:
-        return self.made(Head(Form.LEAF, type(value), Strict(value)), ())
+        return self.made(TermHead(Form.LEAF, type(value), Strict(value)), ())
 
     def _of_tuple(self, value: tuple[Hashable, ...]) -> Term:
         kind, names = type(value), getattr(value, "_fields", ())
         label = value[0] if not names and isinstance(value[0], str) else None
         parts = [self.of(part) for part in value[label is not None :]]
         if not names and label is None and _are_alike_and_signed(parts):
-            return self.made(Head(Form.SEQUENCE, kind), parts)
-        return self.made(Head(Form.RECORD, kind, label, names or tuple(range(len(parts)))), parts)
+            return self.made(TermHead(Form.SEQUENCE, kind), parts)
+        return self.made(
+            TermHead(Form.RECORD, kind, label, names or tuple(range(len(parts)))), parts
+        )
 
     def _of_object(self, value: Frozen) -> Term:
         kind, content, _, attributes = value
         if attributes and not content:
             names = tuple(name for name, _ in attributes)
-            head = Head(Form.RECORD, kind, value._replace(attributes=()), names)
+            head = TermHead(Form.RECORD, kind, value._replace(attributes=()), names)
             return self.made(head, [self.of(part) for _, part in attributes])
         if not content or not hasattr(kind, "__len__"):
             return self._leaf(value)
         form = Form.SET if isinstance(content, frozenset) else Form.SEQUENCE
-        return self.made(Head(form, kind, value._replace(content=())), map(self.of, content))
+        return self.made(TermHead(form, kind, value._replace(content=())), map(self.of, content))
 
 
 def _are_alike_and_signed(parts: Sequence[Term]) -> bool:

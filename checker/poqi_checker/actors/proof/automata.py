@@ -14,7 +14,7 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_checker.actors.network.terms import Term
 from poqi_checker.actors.process import timer_methods
-from poqi_checker.actors.proof.effects import Call, Effect, Effects, Given, NoProofError, Values
+from poqi_checker.actors.proof.effects import Call, CallEffect, Effects, Given, NoProofError, Values
 from poqi_checker.actors.properties.observation import Memory
 from poqi_checker.actors.state import START
 from poqi_core.interning import Numbering
@@ -62,7 +62,7 @@ class Context:
         self.sorted: dict[str, int] = {}
 
 
-class Automaton:
+class LoneProcess:
     """The states and steps of one process.
 
     Attributes:
@@ -76,7 +76,7 @@ class Automaton:
         self._shifts: dict[str, int] = {}
         self._numbers: dict[str, dict[Term, int]] = {}
         self._variants: dict[tuple[str, int], dict[int, None]] = {}
-        self._rules: dict[tuple[Effect, frozenset[int]], Rule] = {}
+        self._rules: dict[tuple[CallEffect, frozenset[int]], Rule] = {}
         self.states, self.steps = {UNBORN: 0, FAILED: 1}, 0
         unborn, self._root = Context((), []), Context((), [])
         self._root.calls += [(name, -1) for name in timer_methods(self.kind)]
@@ -135,7 +135,7 @@ class Automaton:
         names = [name for name, _ in fields]
         return (tuple(zip(names, values, strict=True)) for values in product(*variants))
 
-    def _rule(self, effect: Effect, old_signatures: frozenset[int]) -> Rule:
+    def _rule(self, effect: CallEffect, old_signatures: frozenset[int]) -> Rule:
         """Return an effect as a rule; ``old_signatures`` are those that the call has read."""
         rule = self._rules.get((effect, old_signatures))
         if rule is None:
@@ -223,10 +223,10 @@ class Automata:
         self._waiting: list[int] = []
         """The lies whose signatures are not all public yet."""
         self._public = set[int]()
-        self.automata = [Automaton(one, self) for one in effects if one.process not in lying]
+        self.automata = [LoneProcess(one, self) for one in effects if one.process not in lying]
 
     def facts_of(
-        self, process: int, effect: Effect, old_signatures: frozenset[int]
+        self, process: int, effect: CallEffect, old_signatures: frozenset[int]
     ) -> frozenset[int]:
         """Return the facts of an effect, and let its messages arrive.
 

@@ -5,7 +5,7 @@ from typing import NamedTuple, TypeAlias, cast
 
 from poqi_checker.actors.freeze import PLAIN, Shared, StrictNumbering, freeze_together, thaw
 from poqi_checker.actors.network.signatures import publications
-from poqi_checker.actors.network.terms import Form, Head, Term, Terms
+from poqi_checker.actors.network.terms import Form, Term, TermHead, Terms
 from poqi_checker.actors.order import Shuffle
 from poqi_checker.actors.process import Packet, Process, Turn, initial_attributes
 from poqi_checker.actors.state import START
@@ -93,9 +93,9 @@ class Values:
 
     def _blur(self, term: Term) -> Term:
         if size_of_quorum(term) >= self._quorum:
-            head = Head(Form.SEQUENCE, term.head.kind, len(term.parts))
+            head = TermHead(Form.SEQUENCE, term.head.kind, len(term.parts))
             return self._terms.made(head, map(self._blur, term.parts[0].statement))
-        head = Head(Form.SET, term.head.kind) if issubclass(term.head.kind, dict) else term.head
+        head = TermHead(Form.SET, term.head.kind) if issubclass(term.head.kind, dict) else term.head
         return self._terms.made(head, map(self._blur, term.parts))
 
 
@@ -122,7 +122,7 @@ Given: TypeAlias = tuple[tuple[str, int], ...]
 """Some attributes of a process, each with the number of its value; -1 if the process lacks it."""
 
 
-class Effect(NamedTuple):
+class CallEffect(NamedTuple):
     """One result of a call.
 
     Attributes:
@@ -136,7 +136,7 @@ class Effect(NamedTuple):
     fails: bool = False
 
 
-Answer: TypeAlias = tuple[Effect, ...] | str
+Answer: TypeAlias = tuple[CallEffect, ...] | str
 """The results of a call, or the name of another attribute that it reads."""
 
 
@@ -161,12 +161,12 @@ class Effects:
         self._known: dict[Given, dict[Call, Answer]] = {}
         self._distinct: dict[Answer, Answer] = {}
 
-    def starts(self) -> tuple[Effect, ...]:
+    def starts(self) -> tuple[CallEffect, ...]:
         """Return the results of ``start``."""
         attributes = initial_attributes(self._prototype)
         numbers = self._values.numbers_of(attributes.values())
         given = tuple(zip(attributes, numbers, strict=True))
-        return cast("tuple[Effect, ...]", self._answer(given, (START, -1)))
+        return cast("tuple[CallEffect, ...]", self._answer(given, (START, -1)))
 
     def answers(self, given: Given, calls: Sequence[Call]) -> list[Answer]:
         """Return what each call does in the states that have the ``given`` attributes."""
@@ -188,7 +188,7 @@ class Effects:
             raise NoProofError
         if isinstance(second, str) or first == second or set(first) == set(second):
             return second
-        return (Effect(fails=True),)
+        return (CallEffect(fails=True),)
 
     def _created(self, given: Given, turn: Turn, *, reverses: bool) -> Process:
         process = object.__new__(self.kind)
@@ -202,7 +202,7 @@ class Effects:
         """Make a call once for each combination of the options of ``choose``."""
         values, unread, (cause, message) = self._values, self.unread, call
         within = None if cause == START else self._within
-        effects, script = list[Effect](), list[int]()
+        effects, script = list[CallEffect](), list[int]()
         while True:
             turn, unread.wanted = Turn(self.process, self._kinds, script), None
             process = self._created(given, turn, reverses=reverses)
@@ -219,13 +219,13 @@ class Effects:
                 writes = tuple(zip(held, values.numbers_of(held.values()), strict=True))
                 if turn.sent or writes != given or cause == START:
                     sends = [(packet.to, values.number(packet.message)) for packet in turn.sent]
-                    effects.append(Effect(tuple(sorted(writes)), frozenset(sends)))
+                    effects.append(CallEffect(tuple(sorted(writes)), frozenset(sends)))
             except UnreadError:
                 pass
             except (NoProofError, TimeoutError):
                 raise NoProofError from None
             except (Exception, SystemExit):
-                effects.append(Effect(fails=True))
+                effects.append(CallEffect(fails=True))
             if unread.wanted is not None:
                 return unread.wanted
             if not (turn.chosen and (script := turn.next_script())):

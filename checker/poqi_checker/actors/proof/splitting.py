@@ -37,7 +37,7 @@ class Steps(NamedTuple):
         return Steps(self.sources[chosen], self.rules[chosen], self.targets[chosen])
 
 
-class Group(NamedTuple):
+class RunGroup(NamedTuple):
     """The runs that consist of some ``steps``, and in which the ``facts`` become true."""
 
     steps: Steps
@@ -56,7 +56,7 @@ class Violations(NamedTuple):
     ends: Numbers
 
 
-class Move(NamedTuple):
+class SuspectMove(NamedTuple):
     """A step in a suspicion, from state to state of the process with the index ``owner``."""
 
     owner: int
@@ -68,7 +68,7 @@ class Move(NamedTuple):
 class Suspicion(NamedTuple):
     """A violation that no further group rules out, with the moves that seem to lead to it."""
 
-    moves: list[Move]
+    moves: list[SuspectMove]
 
 
 class _Reached(NamedTuple):
@@ -145,7 +145,7 @@ class Graph:
         self._needed = _padded([needs for _, needs in clauses], -1)
         steps = Steps(*(np.array(column, np.int64) for column in columns))
         is_useful = (steps.sources != steps.targets) | (self._made[steps.rules, 0] >= 0)
-        self.whole = Group(steps.only(is_useful))
+        self.whole = RunGroup(steps.only(is_useful))
 
     def digest(self, violations: Violations) -> bytes:
         """Return bytes that are the same only for the same graph with the same violations."""
@@ -208,7 +208,7 @@ class Graph:
             masks[self._senders[fact]] |= 1 << bit
         return np.array(masks, np.uint64)[self.owners]
 
-    def _narrowed(self, group: Group) -> tuple[_Reached, Numbers]:
+    def _narrowed(self, group: RunGroup) -> tuple[_Reached, Numbers]:
         """Drop the steps that no run of a group has; also return when a run can end in a state."""
         steps, facts = group.steps, group.facts[-_WORD:]
         wanted, reached = self._masks(facts), None
@@ -247,7 +247,7 @@ class Graph:
                 return fact
         return facts[0]
 
-    def examine(self, group: Group, violations: Violations) -> Sequence[Group] | Suspicion:
+    def examine(self, group: RunGroup, violations: Violations) -> Sequence[RunGroup] | Suspicion:
         """Return the groups into which a group is split; none if it has no violation."""
         reached, times = self._narrowed(group)
         (possible,) = np.nonzero(times < _NEVER)
@@ -266,7 +266,7 @@ class Graph:
         goals = np.isin(violations.looks, violations.looks[end]) & (times < _NEVER)
         fact, steps = self._doubtful(reached.steps, facts, goals), reached.steps
         without = steps.only(~(self._made == fact).any(1)[steps.rules])
-        return Group(without, group.facts), Group(steps, (*group.facts, fact))
+        return RunGroup(without, group.facts), RunGroup(steps, (*group.facts, fact))
 
     def _suspicion(self, reached: _Reached, ends: Sequence[int], used: set[int]) -> Suspicion:
         """Return the ways to the states ``ends``, and the ``used`` steps that only send."""
@@ -278,7 +278,7 @@ class Graph:
                 chosen.add(step)
                 step = reached.by_state[sources[step]]
         moves = [
-            Move(
+            SuspectMove(
                 int(self.owners[sources[step]]),
                 self.states[sources[step]],
                 frozenset(self._made[rules[step]].tolist()) - {-1},

@@ -6,7 +6,7 @@ from itertools import count
 from poqi_checker.actors.freeze import Strict
 from poqi_checker.actors.process import Packet
 from poqi_checker.actors.proof.automata import FAILED, UNBORN, Automata
-from poqi_checker.actors.proof.splitting import Move, Suspicion
+from poqi_checker.actors.proof.splitting import SuspectMove, Suspicion
 from poqi_checker.actors.properties.observation import Seen
 from poqi_checker.actors.state import START, ProcessEvent, ProcessState, has_failed
 from poqi_checker.actors.step import HandlerSystem
@@ -28,7 +28,7 @@ class Witness:
     ) -> ViolatingRun[ProcessEvent] | None:
         """Return the run if it violates one of the properties ``names``, and otherwise None."""
         system, processes = self._system, self._system.processes
-        left, places = list[Move](), {}
+        left, places = list[SuspectMove](), {}
         for move in suspicion.moves:
             if move.source != UNBORN:
                 left.append(move)
@@ -56,7 +56,7 @@ class Witness:
             left.remove(taken)
             places[taken.owner] = taken.target
 
-    def _events(self, move: Move) -> Iterator[ProcessEvent]:
+    def _events(self, move: SuspectMove) -> Iterator[ProcessEvent]:
         """Yield the events that can happen now, and may make a move."""
         automaton = self._automata.automata[move.owner]
         for cause, number in automaton.calls_between(*move[1:]):
@@ -75,7 +75,7 @@ class Witness:
                 if is_fitting and Strict(packet.message) == message:
                     yield ProcessEvent(packet=packet)
 
-    def _follows(self, move: Move) -> bool:
+    def _follows(self, move: SuspectMove) -> bool:
         """Make a move if that is possible now, and return whether it was."""
         process, state = self._system.processes[move.owner], self._states[move.owner]
         for event in self._events(move) if self._system.in_scope(process, state) else ():
@@ -88,7 +88,7 @@ class Witness:
                     return True
         return False
 
-    def _fits(self, move: Move, state: ProcessState, sends: Collection[Packet]) -> bool:
+    def _fits(self, move: SuspectMove, state: ProcessState, sends: Collection[Packet]) -> bool:
         """Return whether a step that leads to ``state`` and ``sends`` is the move."""
         if has_failed(state.memory):
             return move.target == FAILED
