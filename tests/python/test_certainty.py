@@ -174,10 +174,21 @@ def test_in_a_crowd_f_follows_from_the_votes_of_each_sample() -> None:
 
 
 def test_liars_cannot_turn_a_full_table_into_a_crowd_by_adding_samples() -> None:
-    votes = by_model(*["aaaaaaaaaa"] * 3, *["-------bb-", "--------bb", "-------b-b"] * 20)
+    votes = by_model(
+        "aaaaaaaaaa", "aaaaaaaaaa", "aaaaaa----", *["-------bb-", "--------bb", "-------b-b"] * 20
+    )
     table = long_table(votes)
     result = poqi.agree(table, sample="task", model="worker", answer="label")
     assert (result.faults, {*result.answers}) == (3, {"a", None})
+
+
+@pytest.mark.parametrize("each", [1, 3])
+def test_a_crowd_keeps_its_samples_if_all_voters_share_a_test_question(each: int) -> None:
+    rows = [(f"t{vote // each}", f"w{vote % 30}", "cat") for vote in range(200 * each)]
+    rows += [("test", f"w{worker}", "dog") for worker in range(30)]
+    table = pd.DataFrame(rows, columns=["task", "worker", "label"])
+    result = poqi.agree(table, sample="task", model="worker", answer="label")
+    assert (result.is_crowd, result.answers.tolist()) == (True, ["cat"] * 200 + ["dog"])
 
 
 def test_given_weights_that_lose_to_f_are_mentioned() -> None:

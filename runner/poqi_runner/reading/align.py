@@ -209,8 +209,12 @@ def _without_strays(
     # In one long table, two workers need not have a task in common.
     is_one_table = len({id(one.samples and one.samples.values) for one in models}) == 1
     faults = most_faults(len(models))
-    is_rare, is_usual = counts <= max(faults, 1), counts >= len(models) - max(faults, 1)
+    # If more models have rare samples than may lie, these are the ordinary tasks of a crowd.
+    are_few = sum((counts[own] <= faults).any() for own in numbers) <= faults
+    few = max(faults, 1) if are_few else 1
+    is_rare, is_usual = counts <= few, counts >= len(models) - few
     is_dense = (is_rare | is_usual).all() and is_usual.any()
+    is_dense = is_dense and (are_few or most(2 * is_rare[own].sum() <= len(own) for own in numbers))
     if is_one_table and not is_dense:
         return [*numbers]
     kept = []
@@ -225,7 +229,7 @@ def _without_strays(
             )
         elif is_alone.any() and is_dense and faults:
             complaints.warn(
-                f"only {one.name}{' or a few more' * (faults > 1)} has the sample "
+                f"only {one.name}{' or a few more' * (few > 1)} has the sample "
                 f"{text_of(names[own[is_alone][0]])!r}, and {is_alone.sum():,} such samples in "
                 "all; they are left out"
             )
