@@ -461,9 +461,8 @@ class _Asking:
             self._note_reads()
             about["kind"] = self._model.kind
             about["preparation"] = self._model.preparation() or about.get("preparation", "")
-        if self._form == "chat":
-            about["classes"] = [*self._job.options.classes]
-        elif self._form is None:
+        about["classes"] = [*self._job.options.classes]
+        if self._form is None:
             about["name"] = f"a {type(self._given).__name__} in Python"
         return self._file.save(self._inputs)
 

@@ -244,7 +244,7 @@ def _with_binary_columns(
     truth = columns.truth or _column_of_truth([*cells], table.path)
     classes: tuple[str, ...] = ()
     with suppress(KeyError, TypeError, ValueError):
-        if truth in cells and binary.keys() & {*used}:
+        if truth and truth in cells and binary.keys() & {*used}:
             features = json.loads(source.schema.metadata[b"huggingface"])["info"]["features"]
             classes = tuple(map(str, features[truth]["names"]))
             # A test set has -1 for labels that are kept secret.

@@ -49,6 +49,13 @@ class _Saved(NamedTuple):
         about = self.note.get("about")
         return about.get(key, "") if isinstance(about, dict) else ""
 
+    @property
+    def given_classes(self) -> tuple[str, ...]:
+        """The classes that the user named when the model was asked."""
+        if self.note.get("has_given_classes"):
+            return (*self.arrays["classes"].tolist(),)
+        return (*cast("Sequence[str]", self.about("classes")),)
+
 
 def files_of(asked: AskedModels, request: ReadRequest) -> GivenFiles:
     """Return the answers that a result holds, as if they were read from its files."""
@@ -79,8 +86,11 @@ def described(
         return request, {}
     versions = {name: _version_of(own) for name, own in saved.items()}
     are_all = len(saved) == sum(bool(tables[0].columns) for tables in files.models.values())
+    given_classes = {own.given_classes for own in saved.values()}
     _spell_alike([own.arrays for own in saved.values() if "classes" in own.arrays])
     left_out = _match_inputs(saved, request, files.warnings)
+    if are_all and len(given := given_classes - {()}) == 1 and not request.parts[0].classes:
+        request = request._replace(classes=request.classes or given.pop())
     kinds = {
         name: _kind_of(own, request, files.warnings)
         for name, own in saved.items()
@@ -103,9 +113,9 @@ def described(
             files.leave_out(own.table.path, left_out[name])
             del files.models[name], saved[name]
     if are_all and not request.parts[0].role and not request.schemas[1:]:
-        given = next(iter(request.schemas), Schema())
+        schema = next(iter(request.schemas), Schema())
         schemas = _schemas_of([*saved.values()], request.kind)
-        request = request._replace(schemas=tuple(map(given.over, schemas)))
+        request = request._replace(schemas=tuple(map(schema.over, schemas)))
     return request, versions
 
 
@@ -206,8 +216,8 @@ def _spell_alike(files: Sequence[dict[str, AnyArray]]) -> None:
 
 def _kind_of(saved: _Saved, request: ReadRequest, warnings: list[str]) -> str:
     """Return a model's kind of answers; replies in words become the classes that they name."""
-    kind, asked = str(saved.about("kind")), cast("Sequence[str]", saved.about("classes"))
-    classes = [*map(text_of, request.classes or request.parts[0].classes or asked)]
+    kind = str(saved.about("kind"))
+    classes = [*map(text_of, request.classes or request.parts[0].classes or saved.given_classes)]
     if kind != "texts" or not classes or request.kind == "texts" or request.parts[0].has_replies:
         return kind
     replies = [*map(text_of, saved.arrays["answers"].tolist())]

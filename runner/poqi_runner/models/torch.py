@@ -12,6 +12,7 @@ from zipfile import ZipFile, is_zipfile
 
 import numpy as np
 
+from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.frames import without_tensors
 from poqi_runner.models.model import (
@@ -273,7 +274,7 @@ def _by_shape(
     return np.array([answers[position] for position in range(len(tensors))])
 
 
-def _numbers_in(value: object) -> "np.typing.NDArray[np.generic] | None":
+def _numbers_in(value: object) -> AnyArray | None:
     """Return an input as an array, if it is numbers or a table's row of numbers."""
     if isinstance(value, np.ndarray | np.generic):
         return np.asarray(value)

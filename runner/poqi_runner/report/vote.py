@@ -232,7 +232,7 @@ def _accuracies(
 
 def _verdict(names: Sequence[str], right: NDArray[np.int64], agreed: int) -> str:
     """Say whether the best model has more right answers than the vote."""
-    name, most = shortened(names[right.argmax()], LONGEST_NAME), int(right.max())
+    name, most = shortened(names[int(right.argmax())], LONGEST_NAME), int(right.max())
     if most == agreed:
         return f"The vote is right as often as the best model, {name}."
     if most > agreed:

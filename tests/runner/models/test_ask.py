@@ -331,6 +331,7 @@ def test_all_forms_of_answers_meet_by_the_names_of_classes(classes: list[str]) -
     result = poqi.agree(poqi.ask(models, texts, classes=classes, batch_size=3))
     assert result.answers.tolist() == texts
     assert result.support.tolist() == [7] * 4
+    assert poqi.agree("poqi-outputs").support.tolist() == [7] * 4
     assert result.previews is not None
     assert result.previews["1"] == "bad"
     alone = poqi.ask({"all scores": models["all scores"]}, texts, classes=classes)
