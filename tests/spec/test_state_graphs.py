@@ -30,7 +30,12 @@ OTHERS = [*table(REAL_NODES), *table(LARGER)]
 MOST = 100_000
 QUICK = {"P31", "RP02", "RH04", "B03"}
 """Configurations for the normal test run.  Together they use every module of the specification."""
-SMALL = pytest.mark.long, pytest.mark.small_tlc
+SMALL = {row.name for row in ROWS} - {"H29"}
+"""Configurations that CI compares with every commit.  That of H29 takes minutes."""
+
+
+def marks_of(row: Configuration) -> list[pytest.MarkDecorator]:
+    return [pytest.mark.long, pytest.mark.small_tlc] if row.name in SMALL else [pytest.mark.long]
 
 
 def assert_same(
@@ -79,7 +84,7 @@ def found(row: Configuration) -> Explored | None:
     [
         *(pytest.param(row, id=str(row)) for row in (*ROWS, *OTHERS) if row.name in QUICK),
         *(
-            pytest.param(row, id=str(row), marks=SMALL if row in ROWS else pytest.mark.long)
+            pytest.param(row, id=str(row), marks=marks_of(row))
             for row in (*ROWS, *OTHERS)
             if row.name not in QUICK
         ),
