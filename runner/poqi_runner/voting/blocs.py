@@ -49,12 +49,13 @@ _LOOSE = 1.4
 Real crowds stay below it.  A bloc that exceeds it by 1 counts as fully *tight*.
 """
 
-_MARGIN = 1.4
-"""Lead on the known samples, in standard deviations, by which a result replaces the learned one."""
+_MARGIN = 1.5
+"""Another result replaces the learned one if it leads by this number of known samples, and by one
+standard deviation."""
 
-_FOR_TIGHT, _FOR_FAILING, _FOR_SURPRISE = 0.5, 4, 3
-"""Head start, in known samples, that a result has instead if it leaves out a tight bloc; if that
-fails the known samples; and for each power of ten by which it is surprisingly tame on them."""
+_FOR_TIGHT, _FOR_FAILING, _FOR_SURPRISE = 2.5, 4, 3
+"""Head start, in known samples, that a result has instead if it leaves out a tight bloc; if each
+member fails the known samples; and for each power of ten by which it is surprisingly tame there."""
 
 _FAR, _UNLIKELY = 0.22, 0.03
 """A result that differs from the majority on a greater share of the samples is dropped, if the
@@ -108,11 +109,14 @@ def choose_bloc(table: VoteTable, samples: Integers, truth: Integers) -> BlocCho
     def merit(result: _Result) -> float:
         out, differs = result.left_out, int((result.on_known != learned.on_known).sum())
         fails = 3 * passed[out].sum() * asked[~out].sum() < passed[~out].sum() * asked[out].sum()
-        tight = 1 if fails and failing[out].all() else tightness(result)
+        fails &= failing[out].all()
         surprise = max(0, -log10(_chance_of_so_few_differences(result, learned)) - 1)
-        start = tight * (_FOR_TIGHT + _FOR_FAILING * fails + _FOR_SURPRISE * surprise)
-        margin = (1 - tight) * _MARGIN * sqrt(differs + 1) * (result is not learned)
-        return float(right(result) + start - margin)
+        # Experts are tight as well, but with them few known samples are missed.
+        start = min(_FOR_TIGHT, len(truth) - right(learned))
+        start += _FOR_FAILING * fails + _FOR_SURPRISE * surprise
+        margin = (_MARGIN + sqrt(differs + 1)) * (result is not learned)
+        tight = 1 if fails else tightness(result)
+        return float(right(result) + tight * start - (1 - tight) * margin)
 
     passed, asked = matches_of(known, truth)
     average = passed.sum() / max(asked.sum(), 1)

@@ -314,8 +314,10 @@ def _mix_ups(votes: _Comparison, everyone: _Counts, names: Sequence[object]) -> 
         )
         if alike > _COMMON * others_asked:
             learned, as_surely = 0, as_surely * (knows >= _GOOD)
-        if classes == 3 and alike:  # One further class cannot show that the model knows the rest.
-            as_surely = 0
+        # One further class cannot show that a model knows the rest.  So the others must show, by
+        # the rule of three, that they confuse the two classes in less than a per cent of the cases.
+        if classes == 3 and 100 * (alike + 3) > others_asked:
+            continue
         # Among many classes, some mistake repeats by accident.
         doubt = (1 - max(learned, as_surely)) * max(1, classes / 10)
         reason = (
