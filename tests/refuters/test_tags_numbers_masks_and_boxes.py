@@ -1,4 +1,4 @@
-"""Whatever liars send, what PoQI has promised of tags, numbers, masks and boxes stays true."""
+"""The promises about tags, numbers, masks and boxes stay true, whatever liars send."""
 
 import re
 from collections.abc import Callable

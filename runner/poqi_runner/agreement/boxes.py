@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 from poqi_common.output import AGREEING_MODELS
 from poqi_common.terminal import table
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.agreement.comparison import Comparison
+from poqi_runner.agreement.comparison import TruthComparison
 from poqi_runner.agreement.export import Columns, Results, save
 from poqi_runner.agreement.numbers import medians_of
 from poqi_runner.agreement.result import Agreement
@@ -206,7 +206,7 @@ def _score(scores: NDArray[np.float64], against: int) -> float:
     return ascending[len(ascending) // 2]
 
 
-def compare(result: AgreedBoxes, reading: LoadedAnswers) -> Comparison:
+def compare(result: AgreedBoxes, reading: LoadedAnswers) -> TruthComparison:
     """Count the boxes and, given the true ones, compute their average precision.
 
     Raises:
@@ -228,10 +228,10 @@ def compare(result: AgreedBoxes, reading: LoadedAnswers) -> Comparison:
                 warnings.append(f"some boxes of {name} are not compared: {unknown}")
             row += [f"{100 * part:.1f}" for part in truth.precision(by_name, is_part=read.is_part)]
         rows.append(row)
-    return Comparison(rows, warnings)
+    return TruthComparison(rows, warnings)
 
 
-def write(result: AgreedBoxes, reading: LoadedAnswers, comparison: Comparison) -> Results:
+def write(result: AgreedBoxes, reading: LoadedAnswers, comparison: TruthComparison) -> Results:
     """Return the report, and a table in the format of the input, so that the same tools read it."""
     read = reading.boxes
     assert read is not None

@@ -11,7 +11,7 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.voting.findings import VoteFindings
 
 
-class Comparison(NamedTuple):
+class TruthComparison(NamedTuple):
     """A table with a header, a row for the agreed answers and one for each model; or no rows."""
 
     rows: Sequence[Sequence[str]] = ()
@@ -36,12 +36,12 @@ def on_samples(is_known: NDArray[np.bool_]) -> str:
     return "" if is_known.all() else f" on the {known:,} samples with a true answer"
 
 
-def compared(header: str, names: Sequence[str], figures: Sequence[str]) -> Comparison:
+def compared(header: str, names: Sequence[str], figures: Sequence[str]) -> TruthComparison:
     """Return a table with one figure for the agreed answers, and then for each model."""
-    return Comparison([["", header], *zip(["agreed", *names], figures, strict=True)])
+    return TruthComparison([["", header], *zip(["agreed", *names], figures, strict=True)])
 
 
-def accuracies(vote: VoteFindings, scope: str) -> Comparison:
+def accuracies(vote: VoteFindings, scope: str) -> TruthComparison:
     """Return the shares of right places in a vote with true answers; ``scope`` says of which."""
     assert vote.truth is not None
     right = ((own == vote.truth)[vote.truth >= 0] for own in (vote.labels, *vote.predictions))

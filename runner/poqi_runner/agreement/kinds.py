@@ -6,7 +6,7 @@ Each is read by the one reader, and has a module with the three functions of :cl
 from typing import Protocol, TypeVar, cast
 
 from poqi_runner.agreement import boxes, masks, numbers, tags
-from poqi_runner.agreement.comparison import Comparison
+from poqi_runner.agreement.comparison import TruthComparison
 from poqi_runner.agreement.export import Results
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.voting.rules import Rules
@@ -20,10 +20,12 @@ class Kind(Protocol[_Result]):
     def agree_on(self, reading: LoadedAnswers, rules: Rules) -> _Result:
         """Let the models vote; ``repr`` of the result is the answer for the terminal."""
 
-    def compare(self, result: _Result, reading: LoadedAnswers) -> Comparison:
+    def compare(self, result: _Result, reading: LoadedAnswers) -> TruthComparison:
         """Compare the agreed answers, and those of each model, with the true ones."""
 
-    def write(self, result: _Result, reading: LoadedAnswers, comparison: Comparison) -> Results:
+    def write(
+        self, result: _Result, reading: LoadedAnswers, comparison: TruthComparison
+    ) -> Results:
         """Return the files that a command can write."""
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.agreement.comparison import Comparison, accuracies, true_like
+from poqi_runner.agreement.comparison import TruthComparison, accuracies, true_like
 from poqi_runner.agreement.export import Results, arrays_of, results_of, save
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import vote
@@ -92,18 +92,18 @@ def agree_on(reading: LoadedAnswers, rules: Rules) -> Agreement | AgreedMasks:
     return AgreedMasks(result, masks.pictures, masks.shapes)
 
 
-def compare(result: Agreement | AgreedMasks, reading: LoadedAnswers) -> Comparison:
+def compare(result: Agreement | AgreedMasks, reading: LoadedAnswers) -> TruthComparison:
     """Compute the shares of right pixels."""
     pixels = result.vote if isinstance(result, AgreedMasks) else result
     if pixels.truth is None:
-        return Comparison()
+        return TruthComparison()
     known = np.count_nonzero(pixels.truth >= 0)
     scope = f" of the {known:,} pixels with a true class" if known < pixels.truth.size else ""
     return accuracies(pixels, scope)
 
 
 def write(
-    result: Agreement | AgreedMasks, reading: LoadedAnswers, comparison: Comparison
+    result: Agreement | AgreedMasks, reading: LoadedAnswers, comparison: TruthComparison
 ) -> Results:
     """Return the arrays and the report."""
     if isinstance(result, AgreedMasks):

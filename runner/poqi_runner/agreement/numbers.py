@@ -12,7 +12,7 @@ from poqi_common.output import AGREED_NUMBERS
 from poqi_common.terminal import table
 from poqi_core.protocols.median import middle
 from poqi_core.protocols.thresholds import most_faults
-from poqi_runner.agreement.comparison import Comparison, compared, on_samples, true_like
+from poqi_runner.agreement.comparison import TruthComparison, compared, on_samples, true_like
 from poqi_runner.agreement.export import PAGES, Results, save
 from poqi_runner.errors import setting
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -230,15 +230,15 @@ def agree_on(reading: LoadedAnswers, rules: Rules) -> AgreedNumbers:
     )
 
 
-def compare(result: AgreedNumbers, reading: LoadedAnswers) -> Comparison:
+def compare(result: AgreedNumbers, reading: LoadedAnswers) -> TruthComparison:
     """Compute the mean absolute errors."""
     if reading.truth is None:
-        return Comparison()
+        return TruthComparison()
     true = true_like(result.answers, reading.truth.values)
     errors = [f"{np.nanmean(abs(own - true)):g}" for own in (result.answers, *result.predictions)]
     return compared(f"mean error{on_samples(~np.isnan(true))}", reading.names, errors)
 
 
-def write(result: AgreedNumbers, reading: LoadedAnswers, comparison: Comparison) -> Results:
+def write(result: AgreedNumbers, reading: LoadedAnswers, comparison: TruthComparison) -> Results:
     """Return the table of the agreed numbers and their ranges."""
     return result.results(with_models=False)

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from poqi_runner.agreement.comparison import Comparison, accuracies, on_samples, true_like
+from poqi_runner.agreement.comparison import TruthComparison, accuracies, on_samples, true_like
 from poqi_runner.agreement.export import Results, results_of
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import vote
@@ -21,13 +21,13 @@ def agree_on(reading: LoadedAnswers, rules: Rules) -> Agreement:
     return replace(result, truth=true_like(result.labels, reading.truth.values).astype(np.int64))
 
 
-def compare(result: Agreement, reading: LoadedAnswers) -> Comparison:
-    """Compute the shares of right votes on the tags that are no strays."""
+def compare(result: Agreement, reading: LoadedAnswers) -> TruthComparison:
+    """Compute the shares of right votes on the tags, without the strays."""
     if result.truth is None:
-        return Comparison()
+        return TruthComparison()
     return accuracies(without_strays(result)[0], on_samples(result.truth >= 0))
 
 
-def write(result: Agreement, reading: LoadedAnswers, comparison: Comparison) -> Results:
+def write(result: Agreement, reading: LoadedAnswers, comparison: TruthComparison) -> Results:
     """Return the table, with a column for each tag, and the other files of a vote."""
     return results_of(result)

@@ -20,7 +20,7 @@ _Findings = TypeVar("_Findings", bound=VoteFindings)
 def without_strays(findings: _Findings, *, are_boxes: bool = False) -> tuple[_Findings, list[str]]:
     """Return a vote on tags or boxes without the strays, and a sentence on them if there are any.
 
-    A tag that is true of some sample is no stray.  A vote on other answers stays as it is.
+    A tag that is true of some sample is not a stray.  A vote on other answers stays as it is.
     """
     if not (are_boxes or findings.labels_of_sets):
         return findings, []
