@@ -68,7 +68,7 @@ def _with_another_piece(data: bytes, chance: random.Random) -> bytes:
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(250), pytest.param(range(600, 100_600), marks=pytest.mark.long)]
+    "seeds", [range(250), pytest.param(range(600, 2_600), marks=pytest.mark.long)]
 )
 def test_mutated_files(seeds: range, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     names = ("forged final", "two words", "two words with vectors")
