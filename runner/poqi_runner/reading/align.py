@@ -210,10 +210,10 @@ def _without_strays(
     is_one_table = len({id(one.samples and one.samples.values) for one in models}) == 1
     faults = most_faults(len(models))
     # If more models have rare samples than may lie, these are the ordinary tasks of a crowd.
-    are_few = sum((counts[own] <= faults).any() for own in numbers) <= faults
+    are_few = sum(bool((counts[own] <= faults).any()) for own in numbers) <= faults
     few = max(faults, 1) if are_few else 1
     is_rare, is_usual = counts <= few, counts >= len(models) - few
-    is_dense = (is_rare | is_usual).all() and is_usual.any()
+    is_dense = bool((is_rare | is_usual).all() and is_usual.any())
     is_dense = is_dense and (are_few or most(2 * is_rare[own].sum() <= len(own) for own in numbers))
     if is_one_table and not is_dense:
         return [*numbers]
