@@ -7,7 +7,6 @@ from random import Random
 import pytest
 
 from poqi_checker.answer import answer
-from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol import evidence as evidence_engine
 from poqi_checker.poqi_protocol.evidence import agreement_is_proved, evidence_first_applies
@@ -191,5 +190,6 @@ def test_in_rounds_f_plus_one_ballots_are_enough(pattern: str, ballots: int) -> 
 
 @pytest.mark.long
 def test_hardened_keeps_every_promise_through_a_change_of_ballot() -> None:
-    found = answer(Question(4, 1, HARDENED, samples=2, ballots=2), Limits(workers=2))
+    """The liar leads the first ballot."""
+    found = answer(Question(4, 1, HARDENED, predictions=parse_patterns("?AAB"), ballots=2))
     assert {result.verdict for result in found.results} == {Verdict.HOLDS}

@@ -18,12 +18,12 @@ from poqi_checker.poqi_protocol.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.simulation.run import (
     Campaign,
     OutOfTimeError,
-    _in_order,
     random_run,
     simulate,
 )
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
+from poqi_common.parallel import in_order
 from poqi_core.messages.events import Crash, Received
 from poqi_core.properties import PROPERTIES, property_named
 from poqi_core.readings import PAPER, PROFILES, with_changes
@@ -230,7 +230,7 @@ def test_abandoned_runs_end_without_output(monkeypatch: pytest.MonkeyPatch) -> N
     """If a user presses Ctrl-C, the remaining random runs end without an error message."""
     said: list[object] = []
     monkeypatch.setattr(threading, "excepthook", said.append)
-    runs = _in_order(time.sleep, iter([0, *[60] * 9]), 2)
+    runs = in_order(time.sleep, iter([0, *[60] * 9]), 2)
     next(runs)
     runs.close()
     for thread in threading.enumerate():

@@ -36,7 +36,9 @@ def run_on(system: str, *arguments: str, folder: Path) -> subprocess.CompletedPr
 @pytest.mark.parametrize("system", ["macos", "windows"])
 def test_check_evaluate_certify_and_agree_work(system: str, tmp_path: Path) -> None:
     ran = run_on(system, "-c", MAIN_JOB, folder=tmp_path)
-    assert (ran.returncode, ran.stderr) == (0, "")
+    assert ran.returncode == 0, ran.stderr
+    (warning,) = ran.stderr.splitlines()
+    assert "the first 2 samples have only 2 of the 10 classes" in warning
     written = {path.name for path in tmp_path.iterdir()}
     assert written == {"out.itf.json", "out.svg", "agreed.csv"}
 
