@@ -25,11 +25,11 @@ from poqi_cluster.storage.documents import (
     FORMAT_WITH_OUTCOME,
     read_table,
     toml_content,
-    toml_lines,
     toml_table,
     toml_text,
 )
 from poqi_common.fileio import write_file
+from poqi_common.toml import toml_lines
 from poqi_core import HARDENED, Config
 from poqi_core.protocols.thresholds import most_faults
 

@@ -36,10 +36,10 @@ from poqi_common.output import (
 from poqi_common.progress import StepProgress, progress_times
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes
 from poqi_common.terminal import fitted
+from poqi_common.words import counted
 from poqi_core.readings import HARDENED
 from poqi_core.version import format_fields
 from poqi_traces import OwnTrace, ToldRun, write_own
-from poqi_traces.text.words import counted
 
 _PRINTED_AFTER = 1.0
 """Seconds between finding a violation and printing it, if the search is still running."""

@@ -19,10 +19,11 @@ from poqi_checker.verdict import Verdict
 from poqi_common.errors import Exit
 from poqi_common.interrupt import ctrl_c_ends_searches
 from poqi_common.terminal import fitted, table
+from poqi_common.words import counted
 from poqi_core.properties import OF_THE_PAPER
 from poqi_core.version import format_fields
 from poqi_traces.text.run import with_letters
-from poqi_traces.text.words import counted, node_names
+from poqi_traces.text.words import node_names
 
 OPTIONS = ("paper", "nodes", "faulty", "json", "max_seconds", "max_memory", "workers")
 """The options of ``poqi compare`` that can go with ``--paper``."""

@@ -8,9 +8,9 @@ from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.evidence import agreement_is_proved, proof_covers
 from poqi_checker.question import Question, properties_named
 from poqi_common.errors import CommandError
+from poqi_common.words import counted
 from poqi_core.config import ConfigError
 from poqi_core.runs.faults_and_networks import FAULTS, NETWORKS, Partition, parse_partition
-from poqi_traces.text.words import counted
 
 
 def add_question_options(parser: argparse.ArgumentParser) -> None:

@@ -6,8 +6,9 @@ from poqi_checker.poqi_protocol.evidence import agreement_is_proved
 from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
+from poqi_common.words import counted
 from poqi_core.readings import PROFILES
-from poqi_traces.text.words import counted, node_names
+from poqi_traces.text.words import node_names
 
 _ASSUMED = "; what the search assumes of the rules, such as symmetry, was tested on random events"
 """What limits every ``holds``: the tests in ``poqi_protocol/assumptions`` are not exhaustive."""

@@ -41,8 +41,9 @@ from poqi_common.output import (
 )
 from poqi_common.resources import affordable_mebibytes, cores
 from poqi_common.terminal import fitted
+from poqi_common.words import counted, joined
 from poqi_core.version import format_fields
-from poqi_traces.text.words import counted, joined, node_names
+from poqi_traces.text.words import node_names
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

@@ -18,7 +18,7 @@ from poqi_cluster.config import ClusterDescription
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.membership.changes import limits_in_words
 from poqi_common.errors import CommandError, Exit
-from poqi_traces.text.words import counted
+from poqi_common.words import counted
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

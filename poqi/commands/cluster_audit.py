@@ -25,9 +25,10 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.output import check_writable, print_answer, write_result
 from poqi_common.progress import StepProgress
 from poqi_common.terminal import printable
+from poqi_common.words import joined
 from poqi_core.ledger import Head
 from poqi_core.version import format_fields
-from poqi_traces.text.words import joined, node_names
+from poqi_traces.text.words import node_names
 
 _WAIT = 10.0
 """Default seconds to wait for nodes that lack the latest entries."""

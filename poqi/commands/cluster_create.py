@@ -22,8 +22,8 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.models.labels import DECIMALS, MOST_DECIMALS, number_text
 from poqi_cluster.network.sockets import listen_setting
 from poqi_common.errors import CommandError, Exit
+from poqi_common.words import counted
 from poqi_core.messages.message_limits import LARGEST_NUMBER
-from poqi_traces.text.words import counted
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

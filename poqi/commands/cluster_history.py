@@ -52,9 +52,9 @@ from poqi_common.fileio import replacing
 from poqi_common.output import STANDARD_STREAM, check_writable, print_answer, write_result
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.terminal import print_warnings, printable
+from poqi_common.words import counted, joined
 from poqi_core.version import format_fields
 from poqi_runner.models.load import kind_of_digest
-from poqi_traces.text.words import counted, joined
 
 _LAST = 20
 """Default number of lines without a search."""

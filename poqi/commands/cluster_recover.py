@@ -17,7 +17,7 @@ from poqi_cluster.admin.recovery import recover
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.pruning import Retention
 from poqi_common.errors import CommandError, Exit
-from poqi_traces.text.words import counted
+from poqi_common.words import counted
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

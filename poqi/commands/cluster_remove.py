@@ -15,7 +15,7 @@ from pathlib import Path
 from poqi_cluster.admin.nodes import remove
 from poqi_cluster.errors import ClusterError, LeftError
 from poqi_common.errors import CommandError, Exit
-from poqi_traces.text.words import counted
+from poqi_common.words import counted
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

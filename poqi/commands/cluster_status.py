@@ -18,9 +18,9 @@ from poqi_cluster.history.pruning import Retention
 from poqi_cluster.monitoring.metrics import HistoryStatus
 from poqi_common.errors import CommandError, Exit
 from poqi_common.progress import TaskProgress
+from poqi_common.words import counted
 from poqi_core.version import format_fields
 from poqi_runner.models.load import kind_of_digest
-from poqi_traces.text.words import counted
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

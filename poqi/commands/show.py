@@ -22,8 +22,8 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM, check_all_writable, print_answer, write_result
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import fitted
+from poqi_common.words import joined
 from poqi_core.version import format_fields
-from poqi_traces.text.words import joined
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

@@ -16,9 +16,9 @@ import json
 
 from poqi.checking.recorded import add_protocol_file_option, recorded_run
 from poqi_common.errors import Exit
+from poqi_common.words import counted
 from poqi_core.runs.possible_events import DepartureError
 from poqi_core.version import format_fields
-from poqi_traces.text.words import counted
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

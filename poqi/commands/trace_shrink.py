@@ -20,8 +20,8 @@ from poqi.checking.recorded import add_protocol_file_option, recorded_run
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM, check_writable, print_answer, write_result
 from poqi_common.progress import TaskProgress
+from poqi_common.words import counted
 from poqi_traces import TraceError
-from poqi_traces.text.words import counted
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

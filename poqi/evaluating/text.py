@@ -7,7 +7,7 @@ from statistics import fmean
 
 from poqi.evaluating.fields import partly_decided
 from poqi_common.terminal import fitted, printable
-from poqi_common.words import percent
+from poqi_common.words import first_of, percent
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.report.suspicion import outsider_of
@@ -98,8 +98,7 @@ def columns_in_words(columns: Mapping[str, str]) -> str:
         found = [column or "first column" for column, role in left.items() if role in roles]
         left = {column: role for column, role in left.items() if role not in roles}
         if found:
-            more = f" and {len(found) - _SHOWN} more" if len(found) > _SHOWN else ""
-            shown.append(f"; {name}: {', '.join(found[:_SHOWN])}{more}")
+            shown.append(f"; {name}: {first_of(found, _SHOWN)}")
     return "".join(shown)
 
 

@@ -11,9 +11,9 @@ from html import escape
 from itertools import groupby, islice
 from typing import NamedTuple, Protocol, TypeAlias
 
+from poqi_common.words import counted
 from poqi_traces.drawings.diagram import as_html
 from poqi_traces.drawings.page import page
-from poqi_traces.text.words import counted
 
 Choices: TypeAlias = tuple[int, ...]
 """The user's choices that make up a run, such as (3, 0, 7) for ``walk=3.0.7``."""

@@ -3,12 +3,12 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields, is_dataclass
 
+from poqi_common.words import counted
 from poqi_core.properties import Property, Violation, property_named
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep, Execution
 from poqi_core.runs.run import Run
 from poqi_core.version import __version__
 from poqi_traces.itf.migrations import unknown_settings_error
-from poqi_traces.text.words import counted
 from poqi_traces.trace import Breach, Origin, Snapshot, Trace, TraceError
 
 

@@ -42,7 +42,7 @@ from poqi_cluster.storage.journal import outdated_release
 from poqi_cluster.storage.lock import is_running
 from poqi_common.errors import CommandError, Exit
 from poqi_common.resources import cores
-from poqi_traces.text.words import counted
+from poqi_common.words import counted
 
 LOG = logging.getLogger("poqi.cluster")
 """Log of the node."""

@@ -15,6 +15,7 @@ from typing import NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.words import counted
 from poqi_core.messages.message_limits import LARGEST_LABEL, LARGEST_NUMBER
 from poqi_core.messages.prediction import ABSTAINS, ZERO, Label
 from poqi_runner.formats.coded import Coded, text_of
@@ -88,7 +89,7 @@ def _reason_without_label(without: Sequence[float], decimals: int) -> str:
     """Explain why the numbers ``without`` cannot be encoded as labels."""
     too_large = next((number for number in without if isfinite(number)), None)
     if too_large is None:
-        return f"it gave NaN or infinity for {len(without)} input{'s' * (len(without) > 1)}"
+        return f"it gave NaN or infinity for {counted(len(without), 'input')}"
     return (
         f"it gave {too_large:g}, but with {decimals} decimals the largest possible number is "
         f"{number_of(LARGEST_NUMBER, decimals):g}; create the cluster with fewer --decimals"

@@ -29,6 +29,7 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import Inputs, values_of
 from poqi_cluster.models.labels import Labels as Labels
 from poqi_cluster.models.labels import ModelAnswer, labels_from_numbers, read_answer
+from poqi_common.words import listed
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import (
@@ -39,7 +40,6 @@ from poqi_runner.models.model import (
     RunOptions,
     are_unnamed,
     in_halves,
-    listed,
     reason_of,
 )
 from poqi_runner.reading.spelling import classes_of_labels

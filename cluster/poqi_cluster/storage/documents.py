@@ -4,11 +4,8 @@ Fields that this release does not know are preserved when a file is rewritten.  
 format number, by which an old release refuses a file that it would misread.
 """
 
-import json
-import re
 import tomllib
 from collections.abc import Mapping
-from datetime import date, time
 from pathlib import Path
 from types import MappingProxyType
 from typing import TypeVar
@@ -16,6 +13,7 @@ from typing import TypeVar
 from msgspec import Struct, convert, to_builtins
 
 from poqi_cluster.errors import ClusterError
+from poqi_common.toml import toml_lines
 from poqi_core.version import format_fields, why_unreadable
 
 FORMAT = 1
@@ -51,30 +49,6 @@ def check_format(document: Mapping[str, object], newest: int = FORMAT) -> None:
 
 
 TomlTable = TypeVar("TomlTable")
-
-_BARE = re.compile("[A-Za-z0-9_-]+")
-
-
-def toml_lines(table: Mapping[str, object]) -> list[str]:
-    """Return a table as lines of a TOML file."""
-    return [f"{_name(name)} = {_value(value)}" for name, value in table.items()]
-
-
-def _name(name: str) -> str:
-    return name if _BARE.fullmatch(name) else json.dumps(name)
-
-
-def _value(value: object) -> str:
-    match value:
-        case dict():
-            return f"{{{', '.join(toml_lines(value))}}}"
-        case list() | tuple():
-            return f"[{', '.join(map(_value, value))}]"
-        case date() | time():
-            return value.isoformat()
-        case float():
-            return repr(value)
-    return json.dumps(value, ensure_ascii=False)  # Texts and whole numbers look the same in JSON.
 
 
 def toml_table(

@@ -28,6 +28,7 @@ from poqi_cluster.storage.records import (
     event_of,
     state_in,
 )
+from poqi_common.words import briefly
 from poqi_core import initial, step
 from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.messages.message_types import DecisionProof, EvidenceCommit, Message
@@ -37,7 +38,7 @@ from poqi_core.properties import properties_for
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.recording import record, violation_now
-from poqi_traces.text.words import briefly, letter, node_names
+from poqi_traces.text.words import letter, node_names
 from poqi_traces.trace import Trace
 
 SHOWN = 3

@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 
 from poqi_common.output import AGREEING_MODELS
 from poqi_common.terminal import table
+from poqi_common.words import counted
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.agreement.comparison import TruthComparison
 from poqi_runner.agreement.export import Columns, Results, save
@@ -124,7 +125,7 @@ class AgreedBoxes:
         boxes, pictures = len(rows) - 1, len(self.answers)
         summary = (
             f"{len(self.vote.predictions)} nodes agree on {boxes:,} box{'es' * (boxes != 1)} in "
-            f"{pictures:,} picture{'s' * (pictures != 1)}."
+            f"{counted(pictures, 'picture')}."
         )
         return "\n".join([summary, *map(str, self.vote.suspects), "", table(rows[: _SHOWN + 1])])
 

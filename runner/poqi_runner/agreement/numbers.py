@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from poqi_common.output import AGREED_NUMBERS
 from poqi_common.terminal import table
+from poqi_common.words import counted
 from poqi_core.protocols.median import middle
 from poqi_core.protocols.thresholds import most_faults
 from poqi_runner.agreement.comparison import TruthComparison, compared, on_samples, true_like
@@ -167,7 +168,7 @@ class AgreedNumbers:
 
     def __repr__(self) -> str:
         decided = np.count_nonzero(~np.isnan(self.answers))
-        liars = f"{self.faults} liar{'s' * (self.faults != 1)}"
+        liars = counted(self.faults, "liar")
         rows = [["sample", "agreed", f"with {liars}", *self._node_names[:_SHOWN]]]
         for index in list(np.ndindex(self.answers.shape))[:_SHOWN]:
             sample = self.samples[index[0]] if self.samples else index[0]

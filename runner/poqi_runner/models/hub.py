@@ -9,6 +9,7 @@ from typing import NamedTuple, Protocol, Self, cast
 
 import numpy as np
 
+from poqi_common.words import listed
 from poqi_runner.arrays import AnyArray
 from poqi_runner.kinds.scores import softmax
 from poqi_runner.models.model import (
@@ -18,7 +19,6 @@ from poqi_runner.models.model import (
     ModelLoadError,
     RunOptions,
     distinct_classes,
-    listed,
 )
 from poqi_runner.models.pictures import picture_of
 from poqi_runner.models.torch import torch_device

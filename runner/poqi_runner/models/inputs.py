@@ -19,6 +19,7 @@ from typing import TypeAlias, cast
 
 import numpy as np
 
+from poqi_common.words import listed
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.arrow import SOURCES
 from poqi_runner.formats.cells import as_text, is_missing, to_numbers
@@ -27,7 +28,7 @@ from poqi_runner.formats.registry import READ, ending_of, read_tables, table_in
 from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.files import READERS, lines_of, naming_file, values_in
-from poqi_runner.models.model import Inputs, TableRow, listed
+from poqi_runner.models.model import Inputs, TableRow
 from poqi_runner.models.pictures import ENDINGS, is_picture, pixels_in, thumbnail_of, with_pixels
 from poqi_runner.reading.names import ColumnRole, role_by_name
 

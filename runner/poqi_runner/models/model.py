@@ -188,11 +188,6 @@ def are_unnamed(classes: Sequence[str]) -> bool:
     return all(name.removeprefix("LABEL_") == str(number) for number, name in enumerate(classes))
 
 
-def listed(names: Sequence[str]) -> str:
-    """List the first names for a message."""
-    return ", ".join(map(repr, names[:5])) + (f" and {len(names) - 5:,} more" if names[5:] else "")
-
-
 def reason_of(error: BaseException) -> str:
     """Describe an exception of a model by its type and message."""
     return str(error) if isinstance(error, DataError) else f"{type(error).__name__}: {error}"

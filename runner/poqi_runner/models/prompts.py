@@ -8,9 +8,10 @@ from pathlib import Path
 
 import numpy as np
 
+from poqi_common.words import listed
 from poqi_runner.errors import DataError, setting
 from poqi_runner.models.files import naming_file, text_in
-from poqi_runner.models.model import ModelLoadError, RunOptions, listed
+from poqi_runner.models.model import ModelLoadError, RunOptions
 from poqi_runner.models.names import ModelAddress
 
 _PLACE = re.compile(r"\{(\w[\w .-]*)\}")

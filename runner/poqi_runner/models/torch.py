@@ -12,6 +12,7 @@ from zipfile import ZipFile, is_zipfile
 
 import numpy as np
 
+from poqi_common.words import listed
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.frames import without_tensors
@@ -22,7 +23,6 @@ from poqi_runner.models.model import (
     RunOptions,
     TableRow,
     distinct_classes,
-    listed,
 )
 from poqi_runner.models.names import NO_PROGRAMS, ModelAddress
 from poqi_runner.models.pictures import picture_of

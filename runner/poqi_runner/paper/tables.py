@@ -5,10 +5,10 @@ from itertools import product
 from statistics import mean, stdev
 from typing import NamedTuple
 
+from poqi_common.words import counted
 from poqi_runner.paper.experiments import WAYS_TO_DECIDE, Case, EvaluatedFile, Results
 from poqi_runner.paper.published import AS_PUBLISHED, DATA_SETS, NETWORKS, TABLE_I, TABLE_II
 from poqi_runner.simulation.attacks import ATTACKS
-from poqi_traces.text.words import counted
 
 _RULES_OF_THE_PAPER = {"Weighted Average": "weighted_average", "Majority Voting": "majority"}
 """Row title -> field of ``Scores``, for the aggregation rules that the paper compares with PoQI."""

@@ -10,6 +10,7 @@ from typing import NamedTuple, cast
 
 import numpy as np
 
+from poqi_common.words import first_of
 from poqi_runner.arrays import AnyArray, rows_in_order, side_by_side, zeros
 from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import as_numbers, is_missing, is_number_or_missing
@@ -479,9 +480,7 @@ def known(table: Table) -> str:
         paths = [
             *filter(None, paths_in(document[0] if isinstance(document, list) else document))
         ] or paths
-    return ", ".join(paths[:_SHOWN]) + (
-        f" and {len(paths) - _SHOWN} more" if paths[_SHOWN:] else ""
-    )
+    return first_of(paths, _SHOWN)
 
 
 def _side_by_side(arrays: Sequence[AnyArray]) -> AnyArray:

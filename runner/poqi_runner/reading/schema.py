@@ -13,6 +13,7 @@ from os import PathLike
 from pathlib import Path
 from typing import NamedTuple, TypeAlias, TypedDict
 
+from poqi_common.toml import toml_lines
 from poqi_runner.errors import DataError, naming_errors
 from poqi_runner.formats.table import NO_HEADER, TableOptions
 
@@ -302,14 +303,7 @@ def as_toml(schemas: Sequence[Schema]) -> list[str]:
     """Write schemas as the lines of a file that :func:`schemas_of` reads."""
     keys = as_keys(schemas)
     parts = keys.pop(_PART, [])
-    lines = [f"{key} = {_toml(value)}" for key, value in keys.items()]
+    lines = toml_lines(keys)
     for part in parts if isinstance(parts, list) else ():
-        lines += [f"[[{_PART}]]", *(f"{key} = {_toml(value)}" for key, value in part.items())]
+        lines += [f"[[{_PART}]]", *toml_lines(part)]
     return lines
-
-
-def _toml(value: object) -> str:
-    if isinstance(value, dict):
-        return f"{{ {', '.join(f'{key} = {_toml(one)}' for key, one in value.items())} }}"
-    text = json.dumps(value, ensure_ascii=False)
-    return "".join(mark if mark.isprintable() else f"\\U{ord(mark):08x}" for mark in text)

@@ -6,9 +6,10 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.words import counted
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.report.cards import CardRow, card
-from poqi_runner.report.markup import LONGEST_NAME, Markup, counted, titled
+from poqi_runner.report.markup import LONGEST_NAME, Markup, titled
 from poqi_runner.voting.decisions import UNDECIDED
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.tally import Integers, labels_of, part_of, tallies

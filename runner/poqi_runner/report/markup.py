@@ -51,10 +51,5 @@ def shortened(text: str, length: int, gap: str = "…") -> str:
     return f"{text[: length - end - len(gap)]}{gap}{text[-end:]}"
 
 
-def counted(number: int, noun: str) -> str:
-    """Return a number with its noun, such as "1 model" or "1,200 classes"."""
-    return f"{number:,} {noun}{'' if number == 1 else 'es' if noun.endswith(('s', 'x')) else 's'}"
-
-
 def _escaped(text: str) -> str:
     return escape(printable(text))

@@ -5,8 +5,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from poqi_common.words import percent
-from poqi_runner.report.markup import Markup, counted, named, shortened, tag, titled
+from poqi_common.words import counted, percent
+from poqi_runner.report.markup import Markup, named, shortened, tag, titled
 from poqi_runner.report.page import ShortAnswer
 from poqi_runner.voting.findings import VoteFindings, better_than_vote
 from poqi_runner.voting.tally import matches_of

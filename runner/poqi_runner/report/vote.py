@@ -5,7 +5,7 @@ from collections.abc import Collection, Hashable, Iterator, Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_common.words import percent
+from poqi_common.words import counted, percent
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.kinds.texts import about_unread
 from poqi_runner.report.cards import card_grid
@@ -18,7 +18,7 @@ from poqi_runner.report.examples import (
     sample_cards,
     typical_of,
 )
-from poqi_runner.report.markup import LONGEST_NAME, Markup, counted, named, shortened, tag, titled
+from poqi_runner.report.markup import LONGEST_NAME, Markup, named, shortened, tag, titled
 from poqi_runner.report.masks import MaskPictures, mask_cards, mask_pictures
 from poqi_runner.report.page import Accuracies, Report, ShortAnswer, section
 from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_of

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 
 from poqi_common.output import AGREED_SETS
 from poqi_common.terminal import table
-from poqi_common.words import percent
+from poqi_common.words import counted, percent
 from poqi_runner.errors import setting
 from poqi_runner.kinds.texts import about_unread
 from poqi_runner.kinds.votes import SparseVotes
@@ -123,8 +123,8 @@ def rule_of(evidence: Evidence) -> str:
         return f"the nodes are a crowd, so an answer needs {least}a third of its sample's votes"
     needed = max(gate.faults + 1, gate.min_support)
     return (
-        f"an answer needs {needed} vote{'s' * (needed > 1)}, with f = {gate.faults} for "
-        f"{nodes} node{'s' * (nodes > 1)}"
+        f"an answer needs {counted(needed, 'vote')}, with f = {gate.faults} for "
+        f"{counted(nodes, 'node')}"
     )
 
 

@@ -11,9 +11,9 @@ from enum import Enum
 from types import MappingProxyType
 from typing import NamedTuple
 
+from poqi_common.words import counted, joined
 from poqi_core.version import __version__, too_new_error
 from poqi_traces.itf.codec import AnyValue, Json, by_name, decode, encode, parse, written
-from poqi_traces.text.words import counted, joined
 from poqi_traces.trace import TraceError
 
 AT_REST = "nothing can change any more"

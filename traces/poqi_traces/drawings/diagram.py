@@ -11,6 +11,7 @@ from html import escape
 from pathlib import Path
 from typing import NamedTuple
 
+from poqi_common.words import counted
 from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import Received
 from poqi_core.runs.possible_events import ExecutedStep
@@ -18,7 +19,7 @@ from poqi_core.runs.run import Run
 from poqi_traces.shrink import causes
 from poqi_traces.text.run import meaning, reason
 from poqi_traces.text.steps import Step, describe_steps
-from poqi_traces.text.words import counted, letter
+from poqi_traces.text.words import letter
 from poqi_traces.trace import Trace
 
 HEAD = 48

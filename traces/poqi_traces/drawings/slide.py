@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from html import escape
 from typing import NamedTuple
 
+from poqi_common.words import counted
 from poqi_core.messages.events import Crash, Received, Sample
 from poqi_core.messages.message_types import ViewChange
 from poqi_core.node.step_outputs import Conflicted, Decided, Rejected, Undecided
@@ -19,7 +20,7 @@ from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.shrink import causes
 from poqi_traces.text.run import headline, run_settings, violation_summary
 from poqi_traces.text.steps import describe_steps, message_in_short, name_in_words
-from poqi_traces.text.words import counted, letter
+from poqi_traces.text.words import letter
 from poqi_traces.trace import Trace
 
 _WIDTH, _HEIGHT = 1280, 720

@@ -8,6 +8,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from poqi_common.words import briefly, counted, joined
 from poqi_core.history import Record
 from poqi_core.messages.events import Received
 from poqi_core.messages.prediction import ABSTAINS
@@ -24,7 +25,7 @@ from poqi_traces.text.steps import (
     node_in_words,
     summary,
 )
-from poqi_traces.text.words import briefly, counted, joined, letter, node_names, pattern
+from poqi_traces.text.words import letter, node_names, pattern
 from poqi_traces.trace import Trace
 
 _NUMBER = re.compile(r"-?\d+")

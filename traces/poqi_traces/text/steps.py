@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple, assert_never
 
+from poqi_common.words import briefly, counted
 from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
 from poqi_core.history import Record
@@ -74,7 +75,7 @@ from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.shrink import steps_behind_violation
-from poqi_traces.text.words import briefly, counted, evidence_letters, letter, letters, node_names
+from poqi_traces.text.words import evidence_letters, letter, letters, node_names
 from poqi_traces.trace import Trace
 
 

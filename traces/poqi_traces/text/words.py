@@ -6,8 +6,9 @@ lists, such as ``nodes 0, 1 and 3``, are truncated.
 """
 
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 
+from poqi_common.words import briefly, joined
 from poqi_core.messages.message_limits import LARGEST_LABEL
 from poqi_core.messages.message_types import (
     Evidence,
@@ -20,30 +21,12 @@ from poqi_core.messages.prediction import (
     LabelOrBatch,
 )
 
-_MOST_ITEMS = 12
-
-
-def counted(number: int, noun: str) -> str:
-    """Return a number with its noun: ``1 step``, ``2 steps``."""
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
-
-
-def briefly(items: Sequence[str]) -> Sequence[str]:
-    """Truncate a long list, replacing its tail with an item such as ``... 8 more``."""
-    left = len(items) - _MOST_ITEMS
-    return items if left <= 0 else [*items[:_MOST_ITEMS], f"... {left} more"]
-
 
 def node_names(nodes: Collection[int]) -> str:
     """Return the nodes as text: ``node 1``, or ``nodes 0, 1 and 3``."""
     if not nodes:
         return "no node"
     return f"node{'s' if len(nodes) > 1 else ''} {joined([str(node) for node in nodes])}"
-
-
-def joined(items: Sequence[str]) -> str:
-    """Join items as in a sentence: ``A, B and C``."""
-    return " and ".join([", ".join(items[:-1]), items[-1]] if len(items) > 1 else items)
 
 
 _ITEM = re.compile(r"\?|_|[A-Z]|\((?:\+0|[+-]?[1-9][0-9]{0,17}|0)\)")

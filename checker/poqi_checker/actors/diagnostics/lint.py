@@ -17,7 +17,7 @@ from poqi_checker.actors.process import Packet, Process, timer_methods
 from poqi_checker.actors.properties.observation import AttributeTracker
 from poqi_checker.actors.state import START, message_kind_as_text, value_as_text
 from poqi_checker.system import Event, Message, ModelError, Shown, State, System
-from poqi_traces.text.words import joined
+from poqi_common.words import joined
 
 NOTHING_RECORDED = "no process records anything"
 """Reason why a ``history`` rule holds vacuously: no event was ever recorded."""
