@@ -138,6 +138,7 @@ class ProtocolRuns(Generic[Kind]):
         self._tracker = AttributeTracker([type(one) for one in prototypes])
         self._method_facts = MethodFacts()
         self._checkpoint: Checkpoint | None = None
+        self._network: MessageNetwork | None = None
         self._searched: HandlerSystem | None = None
         everybody = self._system(MessageNetwork(), Faults())
         self.faults_in_words = faults.told(everybody.name)
@@ -167,9 +168,11 @@ class ProtocolRuns(Generic[Kind]):
         )
 
     def _honest_system(self) -> HandlerSystem:
-        kind = self._settings.network
-        network = MessageNetwork(self.faults.lying, self.lies.told_by(self.faults.lying), kind)
-        return self._system(network, self.faults)
+        lying, told = self.faults.lying, self.lies.told_by(self.faults.lying)
+        # A search that starts over keeps what the network has worked out about each lie.
+        if self._network is None or not lying or self._network.lies is not told:
+            self._network = MessageNetwork(lying, told, self._settings.network)
+        return self._system(self._network, self.faults)
 
     def learn_lies(self) -> None:
         """Collect the messages of a few honest random runs, as messages that liars can send.

@@ -131,7 +131,7 @@ def _follow(
         system = setup.system
         for process in system.processes:
             if system.name(process) == step.process:
-                for event in system.events(process, run.sent):
+                for event in run.events_at(process):
                     delivery = ProcessDelivery(process, event)
                     try:
                         _, told = run.tried(delivery)
@@ -205,7 +205,7 @@ def _delivery(
         for process in system.processes:
             if system.name(process) != step.process:
                 continue
-            for event in system.events(process, run.sent):
+            for event in run.events_at(process):
                 delivery = ProcessDelivery(process, event)
                 try:
                     _, told = run.tried(delivery)

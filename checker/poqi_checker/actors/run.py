@@ -15,6 +15,7 @@ from poqi_checker.engine.cells import Coupling
 from poqi_checker.system import (
     Event,
     LearnedError,
+    Listener,
     Message,
     ModelError,
     Observer,
@@ -151,6 +152,7 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         self._occurrences: StrictNumbering[Hashable] = StrictNumbering()
         self._sent_in: dict[int, int] = {}
         """Message number -> number of the first step that sent the message."""
+        self._lies: dict[int, tuple[list[Event], Listener[State, Event] | None]] = {}
         self._count = 0
         self._past = [self.states]
         """The states of all processes, initially and after each step."""
@@ -165,6 +167,24 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         if self._common is not None:
             return [self._messages.values[one] for one in self._common.waiting]
         return [self._messages.values[number] for number in self._sent_in]
+
+    def events_at(self, process: int) -> Iterator[Event]:
+        """Return the events that may happen at a process, without the lies that it ignores."""
+        system = self._system
+        if process not in self._lies:
+            lies = [event for event in system.events(process, ()) if any(system.liars_in(event))]
+            listener = system.listener(process) if lies else None
+            if listener is not None:
+                for number, lie in enumerate(lies):
+                    listener.add(number, lie)
+            self._lies[process] = lies, listener
+        lies, listener = self._lies[process]
+        events = system.events(process, self.sent)
+        if listener is None:
+            return iter(events)
+        state, known = self.states[self._places[process]], set(lies)
+        heeded = {lies[number] for number in listener.heeded(state, range(len(lies)))}
+        return (event for event in events if event in heeded or event not in known)
 
     def deliver(self, delivery: ProcessDelivery[Event]) -> ToldStep | None:
         """Execute an event, and return a description of the step; None if it is not possible."""
@@ -289,7 +309,7 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         for process, state in zip(self._places, self.states, strict=True):
             if not system.in_scope(process, state):
                 continue
-            for event in system.events(process, self.sent):
+            for event in self.events_at(process):
                 delivery = ProcessDelivery(process, event)
                 further, told = self.tried(delivery)
                 if told is None:

@@ -111,8 +111,9 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
         reached, acceptance = self._begin(random), dict[str, float]()
         while True:
             world, states = reached.world, self._states
-            move, goes_on = self._next_step(world, random, acceptance)
+            # Properties come first, since what they read can make the runs start over.
             broken = states.broken(world)
+            move, goes_on = self._next_step(world, random, acceptance)
             names = list(broken.always)
             if not goes_on and states.in_scope(world):
                 names += [*broken.if_stuck, *reached.pending.names]

@@ -222,7 +222,9 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             turn = Turn(process, self._kinds)
             return process_with(self._kinds[process], memory, turn, shuffle), turn
 
-        return MessageListener(self._kinds[process], create, self._known_results)
+        return MessageListener(
+            self._kinds[process], create, self._known_results, self.network.thawed
+        )
 
     def needs(self, event: ProcessEvent) -> Collection[Packet]:
         """Return the message that must be sent before ``event``; empty for a lie or a timer."""

@@ -12,9 +12,9 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from itertools import starmap
 from operator import is_, length_hint
 from types import FunctionType
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias, cast
 
-from poqi_checker.actors.freeze import PLAIN, Strict, freeze, same_types, thaw
+from poqi_checker.actors.freeze import PLAIN, Strict, StrictNumbering, freeze, same_types, thaw
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.network.signatures import publications
 from poqi_checker.actors.order import WATCHED, ReversedFrozenSet, ReversedSet, Shuffle
@@ -60,6 +60,10 @@ def _same(one: Collection[object], other: Collection[object]) -> bool:
     return len(one) == len(other) and all(map(is_, one, other))
 
 
+Thawed: TypeAlias = tuple[bool, object, Hashable]
+"""``changes`` and ``reversed`` of an :class:`_Arrival`, and the message, to keep its ``id``."""
+
+
 class _Arrival(NamedTuple):
     """A message that can arrive.
 
@@ -102,14 +106,17 @@ class MessageListener:
         kind: type[Process],
         create: Callable[[Memory, Shuffle | None], tuple[Process, Turn]],
         results: int,
+        thawed: dict[int, Thawed],
     ) -> None:
         """Start with no events; register the events of the process with :meth:`add`.
 
         ``create`` builds a process object from a stored state.  ``results`` is the number of events
         that represent the arrival of one message.  There can be several, because each possible
-        result of a method that calls ``choose`` is a separate event.
+        result of a method that calls ``choose`` is a separate event.  ``thawed`` is a cache by the
+        ``id`` of a message, which listeners share.
         """
         self._create, self._results, self._unread = create, results, Unread(kind)
+        self._thawed = thawed
         self._others: list[int] = []
         """The numbers of all events except the arrivals of messages."""
         self._messages: list[_Arrival] = []
@@ -122,11 +129,17 @@ class MessageListener:
         if packet is None:
             self._others.append(number)
         elif not event.branch:
-            changes = thaw(packet.message) is not packet.message
-            backwards = None if changes else thaw(packet.message, None, Shuffle())
+            changes, backwards, _ = self._thawed.get(id(packet.message)) or self._thaw(
+                packet.message
+            )
             arrival = _Arrival(number, packet.sender, packet.message, changes, backwards)
             (self._lies if event.lie else self._messages).append(arrival)
             self._sieve = None if event.lie else self._sieve
+
+    def _thaw(self, message: Hashable) -> Thawed:
+        changes = thaw(message) is not message
+        backwards = None if changes else thaw(message, None, Shuffle())
+        return self._thawed.setdefault(id(message), (changes, backwards, message))
 
     def heeded(self, state: ProcessState, events: range) -> Iterator[int]:
         """Yield the number of each event that can affect the process in ``state``.
@@ -263,6 +276,7 @@ class MessageNetwork:
         lying: the numbers of the processes that lie.
         lies: the messages that each lying process can send, to any process.
         kind: how messages travel, such as whether they can be lost.
+        thawed: the cache of the processes' listeners.
     """
 
     def __init__(
@@ -273,6 +287,10 @@ class MessageNetwork:
     ) -> None:
         self.lying, self.lies = lying, lies
         self.kind = NetworkKind() if kind is None else kind
+        self._needs = dict.fromkeys(map(id, lies), cast("tuple[Packet, ...] | None", None))
+        """The ``id`` of each lie -> the packets that it needs, once they are known."""
+        self.thawed: dict[int, Thawed] = {}
+        self._public: StrictNumbering[Packet] = StrictNumbering()
 
     def arrivals(self, process: int, sent: Collection[Packet]) -> Iterator[ProcessEvent]:
         """Yield an event for each message that can arrive at ``process`` or be lost on the way.
@@ -295,7 +313,16 @@ class MessageNetwork:
         """
         if event.packet is None:
             return ()
-        return publications(event.packet.message, self.lying) if event.lie else (event.packet,)
+        if not event.lie:
+            return (event.packet,)
+        lie, public = event.packet.message, self._public
+        needs = self._needs.get(id(lie))
+        if needs is None:
+            # Equal packets become one object, which is quick to compare.
+            needs = tuple(public.values[public.number(it)] for it in publications(lie, self.lying))
+            if id(lie) in self._needs:
+                self._needs[id(lie)] = needs
+        return needs
 
     def with_publications(self, sent: Sequence[Packet]) -> tuple[Packet, ...]:
         """Return the packets ``sent``, and those that make their signatures known to liars."""
