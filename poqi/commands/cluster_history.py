@@ -36,6 +36,7 @@ from poqi_cluster.client.inputs import load_inputs
 from poqi_cluster.config import NO_LIMIT, ClusterDescription
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.checkpoint import policy_of
+from poqi_cluster.history.claims import has_stopped
 from poqi_cluster.history.listing import (
     Listed,
     ListedInput,
@@ -137,6 +138,9 @@ def run(arguments: argparse.Namespace) -> int:
         if arguments.policy:
             return _write_policy(reader.cluster, arguments.policy)
         print_warnings("cluster history", reader.left_out())
+        if has_stopped(reader):
+            stopped = "the history lacks the latest decisions; poqi cluster audit says which"
+            print_warnings("cluster history", [stopped])
         if arguments.tiles:
             return _export(reader, arguments.tiles)
         listing = Listing(reader)

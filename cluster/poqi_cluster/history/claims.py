@@ -88,6 +88,13 @@ def claims_about(reader: HistoryReader) -> Claims:
     )
 
 
+def has_stopped(reader: HistoryReader) -> bool:
+    """Return whether all nodes that answer say that their history lacks their latest decisions."""
+    is_live = any(replica.file is None for replica in reader.readable())
+    statuses = _statuses(reader.folder).values() if is_live else ()
+    return {bool(status.history and status.history.has_gap) for status in statuses} == {True}
+
+
 def _statuses(folder: Path) -> dict[int, NodeStatus]:
     with suppress(ClusterError), closing(Cluster(folder, seconds=10.0)) as client:
         said = enumerate(client.status())

@@ -49,6 +49,7 @@ def test_a_history_that_has_stopped_is_unhealthy_and_fails_its_audit(tmp_path, c
         assert not is_healthy(lab.nodes[0])
         told = await run("audit", lab.folder, "--wait", "0.1", status=Exit.VIOLATED)
         assert "the history has stopped at sample 1 of epoch 0" in told
+        assert "lacks the latest decisions" in await run("history", lab.folder)
 
     run_with_operators(tmp_path, capsys, scenario, nodes=[0])
 

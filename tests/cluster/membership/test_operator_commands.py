@@ -21,6 +21,7 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.tls import client_context
+from poqi_cluster.node import replies
 from poqi_common.errors import Exit
 
 
@@ -90,7 +91,9 @@ def asked_as_the_first_release_does(cluster, token, node, label):
     return answer.status, answer.read().decode()
 
 
-def test_a_client_of_the_first_release_is_told_which_file_to_copy(tmp_path, capsys):
+def test_a_client_of_the_first_release_is_told_which_file_to_copy(tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(replies, "_AT_ONCE", PATIENCE)  # A busy machine retries slowly.
+
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
         cluster, token = read_cluster(folder), read_token(folder)

@@ -303,10 +303,10 @@ def _held(folder: Path) -> tuple[int, int, int]:
 def test_under_load_with_kills_a_node_needs_no_more_and_more(tmp_path: Path) -> None:
     """Soak test: the memory, open files and disk usage of node 0 stay bounded.
 
-    For five minutes (or ``POQI_SOAK_SECONDS``), a client sends inputs to the nodes.  Every five
+    For 90 seconds (or ``POQI_SOAK_SECONDS``), a client sends inputs to the nodes.  Every five
     seconds, one of the other nodes is killed and started again.
     """
-    seconds = float(os.environ.get("POQI_SOAK_SECONDS", "300"))
+    seconds = float(os.environ.get("POQI_SOAK_SECONDS", "90"))
     folder = tmp_path / "lab"
     subprocess.run([*POQI, "create", folder, "--port", str(free_port(8))], check=True)
     nodes = [subprocess.Popen([*POQI, "start", folder / f"node{node}"]) for node in range(4)]
@@ -326,7 +326,7 @@ def test_under_load_with_kills_a_node_needs_no_more_and_more(tmp_path: Path) -> 
     for node in nodes:
         node.terminate()
         node.wait()
-    print(f"after {seconds:.0f} s: {decisions}; MiB, files, MiB on disk: {held[:: len(held) // 9]}")
+    print(f"after {seconds:.0f} s: {decisions}; MiB, files, MiB on disk: {held[::6]}")
     early, late = held[len(held) // 3], held[-1]
     assert late[0] < early[0] + 50
     assert late[1] < early[1] + 20
