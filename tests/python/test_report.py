@@ -161,10 +161,10 @@ NASTY = st.lists(
 @given(NASTY)
 def test_no_name_or_text_changes_the_structure_of_the_page(text: str) -> None:
     def page(name: str) -> str:
-        true = np.arange(90) % 3
+        true = np.arange(120) % 4
         answers = NodeAnswers(
             np.stack([true, true, true, np.where(true == 0, 1, true)]),
-            *(tuple(f"{name}-{number}" for number in range(size)) for size in (4, 3, 90)),
+            *(tuple(f"{name}-{number}" for number in range(size)) for size in (4, 4, 120)),
         )
         result = vote(answers, Rules(faulty=(3,)))
         return replace(result, previews=dict.fromkeys(answers.samples, name))._repr_html_()

@@ -3,11 +3,14 @@
 import csv
 import gzip
 import json
+import pickle
 import shutil
 from pathlib import Path
 
+import numpy as np
 import pytest
 
+import poqi
 from poqi.main import main
 from poqi_core.version import __version__
 from poqi_runner.errors import DataError
@@ -78,3 +81,12 @@ def test_labels_are_a_table_under_any_name_and_a_packed_model_keeps_its_old_one(
     assert report["schema"] > 3, "in schema 3, rewards were those of the published protocol"
     rows = csv.DictReader((tmp_path / name).read_text().splitlines())
     assert [row["agreed_label"] for row in rows] == ["cat", "dog"]
+
+
+def test_a_suspect_still_unpacks_into_four_values() -> None:
+    true = np.arange(120) % 4
+    result = poqi.agree(np.stack([true, true, true, np.where(true == 0, 1, true)]))
+    (suspect,) = pickle.loads(pickle.dumps(result.suspects))
+    node, _, probability, reason = suspect
+    assert (node, suspect.target, probability > 0.95) == (3, 1, True)
+    assert "30 of 30" in reason

@@ -117,7 +117,16 @@ _TARGETS = 3
 _EXAMPLES = 6
 
 
-class Suspect(NamedTuple):
+class _Accusation(NamedTuple):
+    """The four values into which programs unpack a :class:`Suspect`."""
+
+    node: int
+    name: str
+    probability: float
+    reason: str
+
+
+class Suspect(_Accusation):
     """Model whose answers show a pattern of lies or poison.  Votes cannot prove the cause.
 
     Attributes:
@@ -129,10 +138,6 @@ class Suspect(NamedTuple):
         examples: the positions of some samples that show the pattern.
     """
 
-    node: int
-    name: str
-    probability: float
-    reason: str
     target: object = None
     examples: tuple[int, ...] = ()
 
@@ -233,9 +238,9 @@ def suspicious_nodes(
             if target is not None and len(table.shape) == 2:
                 called = [str(samples[place] if samples else place) for place in examples[:3]]
                 reason += f" (see the samples {', '.join(called)})"
-            suspects.append(
-                Suspect(node, nodes[node], sign.probability, reason, target, (*examples,))
-            )
+            suspect = Suspect(node, nodes[node], sign.probability, reason)
+            suspect.target, suspect.examples = target, (*examples,)
+            suspects.append(suspect)
     # If half of the models are suspicious, it is unclear which half lies.
     if 2 * len(suspects) >= len(nodes):
         return ()
