@@ -1,4 +1,4 @@
-"""Output files: check paths, write results, and warn about stale files.
+"""Output files: check paths and write results.
 
 Writes are atomic.  An existing file is overwritten only if PoQI wrote it.
 """
@@ -110,15 +110,6 @@ def print_answer(text: str, file: Path | None) -> None:
     ``file`` is the command's output file, such as a trace, or None if it writes none.
     """
     print(text, file=sys.stderr if file == STANDARD_STREAM else sys.stdout, flush=True)
-
-
-def warn_about_old_counterexample(path: Path | None) -> None:
-    """Warn that the file at ``path``, if there is one, is left over from an earlier run.
-
-    Call this function after a search that has found no counterexample to write to ``path``.
-    """
-    if path is not None and path.is_file():
-        print(f"no counterexample was found; {path} is from an earlier run", file=sys.stderr)
 
 
 def write_result(path: Path, content: str | bytes) -> None:

@@ -17,6 +17,7 @@ from pathlib import Path
 
 from poqi.checking.loading import load_protocol, run_as_json, this_command
 from poqi.checking.members import changes_of, protocol_name
+from poqi.checking.printing import verdict_lines, write_counterexample
 from poqi.command_line.options import readings_of
 from poqi_checker.actors.scheduler import advice_on_speed
 from poqi_checker.actors.user_files import noting_files
@@ -26,13 +27,7 @@ from poqi_checker.poqi_protocol.membership import check_changes
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import ctrl_c_ends_searches
-from poqi_common.output import (
-    STANDARD_STREAM,
-    check_writable,
-    print_answer,
-    warn_about_old_counterexample,
-    write_result,
-)
+from poqi_common.output import STANDARD_STREAM, check_writable, print_answer, write_result
 from poqi_common.progress import StepProgress, progress_times
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes
 from poqi_common.terminal import fitted
@@ -45,14 +40,6 @@ _PRINTED_AFTER = 1.0
 """Seconds between finding a violation and printing it, if the search is still running."""
 _ADVISED_AFTER = 30.0
 """Seconds after which advice on the speed does not wait for the answer."""
-
-
-def trace_file_of(violated: str, run: ToldRun, name: str, scope: str = "") -> str:
-    """Return the content of a trace file for ``run``, which violates the property ``violated``.
-
-    ``name`` is the name of the file that defines the protocol.
-    """
-    return write_own(OwnTrace(run, violated, name, this_command(), scope=scope))
 
 
 class EarlyViolations:
@@ -76,16 +63,16 @@ class EarlyViolations:
             found = max(self._since.setdefault(name, now), progress_times.since)
             if name in self._told or now < found + _PRINTED_AFTER:
                 continue
+            recorded = OwnTrace(run, name, self._name, this_command())
             if not self._told and self._trace not in (None, STANDARD_STREAM):
-                write_result(self._trace, trace_file_of(name, run, self._name))
+                write_result(self._trace, write_own(recorded))
             self._told.add(name)
             self._progress.clear()
-            words = f"{name}: violated after {counted(len(run.steps), 'step')}\n{run}\n"
             goes_on = (
                 "the search continues for the other properties; press Ctrl-C, or use --first, to "
                 "stop here"
             )
-            print(fitted(f"{words}\n{goes_on}\n"), file=sys.stderr, flush=True)
+            print(fitted(f"{recorded}\n\n{goes_on}\n"), file=sys.stderr, flush=True)
 
     def print_once(self, notes: Iterable[str]) -> None:
         """Print those of ``notes`` that were not printed yet."""
@@ -142,15 +129,10 @@ def as_json(found: Findings, seconds: float) -> str:
     )
 
 
-def as_text(found: Findings, seconds: float) -> str:
+def as_text(found: Findings, seconds: float, counterexample: OwnTrace | None) -> str:
     """Format the result of a search: the first counterexample, if any, and all verdicts."""
-    lines = []
-    broken = next((result for result in found.results if result.run is not None), None)
-    if broken is not None:
-        lines += [f"{broken.name}: violated after {counted(broken.length, 'step')}"]
-        lines += [str(broken.run), ""]
-    width = max((len(result.name) for result in found.results), default=0)
-    lines += [_line(result, width) for result in found.results]
+    lines = [] if counterexample is None else [str(counterexample), ""]
+    lines += verdict_lines({result.name: _verdict(result) for result in found.results})
     lines += [f"note: {note}" for note in found.notes]
     lines += ["", scope_of(found)]
     effort = f"{found.states:,} states, {found.transitions:,} transitions, {seconds:.1f} s"
@@ -159,9 +141,9 @@ def as_text(found: Findings, seconds: float) -> str:
     return fitted("\n".join([*lines, effort]))
 
 
-def _line(result: ModelResult, width: int) -> str:
-    """Return a line with the verdict on one property."""
-    line = f"{result.name:<{width}}  {result.verdict_as_text}"
+def _verdict(result: ModelResult) -> str:
+    """Describe the verdict on one property."""
+    line = result.verdict_as_text
     if result.run is not None:
         line += f" in {counted(result.length, 'step')}"
         line += ", and then forever" if result.run.for_ever else ""
@@ -286,14 +268,15 @@ def print_findings(
             raise CommandError(f"{name}: {error}") from None
     seconds = time.monotonic() - began
     found = replace(found, notes=(*found.notes, *advice_on_speed(arguments.engine, seconds)))
-    print_answer(as_json(found, seconds) if arguments.json else as_text(found, seconds), trace)
-    broken = next((result for result in found.results if result.run is not None), None)
-    if trace is None or broken is None or broken.run is None:
-        warn_about_old_counterexample(trace)
-    else:
-        write_result(trace, trace_file_of(broken.name, broken.run, name, scope_of(found)))
-        if not arguments.json and trace != STANDARD_STREAM:
-            print(f"the counterexample to {broken.name} is in {trace}; poqi show {trace}")
+    counterexamples = (
+        OwnTrace(result.run, result.name, name, this_command(), scope=scope_of(found))
+        for result in found.results
+        if result.run is not None
+    )
+    first = next(counterexamples, None)
+    answer = as_json(found, seconds) if arguments.json else as_text(found, seconds, first)
+    print_answer(answer, trace)
+    write_counterexample(arguments, first)
     return Exit.of_verdict(found.verdict.value)
 
 
@@ -323,13 +306,12 @@ def simulate_protocol(arguments: argparse.Namespace, runs: int) -> int:
     if found is None or found.run is None:
         words = "\n".join(counts_as_text(handled))
         print_answer(fitted(f"{words}\n\nno violation in {scope}, which proves nothing"), trace)
-        warn_about_old_counterexample(trace)
+        write_counterexample(arguments, None)
         return Exit.UNDETERMINED
     recorded = OwnTrace(found.run, found.name, arguments.file, this_command())
     words = "\n".join(["", *counts_as_text(handled), "", f"found in {scope}, and shortened"])
     print_answer(fitted(f"{recorded}\n{words}"), trace)
-    if trace is not None:
-        write_result(trace, write_own(recorded))
+    write_counterexample(arguments, recorded, hint="")
     return Exit.VIOLATED
 
 

@@ -20,6 +20,7 @@ import poqi_traces
 from poqi.checking.gaps import Gap, in_order_of_the_paper, unchecked, with_second_sample
 from poqi.checking.loading import run_as_text, this_command
 from poqi.checking.options import add_question_options, question_of, require_nodes, warnings_about
+from poqi.checking.printing import add_output_options, verdict_lines, write_counterexample
 from poqi.checking.scope import scope_of
 from poqi.command_line.options import seconds, whole_number_from
 from poqi_checker.answer import answer
@@ -32,13 +33,7 @@ from poqi_checker.question import ENGINES, Question
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import ctrl_c_ends_searches
-from poqi_common.output import (
-    STANDARD_STREAM,
-    check_writable,
-    print_answer,
-    warn_about_old_counterexample,
-    write_result,
-)
+from poqi_common.output import check_writable, print_answer
 from poqi_common.resources import affordable_mebibytes, cores
 from poqi_common.terminal import fitted
 from poqi_common.words import counted, joined
@@ -52,10 +47,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.set_defaults(drawn=False)
     parser.add_argument("file", metavar="FILE.py", nargs="?", help=argparse.SUPPRESS)
     add_question_options(parser)
-    parser.add_argument(
-        "--trace", type=Path, metavar="FILE", help="write a run that breaks a property"
-    )
-    parser.add_argument("--json", action="store_true", help="print one JSON object")
+    add_output_options(parser)
     parser.add_argument("--members", metavar="NODES", help="new list of members, such as 0,1,2,new")
     parser.add_argument("--stolen", metavar="NODES", help=argparse.SUPPRESS)
     search = parser.add_argument_group("search")
@@ -160,13 +152,7 @@ def run(arguments: argparse.Namespace) -> int:
     report = _Report(found, scope, traces, notes, gaps, commands)
     text = _as_json(report, trace) if arguments.json else _as_text(report, question)
     print_answer(text, trace)
-    if trace is not None and traces:
-        name = next(iter(traces))
-        write_result(trace, poqi_traces.write(traces[name]))
-        if not arguments.json and trace != STANDARD_STREAM:
-            print(f"the counterexample to {name} is in {trace}; poqi show {trace}")
-    else:
-        warn_about_old_counterexample(trace)
+    write_counterexample(arguments, next(iter(traces.values()), None))
     return Exit.of_verdict(found.verdict.value)
 
 
@@ -250,8 +236,8 @@ def _as_text(report: _Report, question: Question) -> str:
     said = {gap.property: f"not checked: {gap.reason}" for gap in gaps}
     said |= {result.name: _verdict(answer, result, adjective) for result in answer.results}
     commands = {**commands, **{gap.property: gap.command for gap in gaps}}
-    names, width = sorted(said, key=in_order_of_the_paper), max(map(len, said))
-    lines = [f"{name:<{width}}  {said[name]}" for name in names]
+    names = sorted(said, key=in_order_of_the_paper)
+    lines = verdict_lines({name: said[name] for name in names})
     wanted = dict[str, list[str]]()
     for name in names:
         command, _, _ = (commands[name] or "").rpartition(" --property ")

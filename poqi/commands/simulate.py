@@ -20,6 +20,7 @@ import poqi_traces
 from poqi.checking.custom import SIMULATE_OPTIONS, refuse_others, simulate_protocol
 from poqi.checking.loading import this_command
 from poqi.checking.options import add_question_options, question_of, require_nodes
+from poqi.checking.printing import add_output_options, verdict_lines, write_counterexample
 from poqi.checking.scope import subject_of
 from poqi.command_line.options import seconds, whole_number_from
 from poqi_checker.instance import pattern_text
@@ -31,13 +32,7 @@ from poqi_checker.poqi_protocol.simulation.run import (
     simulate,
 )
 from poqi_common.errors import Exit
-from poqi_common.output import (
-    STANDARD_STREAM,
-    check_writable,
-    print_answer,
-    warn_about_old_counterexample,
-    write_result,
-)
+from poqi_common.output import check_writable, print_answer
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
 from poqi_common.terminal import fitted
@@ -52,10 +47,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.set_defaults(engine="full", drawn=True)
     parser.add_argument("file", metavar="FILE.py", nargs="?", help=argparse.SUPPRESS)
     add_question_options(parser)
-    parser.add_argument(
-        "--trace", type=Path, metavar="FILE", help="write a run that breaks a property"
-    )
-    parser.add_argument("--json", action="store_true", help="print one JSON object")
+    add_output_options(parser)
     runs = parser.add_argument_group("runs")
     runs.add_argument(
         "--runs",
@@ -114,20 +106,19 @@ def run(arguments: argparse.Namespace) -> int:
     else:
         answer = fitted(_as_text(campaign, simulated, scope))
     print_answer(answer, trace)
-    if violated is None or run is None or trace is None:
-        warn_about_old_counterexample(trace)
+    if violated is None or run is None:
+        write_counterexample(arguments, None)
         return Exit.of_verdict(simulated.verdict.value)
+    subject = f"run {violated.number}, which violates {violated.name},"
     if is_written:
         recorded = poqi_traces.record(
             run, violated.name, profile=arguments.profile, scope=scope, command=this_command()
         )
-        write_result(trace, poqi_traces.write(recorded))
-        told = f"is in {trace}; poqi trace shrink {trace} | poqi show -"
-    else:
+        hint = f"{subject} is in {trace}; poqi trace shrink {trace} | poqi show -"
+        write_counterexample(arguments, recorded, hint)
+    elif not arguments.json:
         repeat = f"--seed {campaign.seed} --first-run {violated.number} --runs 1"
-        told = f"is too long for a trace file; {repeat} repeats it"
-    if not arguments.json and not (is_written and trace == STANDARD_STREAM):
-        print_answer(f"run {violated.number}, which violates {violated.name}, {told}", trace)
+        print_answer(f"{subject} is too long for a trace file; {repeat} repeats it", trace)
     return Exit.VIOLATED
 
 
@@ -189,17 +180,13 @@ def _as_json(campaign: Campaign, simulated: Simulated, scope: str, trace: Path |
 
 
 def _as_text(campaign: Campaign, simulated: Simulated, scope: str) -> str:
-    width = max(len(result.name) for result in simulated.results)
-    lines = [
-        f"{result.name:<{width}}  {_finding(result, simulated.runs)}"
-        for result in simulated.results
-    ]
+    findings = {result.name: _finding(result, simulated.runs) for result in simulated.results}
     effort = (
         f"seed {campaign.seed}: {simulated.runs:,} runs, {simulated.steps:,} steps; "
         f"{simulated.decided:,} samples decided by every honest node; {simulated.seconds:.1f} s, "
         f"{simulated.runs / max(simulated.seconds, 0.001):,.1f} runs/s"
     )
-    return "\n".join([*lines, "", effort, scope])
+    return "\n".join([*verdict_lines(findings), "", effort, scope])
 
 
 def _finding(result: SimulatedProperty, runs: int) -> str:
