@@ -1,4 +1,4 @@
-"""A recorded run of any protocol: replay it, shorten it, and find the code that it needs.
+"""A recorded run of any protocol: show, replay or shorten it, and find the code that it needs.
 
 A trace can come from a stranger, and names a Python file.  That file is run only if it lies in the
 working folder or beside the trace, or the user has run it before, and if its source shows that it
@@ -17,10 +17,10 @@ from functools import cached_property
 from pathlib import Path
 
 import poqi_traces
-from poqi.checking.loading import Own, load_any, load_protocol, mark_of_trust
-from poqi.checking.members import CHANGE_OF_MEMBERS, model_of_trace
+from poqi.checking import loading
 from poqi_checker.model import ModelError
 from poqi_common.errors import CommandError, Exit
+from poqi_common.terminal import fitted
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces import OwnTrace
 
@@ -62,6 +62,19 @@ class RecordedRun(ABC):
     command: str
     steps: int
     violated: str | None
+    headline: str
+
+    @abstractmethod
+    def text(self, *, everything: bool) -> str:
+        """Return the run as text; ``everything`` adds the steps that do not matter."""
+
+    @abstractmethod
+    def drawing(self, *, as_page: bool, everything: bool) -> str:
+        """Return the run as a web page, or as a picture in SVG."""
+
+    @abstractmethod
+    def fields(self) -> dict[str, object]:
+        """Return the fields of ``poqi show --json``."""
 
     @abstractmethod
     def replay(self) -> None:
@@ -114,6 +127,30 @@ class RecordedPoqiRun(RecordedRun):
         self.name, self.trace, self.protocol = name, trace, "the protocol"
         self.command, self.steps = trace.origin.command, trace.steps
         self.violated = None if trace.breach is None else trace.breach.property
+        self.headline = poqi_traces.headline(trace)
+
+    def text(self, *, everything: bool) -> str:
+        """Return the run as text, after the decisions if it is the run of a cluster."""
+        decisions = loading.cluster_decisions(self.name, self.trace)
+        return decisions + loading.run_as_text(self.trace, everything=everything).removesuffix("\n")
+
+    def drawing(self, *, as_page: bool, everything: bool) -> str:
+        """Return the run as a web page, or as a picture in SVG."""
+        return (poqi_traces.html if as_page else poqi_traces.svg)(self.trace, everything=everything)
+
+    def fields(self) -> dict[str, object]:
+        """Return the fields of ``poqi show --json``."""
+        trace, breach = self.trace, self.trace.breach
+        return {
+            "property": self.violated,
+            "conjunct": None if breach is None else breach.conjunct,
+            "reason": None if breach is None else poqi_traces.reason(trace),
+            "nodes": None if breach is None else list(breach.nodes),
+            "byzantine": list(trace.byzantine),
+            "scope": trace.origin.scope,
+            "departure": loading.departure(trace),
+            "steps": [step._asdict() for step in poqi_traces.story(trace)],
+        }
 
     def replay(self) -> None:
         """Take the same steps again, and compare every state."""
@@ -136,20 +173,45 @@ class RecordedOwnRun(RecordedRun):
         self.name, self.trace, self._chosen = name, trace, chosen
         self.protocol = chosen or trace.protocol
         self.command, self.violated = trace.command, trace.violated
-        self.steps = len(trace.run.every)
+        self.steps, self.headline = len(trace.run.every), trace.headline
+
+    def text(self, *, everything: bool) -> str:
+        """Return the run as text, always with every step."""
+        return fitted(str(self.trace))
+
+    def drawing(self, *, as_page: bool, everything: bool) -> str:
+        """Return the run as a web page, or as a picture in SVG, always with every step."""
+        return (poqi_traces.own_html if as_page else poqi_traces.own_svg)(self.trace)
+
+    def fields(self) -> dict[str, object]:
+        """Return the fields of ``poqi show --json``."""
+        run = self.trace.run
+        return {
+            "property": self.violated,
+            "protocol": self.trace.protocol,
+            "conjunct": None,
+            "reason": None if self.violated is None else self.headline,
+            "nodes": [name for name, _ in run.begins],
+            "byzantine": list(dict.fromkeys(liar for step in run.every for liar in step.liars)),
+            "scope": self.trace.scope,
+            "departure": None,  # Not checked, as a replay would execute the protocol's file.
+            **loading.run_as_json(run),
+        }
 
     @cached_property
-    def own(self) -> Own:
+    def own(self) -> loading.Own:
         """The protocol, whose file is run when this is first read.
 
         Raises:
             CommandError: there is no such protocol, or its file may not be run without being named.
         """
+        from poqi.checking.members import CHANGE_OF_MEMBERS, model_of_trace  # Slow to import.
+
         if self._chosen is None and self.protocol.startswith(CHANGE_OF_MEMBERS):
             return model_of_trace(self.name, self.trace)
         self.protocol = self._chosen or _named_by(self.name, self.trace)
         print(f"running the protocol in {self.protocol}", file=sys.stderr)
-        return load_protocol(self.protocol)
+        return loading.load_protocol(self.protocol)
 
     def replay(self) -> None:
         """Take the same steps again, and compare their texts."""
@@ -168,7 +230,7 @@ def recorded_run(arguments: argparse.Namespace) -> RecordedPoqiRun | RecordedOwn
     Raises:
         CommandError: the file is not a trace, or ``--protocol`` does not apply to it.
     """
-    trace = load_any(arguments.file)
+    trace = loading.load_any(arguments.file)
     if isinstance(trace, OwnTrace):
         return RecordedOwnRun(arguments.file, trace, arguments.protocol)
     refuse_protocol_file(arguments)
@@ -207,7 +269,7 @@ def _nearby(named: Path, beside: Path) -> Iterator[Path]:
         file = folder / path
         try:
             is_inside = file.resolve().is_relative_to(folder.resolve())
-            if file.is_file() and (is_inside or mark_of_trust(file).exists()):
+            if file.is_file() and (is_inside or loading.mark_of_trust(file).exists()):
                 yield file
         except (OSError, RuntimeError, ValueError):  # Such as a name that is too long.
             continue
