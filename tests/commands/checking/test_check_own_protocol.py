@@ -270,3 +270,29 @@ def test_without_a_file_it_asks_for_the_nodes(capsys: pytest.CaptureFixture[str]
     assert "-n/--nodes" in capsys.readouterr().err
     assert main(["check", "nothing.py"]) == 2
     assert "there is no Python file nothing.py" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "check lamp.py --property red",
+        "check -n 3 -f 0 --predictions AAA --property agreement",
+        "simulate lamp.py --property red --seed 1 --runs 1",
+        "simulate -n 4 -f 1 --property agreement --seed 1 --runs 1",
+    ],
+)
+def test_an_old_counterexample_is_kept_with_a_warning(
+    command: str,
+    tmp_path: Path,
+    capsys: pytest.CaptureFixture[str],
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("lamp.py").write_text(PROTOCOL)
+    options = ["--workers", "1", "--trace", "out.json"]
+    assert main(["check", "lamp.py", *options]) == 1
+    assert "the counterexample to on is in out.json; poqi show out.json" in capsys.readouterr().out
+    old = Path("out.json").read_bytes()
+    assert main([*command.split(), *options]) in (0, 3)
+    assert "no counterexample was found; out.json is from an earlier run" in capsys.readouterr().err
+    assert Path("out.json").read_bytes() == old
