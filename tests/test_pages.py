@@ -122,6 +122,11 @@ def test_the_commands_on_a_page_are_understood(page: str, monkeypatch: pytest.Mo
         assert main(arguments) == 0, arguments
 
 
+def test_the_architecture_lists_each_folder_once() -> None:
+    folders = re.findall(r"^\| `(.+?)`", (ROOT / "ARCHITECTURE.md").read_text("utf-8"), re.M)
+    assert len(folders) == len(set(folders)) > 20
+
+
 def test_the_pages_that_the_code_names_exist() -> None:
     folders = (
         "poqi",
