@@ -165,7 +165,8 @@ class Sweep(Generic[Kind]):
         """Yield what may have kept the searches from ending."""
         yield from growing_lies(self.lies.largest)
         unfinished = [runs for runs in self.choices if runs in self._parts.keys() - self._known]
-        for runs in unfinished[:1] + unfinished[1:][-1:]:
+        # The last one has the fewest liars, and so the most processes in which something can grow.
+        for runs in unfinished[-1:]:
             yield from runs.doubts(self._budget)
 
 
