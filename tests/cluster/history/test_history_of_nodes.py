@@ -185,7 +185,7 @@ def test_a_node_joins_after_pruning_and_the_history_still_extends_an_earlier_hea
             await lab.ask(number % 200, number // 200)
             heads.append(history.recorder.store.end.head(SHA256))
         settings = lab.folder / "node0" / "node.toml"
-        settings.write_text(settings.read_text() + "history_gigabytes = 0.000099\n")
+        settings.write_text(settings.read_text() + "history_gigabytes = 0.000092\n")
         await lab.services[0].reload()
         await lab.until(lambda: history.status().first_leaf)
         history.pruner.limits = Retention()
