@@ -190,6 +190,7 @@ def test_in_rounds_f_plus_one_ballots_are_enough(pattern: str, ballots: int) -> 
 
 @pytest.mark.long
 def test_hardened_keeps_every_promise_through_a_change_of_ballot() -> None:
-    """The liar leads the first ballot."""
-    found = answer(Question(4, 1, HARDENED, predictions=parse_patterns("?AAB"), ballots=2))
+    """The liar leads the first ballot, and has one set of predictions to propose."""
+    question = Question(4, 1, HARDENED, predictions=parse_patterns("?AAB"), ballots=2)
+    found = answer(replace(question, adversary_labels=1, adversary_evidence=1))
     assert {result.verdict for result in found.results} == {Verdict.HOLDS}

@@ -25,6 +25,7 @@ from poqi_cluster.node import replies
 from poqi_common.errors import Exit
 
 
+@pytest.mark.long
 def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, capsys):
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder

@@ -73,6 +73,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     assert not re.search("Traceback|SpawnProcess", said.read())
 
 
+@pytest.mark.long
 def test_a_client_that_was_interrupted_gets_no_answer_to_another_question(
     lab: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

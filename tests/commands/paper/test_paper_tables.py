@@ -60,6 +60,7 @@ def test_the_tables_of_the_paper_beside_ours(tmp_path: Path, capsys) -> None:
     assert ["PoQI", "published", "SVHN", "-", *["93.18", "93.18", "-"] * 2] in rows
 
 
+@pytest.mark.long
 def test_all_tables_for_who_asks(data: Path, capsys) -> None:
     assert main(command(data, "--workers", "1", "--all")) == 0
     rows = rows_of(capsys.readouterr().out)
