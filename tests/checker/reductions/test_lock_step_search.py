@@ -94,8 +94,9 @@ def test_every_fault_losses_and_partitions(instances: int, most: int) -> None:
 
 @pytest.mark.long
 def test_what_is_signed() -> None:
+    """None of these small questions violates validity, so no engine may report a violation."""
     questions = questions_in_small_rounds(600)
-    compare_with_a_plain_search(questions, 50, 4_000, {"validity"}, signed=True)
+    compare_with_a_plain_search(questions, 50, 4_000, set(), signed=True)
 
 
 @pytest.mark.long
