@@ -37,7 +37,7 @@ from poqi_cluster.config import read_cluster, write_cluster
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.example_models import images
 from poqi_cluster.history.store import HISTORY_FILE
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 
 _KILL_EVERY = 3.0
 """Seconds between two kills of a node."""

@@ -25,7 +25,7 @@ import numpy as np
 from poqi_core import HARDENED, PAPER, Config, Readings
 from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import Commit, EvidenceCommit
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.simulation.attacks import NOBODY
 from poqi_runner.simulation.network import InFlight, SendingOrder
 from poqi_runner.simulation.run import Simulation

@@ -35,6 +35,10 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     "poqi_core.history": (),
     "poqi_core.messages": ("poqi_core.messages.events", "poqi_core.messages.message_types"),
     "poqi_core.outputs": ("poqi_core.node.step_outputs",),
+    **{
+        f"poqi_core.protocols.{name}": ("poqi_core.protocols.rules",)
+        for name in ("primary_and_leader", "rewards", "thresholds", "ties")
+    },
     "poqi_core.run": ("poqi_core.runs.run",),
     "poqi_core.state": ("poqi_core.node.state", "poqi_core.node.counted_messages"),
     **{

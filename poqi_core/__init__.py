@@ -3,6 +3,18 @@
 :func:`step` takes a node's state and an event, and returns the next state and the node's outputs.
 The model checker, replays, simulations and real nodes all call it.  Nothing in this package reads
 or writes files, reads a clock, draws random numbers or changes global variables.
+
+:mod:`poqi_core.protocols.published` has the protocol in the order of the paper, and
+:mod:`poqi_core.protocols.rules` has its arithmetic.  The paper's equations are these functions:
+
+=======  ===================================  =====================================================
+eq. (1)  the primary is v mod N               ``rules.Turns.primary``
+eq. (2)  the primary proposes its label       ``published.propose_if_primary``
+eq. (3)  a validator compares its own         ``published.on_preprepare``
+eq. (4)  reward and penalty                   ``published.reward_primary``, ``rules.penalised``
+eq. (5)  matching predictions are averaged    ``published.on_prediction``, ``prediction.combine``
+eq. (6)  the Group of Experts Rule            ``published.decide_conflict``, ``rules.are_experts``
+=======  ===================================  =====================================================
 """
 
 from poqi_core.config import Config, ConfigError

@@ -2,7 +2,7 @@
 (***************************************************************************)
 (* Rewards, III.1, eq. (4): what primaries earn and lose, and which node   *)
 (* has the highest reward.  The rules are those of                         *)
-(* poqi_core/protocols/rewards.py.                                         *)
+(* poqi_core/protocols/rules.py.                                           *)
 (***************************************************************************)
 EXTENDS Rationals
 

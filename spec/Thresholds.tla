@@ -1,7 +1,7 @@
 ----------------------------- MODULE Thresholds -----------------------------
 (***************************************************************************)
 (* How many votes, messages, predictions or rewards are enough.  The rules *)
-(* are those of poqi_core/protocols/thresholds.py.                         *)
+(* are those of poqi_core/protocols/rules.py.                              *)
 (***************************************************************************)
 EXTENDS Readings, Rationals
 

@@ -172,7 +172,7 @@ MUTANTS = (
     ),
     Mutant(
         "2f identical messages are a quorum",
-        "protocols/thresholds.py",
+        "protocols/rules.py",
         "def quorum",
         "2 * self.faults + 1",
         "2 * self.faults",
@@ -180,7 +180,7 @@ MUTANTS = (
     ),
     Mutant(
         "half of N+f is a quorum, so that two of them need not share an honest node",
-        "protocols/thresholds.py",
+        "protocols/rules.py",
         "def quorum",
         "(self.nodes + self.faults) // 2 + 1",
         "(self.nodes + self.faults) // 2",

@@ -31,7 +31,7 @@ from poqi_cluster.storage.documents import (
 from poqi_common.fileio import write_file
 from poqi_common.toml import toml_lines
 from poqi_core import HARDENED, Config
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 
 CLUSTER_FILE = "cluster.toml"
 CERTIFICATES_FILE = "certificates.pem"

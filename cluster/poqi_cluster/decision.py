@@ -11,7 +11,7 @@ from poqi_core import Config
 from poqi_core.messages.message_types import DecisionProof, Evidence
 from poqi_core.messages.prediction import labels_of
 from poqi_core.node.step_outputs import Decided
-from poqi_core.protocols.ties import is_tie
+from poqi_core.protocols.rules import is_tie
 
 Answers: TypeAlias = tuple[tuple[bytes, tuple[int | None, ...]], ...]
 """What nodes sign about a batch: ``(request hash, labels)`` for each request, then the ties."""

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from poqi_common.errors import CommandError
 from poqi_common.progress import TaskProgress
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.export import PAGES, Results, check_save_labels, save_labels
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import vote

@@ -8,7 +8,7 @@ from fractions import Fraction
 
 from poqi_core.config import Config
 from poqi_core.node.state import NodeState, awaited_sample, initial
-from poqi_core.protocols.rewards import EARNED
+from poqi_core.protocols.rules import EARNED
 
 
 def next_epoch(

@@ -40,8 +40,15 @@ from poqi_core.node.step_outputs import (
 )
 from poqi_core.protocols.median import median_label
 from poqi_core.protocols.plurality import plurality
-from poqi_core.protocols.rewards import EARNED, PARTS, halved, in_parts, most_honest, most_qualified
-from poqi_core.protocols.thresholds import are_experts
+from poqi_core.protocols.rules import (
+    EARNED,
+    PARTS,
+    are_experts,
+    halved,
+    in_parts,
+    most_honest,
+    most_qualified,
+)
 
 Fact: TypeAlias = Decided | Rejected | Passed | Conflicted | Undecided
 """An output of a step that says how a view ended, or how a sample was decided."""

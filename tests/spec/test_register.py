@@ -17,6 +17,7 @@ import pytest
 from configurations import table
 from tlc import SPEC
 
+import poqi_core
 from poqi_checker.answer import answer
 from poqi_core import PROFILES, Clause
 from poqi_core.node.node_in_step import Node
@@ -124,6 +125,15 @@ def test_each_equation_leads_to_the_files_that_define_its_rule() -> None:
         assert Path(file).stem == module
         definition = rf"^\s*(def |class )?{defined}\b(\(|:| =)"
         assert re.search(definition, (SPEC / file).read_text(encoding="utf-8"), re.M), name
+
+
+def test_the_head_of_the_core_names_the_same_functions_for_each_equation() -> None:
+    def functions_by_equation(table: str) -> dict[str, list[str]]:
+        lines = re.findall(r"eq\. \((\d)\)(.*)", table)
+        return {number: re.findall(r"`([a-z_]+\.[\w.]+)`", line) for number, line in lines}
+
+    on_the_page = functions_by_equation(section("From the paper to the code"))
+    assert functions_by_equation(poqi_core.__doc__) == on_the_page
 
 
 def test_what_is_named_of_the_specification_exists() -> None:

@@ -38,7 +38,7 @@ from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Decided, Settled
 from poqi_core.protocols import new_members
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_core.readings import HARDENED
 from poqi_traces.text.steps import message_in_words
 from poqi_traces.text.words import evidence_letters, letter, node_names

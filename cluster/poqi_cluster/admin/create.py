@@ -34,7 +34,7 @@ from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.storage.documents import read_table, toml_text
 from poqi_common.fileio import write_file
 from poqi_common.words import counted
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 
 FIRST_PORT = 7100
 """Default port of the first node on a machine.  Clients of the node use the next port."""

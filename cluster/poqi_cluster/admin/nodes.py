@@ -16,7 +16,7 @@ from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.storage.journal import has_run
 from poqi_cluster.storage.lock import lock_folder
 from poqi_common.errors import CommandError
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 
 _STOP_FIRST = "stop it first, or give it new keys with poqi cluster rotate while it runs"
 """Advice shown if the node to be replaced is still running."""

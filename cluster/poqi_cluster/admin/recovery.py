@@ -47,7 +47,7 @@ from poqi_cluster.storage.records import MessageEntry
 from poqi_common.errors import CommandError
 from poqi_common.fileio import write_file
 from poqi_core.ledger import origin_after
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 
 
 class Recovered(NamedTuple):

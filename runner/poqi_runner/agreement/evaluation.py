@@ -6,7 +6,7 @@ from time import perf_counter
 
 import numpy as np
 
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import simulate, vote
 from poqi_runner.arrays import row_slices

@@ -12,7 +12,7 @@ from poqi_common.output import AGREED_NUMBERS
 from poqi_common.terminal import table
 from poqi_common.words import counted
 from poqi_core.protocols.median import middle
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.comparison import TruthComparison, compared, on_samples, true_like
 from poqi_runner.agreement.export import PAGES, Results, save
 from poqi_runner.errors import setting

@@ -9,7 +9,7 @@ import numpy as np
 
 from poqi_common.errors import IN_COMMAND
 from poqi_core.history import Entry
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.errors import setting
 from poqi_runner.kinds.votes import NodeAnswers, VoteScores, scores_of_votes

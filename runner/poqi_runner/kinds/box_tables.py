@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.output import AGREEING_MODELS
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import to_numbers

@@ -8,7 +8,7 @@ from typing import cast
 
 import numpy as np
 
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.errors import DataError
 from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.kinds.box_tables import (

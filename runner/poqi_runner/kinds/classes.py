@@ -15,7 +15,7 @@ import numpy as np
 
 from poqi_core.messages.message_limits import LARGEST_LABEL
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Coded, Indices, text_of
 from poqi_runner.reading.answers import Complaints, ModelAnswers, most, usual

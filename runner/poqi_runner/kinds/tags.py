@@ -7,7 +7,7 @@ from typing import cast
 import numpy as np
 
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.coded import Coded, Indices, text_of

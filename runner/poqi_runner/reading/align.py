@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.formats.coded import (
     Coded,
     Indices,

@@ -24,7 +24,7 @@ from poqi_core.messages.prediction import ABSTAINS, label_of
 from poqi_core.node.state import Conflict
 from poqi_core.node.step_outputs import Decided, DecisionRule, Output, Rejected, Send, Settled
 from poqi_core.protocols.published import keep_conflict, resolve_conflict
-from poqi_core.protocols.rewards import penalised
+from poqi_core.protocols.rules import penalised
 
 ABOVE_ALL_LABELS = 1 << 20
 """Number that is higher than every index in :attr:`Renumbering.labels`."""

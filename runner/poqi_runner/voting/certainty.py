@@ -7,7 +7,7 @@ from numpy.typing import NDArray
 
 from poqi_core import Config
 from poqi_core.protocols.plurality import liars_withstood, liars_withstood_with_weights
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.voting.crowd import liars_leaving_a_crowd
 from poqi_runner.voting.decisions import Gate
 from poqi_runner.voting.tally import Integers, VoteTable, size_of, tallies

@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from poqi_core import Config
-from poqi_core.protocols.thresholds import most_faults
+from poqi_core.protocols.rules import most_faults
 from poqi_core.readings import Readings, profile_named
 from poqi_runner.errors import setting
 from poqi_runner.simulation.attacks import ATTACKS

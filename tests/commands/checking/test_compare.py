@@ -36,7 +36,7 @@ def compare(
 def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     """The edited rule raises the quorum from one node to two, so neither node decides any more."""
     shutil.copytree(CORE, tmp_path / CORE.name)
-    file = tmp_path / CORE.name / "protocols" / "thresholds.py"
+    file = tmp_path / CORE.name / "protocols" / "rules.py"
     rule = "return 2 * self.faults + 1"
     text = file.read_text(encoding="utf-8")
     assert rule in text

@@ -18,7 +18,7 @@ from poqi_core.messages.valid_evidence import is_valid_evidence
 from poqi_core.node.step_outputs import Decided, Undecided
 from poqi_core.protocols.median import middle
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
-from poqi_core.protocols.ties import is_tie
+from poqi_core.protocols.rules import is_tie
 
 NUMBERS = replace(HARDENED, outcome="median")
 

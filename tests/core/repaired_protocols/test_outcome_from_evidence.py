@@ -29,7 +29,7 @@ from poqi_core.node.step_outputs import (
     Undecided,
 )
 from poqi_core.protocols.outcome_from_evidence import Fact, SampleOutcome, compute_outcome
-from poqi_core.protocols.ties import is_tie
+from poqi_core.protocols.rules import is_tie
 
 A, B, C = range(3)
 BY_VIEWS = replace(HARDENED, outcome="vote")

@@ -20,7 +20,7 @@ from poqi_core.protocols.plurality import (
     liars_withstood_with_weights,
     plurality,
 )
-from poqi_core.protocols.ties import is_tie
+from poqi_core.protocols.rules import is_tie
 
 LABELS = st.integers(ABSTAINS, 3)
 
