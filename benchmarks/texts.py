@@ -19,7 +19,7 @@ from time import process_time
 from zipfile import ZipFile
 
 from poqi import match_option
-from poqi_runner.kinds.statements import TextType, read_text
+from poqi_runner.kinds.texts.statements import TextType, read_text
 from poqi_runner.reading.replies import extracted
 
 

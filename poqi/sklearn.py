@@ -20,7 +20,7 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import vote
 from poqi_runner.arrays import AnyArray
-from poqi_runner.kinds.votes import NodeAnswers
+from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats, GivenWeights, weights_of

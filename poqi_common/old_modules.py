@@ -16,6 +16,9 @@ if TYPE_CHECKING:  # At run time, this import would load thirty modules.
 else:
     Loader = object
 
+_PUBLIC = ("agree", "boxes", "masks", "numbers")
+"""Modules of the runner that had :func:`poqi.agree` and its results."""
+
 MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     "checker.ever_shown": ("poqi_checker.system",),
     "checker.model": ("poqi_checker.model",),
@@ -41,19 +44,20 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     },
     "poqi_core.run": ("poqi_core.runs.run",),
     "poqi_core.state": ("poqi_core.node.state", "poqi_core.node.counted_messages"),
-    **{
-        f"poqi_runner.answers.{kind}": (f"poqi_runner.kinds.{kind}",)
-        for kind in ("boxes", "masks", "options", "votes")
-    },
+    **{f"poqi_runner.agreement.{name}": ("poqi",) for name in _PUBLIC},
+    "poqi_runner.answers.boxes": ("poqi_runner.kinds.boxes.detections",),
+    "poqi_runner.answers.masks": ("poqi_runner.kinds.masks.pixels",),
     "poqi_runner.answers.model": ("poqi_runner.reading.answers",),
+    "poqi_runner.answers.options": ("poqi",),
+    "poqi_runner.answers.votes": ("poqi_runner.votes",),
+    "poqi_runner.kinds.options": ("poqi",),
+    "poqi_runner.kinds.votes": ("poqi_runner.votes",),
     "poqi_runner.layouts.layout": ("poqi_runner.guessing.layout",),
     "poqi_runner.loading.bundled": ("poqi_runner.reading.bundled",),
     "poqi_runner.loading.outputs": ("poqi_runner.kinds.outputs",),
     "poqi_runner.run_over_data_set": ("poqi_runner.simulation.run",),
-    **{
-        f"poqi_runner.voting.{name}": (f"poqi_runner.agreement.{name}",)
-        for name in ("agree", "boxes", "masks", "numbers", "result", "vote")
-    },
+    **{f"poqi_runner.voting.{name}": ("poqi",) for name in (*_PUBLIC, "result")},
+    "poqi_runner.voting.vote": ("poqi_runner.agreement.vote",),
     "runner.outputs_file": ("poqi_runner.reading.bundled",),
 }
 """Old module -> the modules that have its classes and functions today."""

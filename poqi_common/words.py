@@ -1,5 +1,6 @@
 """Numbers and names as they stand in sentences and tables."""
 
+import re
 from collections.abc import Sequence
 
 
@@ -40,3 +41,8 @@ def percent(share: float, decimals: int = 1) -> str:
     if share > 0 and not steps:
         return f"<{1 / unit:.{decimals}f}"
     return f"{steps / unit:.{decimals}f}"
+
+
+def without_passwords(text: str) -> str:
+    """Return a model's name, or another text, without the passwords in its addresses."""
+    return re.sub(r"(https?://)[^/\s]*@", r"\1", text)

@@ -51,8 +51,8 @@ ORDER = {
     "poqi_common": "",
     "poqi_traces": "itf text drawings custom",
     "poqi_checker": "engine actors poqi_protocol examples",
-    "poqi_runner": "errors arrays provenance formats reading kinds guessing models load simulation "
-    "voting report agreement paper",
+    "poqi_runner": "errors arrays provenance formats reading votes simulation voting report "
+    "agreement kinds guessing models load agree paper",
     "poqi_cluster": "network storage membership monitoring models client history node server admin",
     "poqi": "command_line checking evaluating explorer commands",
 }

@@ -21,7 +21,7 @@ from poqi.evaluating.robustness import robustness as robustness_of
 from poqi_common.resources import cores
 from poqi_core.readings import profile_named
 from poqi_runner.agreement.export import Results, save
-from poqi_runner.kinds.classes import GivenClasses
+from poqi_runner.kinds.classes.numbering import GivenClasses
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.load import Networks, python_request, read
 from poqi_runner.models.result import AskedModels

@@ -10,10 +10,10 @@ from poqi_runner.errors import DataError, NoFilesError
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.table import NO_HEADER
 from poqi_runner.guessing.guess import understood
-from poqi_runner.kinds.masks import hold_pictures
+from poqi_runner.kinds.classes.scores import KINDS_OF_SCORES
+from poqi_runner.kinds.masks.pixels import hold_pictures
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.kinds.scores import KINDS_OF_SCORES
-from poqi_runner.kinds.statements import TEXT_TYPES
+from poqi_runner.kinds.texts.statements import TEXT_TYPES
 from poqi_runner.load import read
 from poqi_runner.reading.bundled import OUTPUTS_SCHEMA, SHIPPED, shipped_outputs
 from poqi_runner.reading.models import EXCLUDED_BY_DEFAULT

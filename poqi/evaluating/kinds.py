@@ -10,9 +10,9 @@ from poqi_common.output import print_answer
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import fitted, print_warnings, table
 from poqi_runner.agreement.export import check_save_labels, save_labels
-from poqi_runner.agreement.kinds import kind_of
-from poqi_runner.agreement.numbers import NO_PAGE
+from poqi_runner.kinds.numbers.result import NO_PAGE
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.registry import kind_of
 from poqi_runner.reading.models import faulty_numbers
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.weights import parse_weights

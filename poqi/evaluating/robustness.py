@@ -20,13 +20,13 @@ from poqi_core.readings import HARDENED, Readings
 from poqi_runner.agreement.export import Results, save
 from poqi_runner.kinds.outputs import Outputs
 from poqi_runner.kinds.truth import TrueLabels
-from poqi_runner.kinds.votes import labels_or_abstentions
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.page import Report, ShortAnswer, section
 from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
+from poqi_runner.votes import labels_or_abstentions
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.rules import Rules

@@ -7,9 +7,9 @@ import numpy as np
 from poqi_core.readings import Readings
 from poqi_runner.kinds.checks import warnings_about_accuracy
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.kinds.texts import about_unread
-from poqi_runner.kinds.votes import SparseVotes
+from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.table import about_unread
 
 
 def warnings_about_missing_votes(reading: LoadedAnswers, readings: Readings) -> Iterator[str]:

@@ -18,11 +18,11 @@ from poqi_runner.formats.csv import lines_in
 from poqi_runner.guessing.attempts import guessed
 from poqi_runner.guessing.parts import pattern_of, with_ignored
 from poqi_runner.kinds.assembly import Found, assembled
-from poqi_runner.kinds.box_tables import has_boxes
+from poqi_runner.kinds.boxes.tables import has_boxes
 from poqi_runner.kinds.by_picture import loaded_boxes, loaded_masks
 from poqi_runner.kinds.checks import check_size_of_tables
-from poqi_runner.kinds.classes import GivenClasses, class_names
-from poqi_runner.kinds.masks import without_ignored
+from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
+from poqi_runner.kinds.masks.pixels import without_ignored
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.models.result import AskedModels
 from poqi_runner.models.tables import described, files_of

@@ -344,12 +344,12 @@ def test_import_poqi_loads_no_other_package() -> None:
 @pytest.mark.parametrize(
     "name",
     [
-        "poqi_runner.agreement.agree",
+        "poqi_runner.agree",
         "poqi.evaluating.api",
         "poqi.checking.api",
-        "poqi_runner.kinds.options",
-        "poqi_runner.kinds.statements",
-        "poqi_runner.kinds.formulas",
+        "poqi_runner.kinds.texts.options",
+        "poqi_runner.kinds.texts.statements",
+        "poqi_runner.kinds.texts.formulas",
         "poqi.sklearn",
     ],
 )

@@ -13,10 +13,10 @@ import poqi
 from poqi_core import HARDENED, Config
 from poqi_core.protocols.plurality import plurality
 from poqi_runner.agreement.vote import vote
-from poqi_runner.kinds.votes import NodeAnswers, SparseVotes
 from poqi_runner.simulation.attacks import NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
+from poqi_runner.votes import NodeAnswers, SparseVotes
 from poqi_runner.voting.rules import Rules
 
 

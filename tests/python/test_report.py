@@ -17,7 +17,7 @@ from PIL import Image
 
 import poqi
 from poqi_runner.agreement.vote import vote
-from poqi_runner.kinds.votes import NodeAnswers, SparseVotes
+from poqi_runner.votes import NodeAnswers, SparseVotes
 from poqi_runner.voting.rules import Rules
 
 VOTES = {

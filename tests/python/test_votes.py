@@ -10,7 +10,7 @@ import polars as pl
 import pytest
 
 import poqi
-from poqi_runner.kinds import votes as votes_as_scores
+from poqi_runner import votes as votes_as_scores
 from poqi_runner.voting.baselines import aggregated
 
 NAN = float("nan")

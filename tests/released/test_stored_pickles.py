@@ -46,7 +46,7 @@ def test_a_pickled_result_has_what_it_had(release: str, name: str, tmp_path: Pat
         assert result.holds is False
         assert result.counterexample.trace.run.config.readings == LITERAL
         result.counterexample.save(tmp_path / "run.json")
-    if release == "2c0ba706" and name not in ("numbers", "check"):
+    if release in ("2c0ba706", "32c361e1") and name not in ("numbers", "check"):
         result.save(tmp_path / "report.html")
 
 

@@ -21,8 +21,8 @@ from poqi_cluster.network.wire import (
     Declaration,
     WireError,
 )
+from poqi_common.words import without_passwords
 from poqi_runner.models.load import digest_of
-from poqi_runner.models.names import without_passwords
 
 
 class DeclaredModel(NamedTuple):

@@ -20,7 +20,7 @@ from poqi_core.messages.message_limits import LARGEST_LABEL, LARGEST_NUMBER
 from poqi_core.messages.prediction import ABSTAINS, ZERO, Label
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.frames import without_tensors
-from poqi_runner.kinds.scores import ScoreKind, best_classes
+from poqi_runner.kinds.classes.scores import ScoreKind, best_classes
 from poqi_runner.reading.containers import answers_of
 
 Labels: TypeAlias = tuple[Label, ...]

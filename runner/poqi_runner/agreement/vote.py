@@ -12,14 +12,14 @@ from poqi_core.history import Entry
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.errors import setting
-from poqi_runner.kinds.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.simulation.attacks import ATTACKS, Attack
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import NodeRun, Simulation
+from poqi_runner.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.voting.blocs import choose_bloc, without_models
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
 from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide
-from poqi_runner.voting.known import KnownAnswers, KnownSamples, known_labels
+from poqi_runner.voting.known import KnownLabels, KnownSamples
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats, weights_of
@@ -88,18 +88,18 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
     return _agreement(answers, rules, decisions, evidence)
 
 
-def _with_known(answers: NodeAnswers, rules: Rules, known: KnownAnswers) -> Agreement:
+def _with_known(answers: NodeAnswers, rules: Rules, known: KnownLabels) -> Agreement:
     """Let the models vote that remain once the ``known`` answers have chosen whom to leave out.
 
     Raises:
-        ValueError: the known answers do not fit the vote, or its rules.
+        ValueError: the rules allow no known answers.
     """
     option = setting("known")
     if rules.exchanges_messages:
         raise ValueError(f"{option} needs the profile hardened or synchronous, and no attack")
     if rules.weights is not None and str(rules.weights) != "learned":
         raise ValueError(f"{option} chooses the weights itself; leave out {setting('weights')}")
-    samples, truth, classes = known_labels(known, answers)
+    samples, truth, classes = known
     weights, left_out, reason = choose_bloc(answers.votes, samples, truth)
     gate = rules.gate(answers.votes, may_be_crowd=answers.may_be_crowd)
     if rules.faults is None and gate.faults is not None:

@@ -20,12 +20,12 @@ from poqi_runner.guessing.keys import texts_of
 from poqi_runner.guessing.layout import LayoutError
 from poqi_runner.guessing.statistics import argmax_of, constant_sum, kind_of_cells
 from poqi_runner.kinds.assembly import Found, assembled
+from poqi_runner.kinds.classes.scores import ONE_NUMBER, looked_at, sum_to
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.kinds.scores import ONE_NUMBER, looked_at, sum_to
-from poqi_runner.kinds.votes import SparseVotes
 from poqi_runner.reading.answers import ModelAnswers, most
 from poqi_runner.reading.names import COSTS, ColumnRole, role_by_name, true_columns, words_of
 from poqi_runner.reading.request import ReadRequest
+from poqi_runner.votes import SparseVotes
 
 _LONG_TEXT = 12
 """Number of words from which a vote is a text that states an answer, and not the answer itself."""

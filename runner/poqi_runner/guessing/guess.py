@@ -8,9 +8,9 @@ from poqi_common.errors import IN_COMMAND
 from poqi_common.terminal import printable, table
 from poqi_runner.formats.coded import text_of
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.kinds.votes import SparseVotes
 from poqi_runner.reading.schema import SCHEMA_FILE, Schema, as_keys, as_toml
 from poqi_runner.reading.spelling import without_common_parts
+from poqi_runner.votes import SparseVotes
 
 _SAMPLES = 3
 """Number of samples that are shown."""

@@ -7,7 +7,7 @@ import numpy as np
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.table import Column, Table
-from poqi_runner.kinds.scores import axes_of_probabilities, sum_to
+from poqi_runner.kinds.classes.scores import axes_of_probabilities, sum_to
 from poqi_runner.reading.answers import most, usual
 from poqi_runner.reading.containers import FIRST_ROWS, is_whole
 from poqi_runner.reading.paths import path_of

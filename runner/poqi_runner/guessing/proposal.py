@@ -32,10 +32,10 @@ from poqi_runner.guessing.parts import (
     with_ignored,
 )
 from poqi_runner.guessing.statistics import argmax_of
-from poqi_runner.kinds.box_tables import has_boxes, not_for_boxes
+from poqi_runner.kinds.boxes.tables import has_boxes, not_for_boxes
 from poqi_runner.kinds.checks import SAME_LABELS
-from poqi_runner.kinds.classes import is_sentence
-from poqi_runner.kinds.statements import is_refusal
+from poqi_runner.kinds.classes.numbering import is_sentence
+from poqi_runner.kinds.texts.statements import is_refusal
 from poqi_runner.reading.answers import ModelAnswers, most, usual
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.files import GivenFiles

@@ -13,8 +13,8 @@ from poqi_runner.formats.table import Table
 from poqi_runner.guessing.guess import first_samples, how_to_give, shortened, written
 from poqi_runner.guessing.layout import LayoutError
 from poqi_runner.guessing.parts import pattern_of
+from poqi_runner.kinds.classes.scores import ONE_NUMBER
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.kinds.scores import ONE_NUMBER
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.paths import values_by_path
 from poqi_runner.reading.schema import Schema

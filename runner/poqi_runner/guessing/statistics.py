@@ -11,7 +11,7 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.formats.cells import as_numbers, to_numbers
 from poqi_runner.formats.coded import Coded, Indices, objects_of, text_of
 from poqi_runner.formats.table import Column, Rows, thinned
-from poqi_runner.kinds.scores import sum_to
+from poqi_runner.kinds.classes.scores import sum_to
 from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.spelling import without_common_parts
 

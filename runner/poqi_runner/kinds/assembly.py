@@ -18,9 +18,8 @@ from poqi_runner.formats.table import LEAST_ROWS_READ, Table, TableOptions
 from poqi_runner.kinds.checks import agreeing_by_chance, warnings_about_copies
 from poqi_runner.kinds.encoding import Encoding, encoded, matched, turned
 from poqi_runner.kinds.outputs import LoadedAnswers, Source
-from poqi_runner.kinds.texts import read_texts
+from poqi_runner.kinds.texts.kind import read_texts
 from poqi_runner.kinds.truth import Known, TrueLabels, TruthFinder, TruthSearch, true_labels
-from poqi_runner.kinds.votes import NodeAnswers, SparseVotes, check_table
 from poqi_runner.reading.align import SampleAxis, align, column_beside
 from poqi_runner.reading.answers import Complaints, ModelAnswers, most
 from poqi_runner.reading.fields import select
@@ -29,6 +28,7 @@ from poqi_runner.reading.models import choose_nodes
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Paths, Schema
+from poqi_runner.votes import NodeAnswers, SparseVotes, check_table
 
 
 class Found(NamedTuple):

@@ -11,15 +11,15 @@ import numpy as np
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.errors import DataError
 from poqi_runner.formats.table import Table, TableOptions
-from poqi_runner.kinds.box_tables import (
+from poqi_runner.kinds.boxes.detections import read_boxes
+from poqi_runner.kinds.boxes.tables import (
     BoxColumns,
     BoxTables,
     box_columns,
     boxes_in_tables,
     reason_to_skip,
 )
-from poqi_runner.kinds.boxes import read_boxes
-from poqi_runner.kinds.masks import (
+from poqi_runner.kinds.masks.pixels import (
     come_by_picture,
     mask_files,
     pictures_in,
@@ -29,7 +29,6 @@ from poqi_runner.kinds.masks import (
 from poqi_runner.kinds.outputs import LoadedAnswers, Source
 from poqi_runner.kinds.pictures import matched_pictures, pictures_by_model
 from poqi_runner.kinds.truth import TrueLabels
-from poqi_runner.kinds.votes import NodeAnswers
 from poqi_runner.reading.answers import MatchedAnswers
 from poqi_runner.reading.containers import table_of_model
 from poqi_runner.reading.files import files_in
@@ -37,6 +36,7 @@ from poqi_runner.reading.models import choose_nodes
 from poqi_runner.reading.names import true_columns
 from poqi_runner.reading.request import ReadProgress, ReadRequest
 from poqi_runner.reading.schema import FORMS, Schema
+from poqi_runner.votes import NodeAnswers
 
 
 def loaded_boxes(

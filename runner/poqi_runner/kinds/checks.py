@@ -17,8 +17,8 @@ from poqi_runner.errors import setting
 from poqi_runner.formats.cells import decimals
 from poqi_runner.formats.coded import Coded, Indices
 from poqi_runner.formats.table import Table
-from poqi_runner.kinds.votes import NodeAnswers, check_table
 from poqi_runner.reading.answers import ModelAnswers
+from poqi_runner.votes import NodeAnswers, check_table
 
 SIGNIFICANT = 3.0
 """The threshold that decides whether arrays agree too well for chance, as outputs of models do.

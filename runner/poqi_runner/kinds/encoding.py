@@ -13,9 +13,8 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import AnyArray, check_size, rows_in_order, zeros
 from poqi_runner.errors import AmbiguousKindError, DataError, setting
 from poqi_runner.formats.coded import Coded, Indices, objects_of, text_of
-from poqi_runner.kinds.classes import ClassAxis, common_classes, numbered_votes
-from poqi_runner.kinds.options import match_option
-from poqi_runner.kinds.scores import (
+from poqi_runner.kinds.classes.numbering import ClassAxis, common_classes, numbered_votes
+from poqi_runner.kinds.classes.scores import (
     ONE_NUMBER,
     ScoreKind,
     as_probabilities,
@@ -24,10 +23,11 @@ from poqi_runner.kinds.scores import (
     look_like_tags,
     with_classes_last,
 )
-from poqi_runner.kinds.tags import tag_votes
-from poqi_runner.kinds.votes import NodeAnswers, SparseVotes, check_table
+from poqi_runner.kinds.tags.marks import tag_votes
+from poqi_runner.kinds.texts.options import match_option
 from poqi_runner.reading.align import SampleAxis
 from poqi_runner.reading.answers import Complaints, MatchedAnswers, ModelAnswers, most, usual
+from poqi_runner.votes import NodeAnswers, SparseVotes, check_table
 
 _FEWEST_SPARSE = 1 << 20
 """Models times samples above which votes stay a list if three quarters of them are missing."""

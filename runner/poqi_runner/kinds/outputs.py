@@ -11,15 +11,15 @@ from numpy.typing import NDArray
 from poqi_common.errors import IN_COMMAND
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, setting
-from poqi_runner.kinds.box_tables import not_for_boxes
-from poqi_runner.kinds.boxes import BoxAnswers
-from poqi_runner.kinds.masks import MaskAnswers
+from poqi_runner.kinds.boxes.detections import BoxAnswers
+from poqi_runner.kinds.boxes.tables import not_for_boxes
+from poqi_runner.kinds.masks.pixels import MaskAnswers
 from poqi_runner.kinds.truth import TrueLabels
-from poqi_runner.kinds.votes import NodeAnswers, SparseVotes, VoteScores, scores_of_votes
 from poqi_runner.reading.answers import MatchedAnswers
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.schema import Schema
+from poqi_runner.votes import NodeAnswers, SparseVotes, VoteScores, scores_of_votes
 
 _ROLES = {"sample": ColumnRole.SAMPLE, "truth": ColumnRole.TRUTH, "": ColumnRole.UNUSED}
 """Key of a schema -> what reports call the column that it names."""

@@ -21,7 +21,6 @@ from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.numpy import table_of_arrays
 from poqi_runner.formats.table import Column, Table, column_of_text
 from poqi_runner.kinds.checks import SAME_LABELS, compared_samples
-from poqi_runner.kinds.votes import NodeAnswers, SparseVotes
 from poqi_runner.reading.align import SampleAxis, column_beside
 from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.files import GivenFiles
@@ -41,6 +40,7 @@ from poqi_runner.reading.spelling import (
     classes_of_labels,
     same_samples,
 )
+from poqi_runner.votes import NodeAnswers, SparseVotes
 
 LabelNumbers: TypeAlias = NDArray[np.int64]
 

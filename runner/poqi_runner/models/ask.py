@@ -15,10 +15,11 @@ from warnings import warn
 import numpy as np
 
 from poqi_common.progress import StepProgress, TaskProgress
+from poqi_common.words import without_passwords
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Coded, text_of
-from poqi_runner.kinds.classes import GivenClasses, class_names
+from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
 from poqi_runner.models.cache import CachedAnswers, Said, ScoreRow, best_of, rows_of
 from poqi_runner.models.checks import Outlook, check_classes, identity_of, module_of, outlook_of
 from poqi_runner.models.functions import FreshImport, model_of_object
@@ -39,7 +40,7 @@ from poqi_runner.models.model import (
     is_out_of_memory,
     reason_of,
 )
-from poqi_runner.models.names import CACHE, ModelAddress, form_of, short_name, without_passwords
+from poqi_runner.models.names import CACHE, ModelAddress, form_of, short_name
 from poqi_runner.models.onnx import companions_of
 from poqi_runner.models.preparation import Preparation
 from poqi_runner.models.reads import Dependencies, Reads

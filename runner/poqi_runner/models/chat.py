@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 
 from msgspec import Struct, convert
 
+from poqi_common.words import without_passwords
 from poqi_runner.models.http import (
     AT_ONCE,
     LateError,
@@ -29,7 +30,7 @@ from poqi_runner.models.model import (
     RunOptions,
     UnansweredError,
 )
-from poqi_runner.models.names import ModelAddress, without_passwords
+from poqi_runner.models.names import ModelAddress
 from poqi_runner.models.prompts import filled, prompt_of
 
 _SECONDS = 20.0

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from poqi_common.words import listed
+from poqi_common.words import listed, without_passwords
 from poqi_runner.errors import DataError, setting
 from poqi_runner.models.functions import (
     FreshImport,
@@ -17,7 +17,7 @@ from poqi_runner.models.hub import HubModel, classes_in, kind_in, texts_in
 from poqi_runner.models.inputs import InputSet
 from poqi_runner.models.load import check_model, digest_of, load_model, naming_model
 from poqi_runner.models.model import ModelLoadError, RunOptions, are_unnamed
-from poqi_runner.models.names import ModelAddress, form_of, without_passwords
+from poqi_runner.models.names import ModelAddress, form_of
 from poqi_runner.models.pictures import picture_of
 from poqi_runner.models.preparation import Preparation
 from poqi_runner.models.prompts import filled, prompt_of

@@ -16,9 +16,10 @@ from urllib.parse import unquote, urlsplit
 from urllib.request import Request, urlopen
 
 from poqi_common.retry import TransientError, retry, retry_after
+from poqi_common.words import without_passwords
 from poqi_core.version import __version__
 from poqi_runner.models.model import MODEL_SECONDS, ModelLoadError, UnansweredError
-from poqi_runner.models.names import ModelAddress, without_passwords
+from poqi_runner.models.names import ModelAddress
 
 AT_ONCE = 8
 """Number of requests that are sent in parallel."""

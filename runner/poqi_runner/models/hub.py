@@ -11,7 +11,7 @@ import numpy as np
 
 from poqi_common.words import listed
 from poqi_runner.arrays import AnyArray
-from poqi_runner.kinds.scores import softmax
+from poqi_runner.kinds.classes.scores import softmax
 from poqi_runner.models.model import (
     AnswerKind,
     InputBatch,

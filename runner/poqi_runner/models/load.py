@@ -12,17 +12,12 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from poqi_common.errors import install_hint
+from poqi_common.words import without_passwords
 from poqi_runner.models.estimator import model_of_estimator
 from poqi_runner.models.functions import file_of, load_function
 from poqi_runner.models.hub import HubModel
 from poqi_runner.models.model import LoadedModel, ModelLoadError, RunOptions, reason_of
-from poqi_runner.models.names import (
-    ModelAddress,
-    form_of,
-    weights_of,
-    why_not_a_model,
-    without_passwords,
-)
+from poqi_runner.models.names import ModelAddress, form_of, weights_of, why_not_a_model
 from poqi_runner.models.onnx import load_onnx
 from poqi_runner.models.prompts import prompt_of
 from poqi_runner.models.torch import load_torchvision

@@ -14,7 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.options import match_option
+from poqi_runner.kinds.texts.options import match_option
 
 Inputs: TypeAlias = (
     NDArray[np.uint8]

@@ -8,6 +8,8 @@ from types import MappingProxyType
 from typing import Literal, NamedTuple, Self, TypeAlias
 from urllib.parse import parse_qs, urlsplit
 
+from poqi_common.words import without_passwords
+
 ModelForm: TypeAlias = Literal["function", "server", "chat", "hf", "torchvision", "onnx", "joblib"]
 
 CACHE = "poqi-outputs"
@@ -51,11 +53,6 @@ def why_not_a_model(model: str) -> str:
     if Path(model).suffix.lower() in _OF_TORCH:
         return f"{model} alone is not a model: a state_dict lacks its architecture, {NO_PROGRAMS}"
     return f"{model!r} is not a model; write {FORMS}"
-
-
-def without_passwords(text: str) -> str:
-    """Return a model's name, or another text, without the passwords in its addresses."""
-    return re.sub(r"(https?://)[^/\s]*@", r"\1", text)
 
 
 def weights_of(model: str) -> str:

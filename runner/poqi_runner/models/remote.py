@@ -14,9 +14,10 @@ from typing import TypeVar, cast
 import numpy as np
 from msgspec import Struct, convert
 
+from poqi_common.words import without_passwords
 from poqi_runner.models.http import exchange, in_threads, seconds_for
 from poqi_runner.models.model import InputBatch, UnansweredError
-from poqi_runner.models.names import ModelAddress, without_passwords
+from poqi_runner.models.names import ModelAddress
 from poqi_runner.models.tensors import NUMPY_TYPES, Feed, Tensor, TensorModel, TensorValues, feed_of
 
 _JSON_LENGTH = "Inference-Header-Content-Length"

@@ -17,7 +17,7 @@ from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.numpy import table_of_arrays
 from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import Table
-from poqi_runner.kinds.options import match_option
+from poqi_runner.kinds.texts.options import match_option
 from poqi_runner.models.cache import UNANSWERED, hashes_in, unpacked
 from poqi_runner.models.load import kind_of_digest
 from poqi_runner.models.result import AskedModels

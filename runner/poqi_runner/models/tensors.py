@@ -9,8 +9,9 @@ from typing import TypeAlias, cast
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.words import without_passwords
 from poqi_runner.models.model import InputBatch, Inputs, TableRow
-from poqi_runner.models.names import ModelAddress, without_passwords
+from poqi_runner.models.names import ModelAddress
 
 _TEXTS = "BYTES"
 

@@ -17,8 +17,8 @@ from typing import NamedTuple, TypeAlias
 from poqi_common.fileio import write_file
 from poqi_core.readings import EXPERIMENTS, HARDENED, PAPER, Readings, with_changes
 from poqi_core.version import format_fields
-from poqi_runner.agreement.evaluation import evaluate_by_simulation
 from poqi_runner.errors import DataError, writing
+from poqi_runner.kinds.classes.evaluation import evaluate_by_simulation
 from poqi_runner.load import read
 from poqi_runner.paper.published import AS_PUBLISHED, DATA_SETS, TABLE_II
 from poqi_runner.provenance import FORMAT, check_format, digest

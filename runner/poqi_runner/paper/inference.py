@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 from torch import Tensor, nn
 
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.scores import softmax
+from poqi_runner.kinds.classes.scores import softmax
 from poqi_runner.paper.datasets import DataSet, Normalisation, Samples
 from poqi_runner.paper.networks import build
 from poqi_runner.paper.published import NETWORKS

@@ -7,8 +7,8 @@ from typing import NamedTuple
 from poqi_common.errors import COMMAND
 from poqi_common.output import MARK
 from poqi_common.terminal import table
+from poqi_common.words import without_passwords
 from poqi_core.version import __version__
-from poqi_runner.models.names import without_passwords
 from poqi_runner.report.charts import Bar
 from poqi_runner.report.markup import Markup, plain, shortened, tag
 

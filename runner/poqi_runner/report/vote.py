@@ -7,7 +7,6 @@ from numpy.typing import NDArray
 
 from poqi_common.words import counted, percent
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.kinds.texts import about_unread
 from poqi_runner.report.cards import card_grid
 from poqi_runner.report.charts import Bar, bar_chart, matrix_chart
 from poqi_runner.report.examples import (
@@ -26,7 +25,7 @@ from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
 from poqi_runner.voting.strays import without_strays
-from poqi_runner.voting.table import doubts_of, is_mask, rule_of
+from poqi_runner.voting.table import about_unread, doubts_of, is_mask, rule_of
 from poqi_runner.voting.tally import is_mostly_empty, labels_of, matches_of
 
 _MODELS = 14

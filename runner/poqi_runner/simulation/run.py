@@ -26,11 +26,11 @@ from poqi_core.messages.prediction import Batch
 from poqi_core.node.step_outputs import Decided, DecisionRule
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_runner.arrays import row_slices
-from poqi_runner.kinds.votes import labels_or_abstentions
 from poqi_runner.simulation.attacks import Attack, AttackView
 from poqi_runner.simulation.equivalence import SimilarSamples
 from poqi_runner.simulation.network import MessageExchange, SendingOrder
 from poqi_runner.simulation.sample_cache import SentCounts
+from poqi_runner.votes import labels_or_abstentions
 
 
 @dataclass(frozen=True)

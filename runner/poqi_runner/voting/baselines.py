@@ -12,7 +12,7 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.kinds.votes import labels_or_abstentions
+from poqi_runner.votes import labels_or_abstentions
 from poqi_runner.voting.decisions import ROUNDING, Gate, decide
 
 

@@ -5,7 +5,7 @@ from bisect import bisect_left
 import numpy as np
 
 from poqi_core.protocols.rules import most_faults
-from poqi_runner.kinds.votes import SparseVotes
+from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.tally import VoteTable, is_mostly_empty, size_of, tallies
 
 _FEWEST = 8

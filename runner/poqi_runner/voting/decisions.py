@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 from poqi_core.node.step_outputs import DecisionRule
 from poqi_core.protocols.rules import most_faults
-from poqi_runner.kinds.votes import Probabilities
+from poqi_runner.votes import Probabilities
 from poqi_runner.voting.tally import Integers, VoteTable, VoteTally, size_of, tallies
 from poqi_runner.voting.weights import Floats, Weights
 

@@ -9,8 +9,8 @@ from numpy.typing import NDArray
 
 from poqi_core.history import Entry
 from poqi_core.node.step_outputs import DecisionRule
-from poqi_runner.kinds.votes import NodeAnswers
 from poqi_runner.simulation.run import SimulatedRun
+from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.accuracy import Accuracy
 from poqi_runner.voting.certainty import Certainty, Evidence, certainty_of
 from poqi_runner.voting.decisions import UNDECIDED, Gate

@@ -1,27 +1,29 @@
-"""Samples whose true answer the user gives to the vote: read them, and say what came of them."""
+"""Samples whose true answer the user gives to the vote, and what came of them."""
 
-from collections.abc import Hashable, Iterator, Mapping, Sequence
-from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from collections.abc import Hashable, Iterator
+from typing import NamedTuple
 
 import numpy as np
 
-from poqi_runner.errors import DataError, setting
-from poqi_runner.formats.coded import text_of
-from poqi_runner.formats.registry import table_in, with_fitting_rows
-from poqi_runner.formats.table import TableOptions
-from poqi_runner.kinds.statements import read_text
-from poqi_runner.kinds.votes import NodeAnswers, SparseVotes
-from poqi_runner.reading.spelling import same_samples
+from poqi_common.words import first_of
 from poqi_runner.voting.tally import Integers
-
-KnownAnswers: TypeAlias = (
-    Mapping[str, Hashable] | Mapping[int, Hashable] | Mapping[Hashable, Hashable]
-)
-"""Name of a sample, or its position if samples have no names -> its true answer."""
 
 _NAMED = 10
 """Maximum number of models that a sentence names."""
+
+
+class KnownLabels(NamedTuple):
+    """True answers that a vote is given.
+
+    Attributes:
+        samples: their positions, in ascending order.
+        labels: their class numbers.
+        classes: the names of all classes, with the known answers that no model gives.
+    """
+
+    samples: Integers
+    labels: Integers
+    classes: tuple[Hashable, ...]
 
 
 class KnownSamples(NamedTuple):
@@ -43,8 +45,7 @@ class KnownSamples(NamedTuple):
 
     def sentences(self) -> Iterator[str]:
         """Say who was left out and why, and which guarantee holds."""
-        count, more = len(self.samples), len(self.left_out) - _NAMED
-        names = ", ".join(self.left_out[:_NAMED]) + f" and {more:,} more" * (more > 0)
+        count, names = len(self.samples), first_of(self.left_out, _NAMED)
         yield (
             f"{count:,} {'sample is' if count == 1 else 'samples are'} known.  "
             f"{f'Left out: {names}' if names else 'Nobody is left out'}; {self.evidence}."
@@ -53,105 +54,3 @@ class KnownSamples(NamedTuple):
             "If at most f of the remaining models lie, an honest one gave each other answer.  No "
             "answer is said to withstand a liar, as liars can influence who is left out."
         )
-
-
-def known_labels(
-    known: KnownAnswers, answers: NodeAnswers
-) -> tuple[Integers, Integers, tuple[Hashable, ...]]:
-    """Match known answers to the samples and classes of a vote.
-
-    Returns:
-        The positions of the samples in ascending order, their labels, and the names of the classes.
-        These include the known answers that no model gives.
-
-    Raises:
-        DataError: a sample does not exist or has two answers, or most answers fit no class.
-    """
-    option = setting("known")
-    if len(answers.votes.shape) > 2:
-        raise DataError(f"{option} needs one class for each sample, not tags or masks")
-    if not hasattr(known, "items") or not len(known):  # A series of pandas has items, too.
-        raise DataError(f"{option} takes at least one sample with its answer, as {{'q7': 'cat'}}")
-    keys, texts = ([*map(text_of, cells)] for cells in zip(*known.items(), strict=True))
-    by_position: dict[int, str] = {}
-    for key, position, text in zip(keys, _positions(keys, answers), texts, strict=True):
-        if not text or by_position.setdefault(position, text) != text:
-            problem = "two different answers" if text else "no answer"
-            raise DataError(f"{option} has {problem} for the sample {key}; give one")
-    samples = sorted(by_position)
-    texts = [by_position[sample] for sample in samples]
-    classes = answers.classes
-    numbers = _class_numbers({*texts}, classes) if classes else _numbers({*texts}, answers)
-    strange = [text for text in texts if text not in numbers]
-    if 2 * len(strange) > len(texts) or (strange and not classes):
-        usual = f"such as {', '.join(map(str, classes[:5]))}" if classes else "numbers from 0"
-        raise DataError(
-            f"{option} has the answer {strange[0]!r}, which no model gives; spell the known "
-            f"answers like those of the models, {usual}"
-        )
-    new = [*dict.fromkeys(strange)]
-    numbers |= {text: number for number, text in enumerate(new, len(classes))}
-    given = {text_of(answer): answer for _, answer in known.items()}
-    labels = np.array([numbers[text] for text in texts])
-    return np.array(samples), labels, (*classes, *(given[text] for text in new))
-
-
-def read_known(path: Path, answers: NodeAnswers) -> dict[str, str]:
-    """Read known answers from a table of two columns: the sample, and its answer.
-
-    Raises:
-        DataError: the file has another form, or two answers for a sample.
-    """
-    table = table_in(path, TableOptions(), set())
-    if len(table.columns) != 2 or any(len(column.shape) != 1 for column in table.columns):
-        raise DataError(f"{path} must have two columns: the sample, and its true answer")
-    if table.has_names and same_samples([table.columns[0].name], _names(answers)):
-        table = with_fitting_rows(table._replace(doubtful=True), TableOptions(), {table.rows + 1})
-    known: dict[str, str] = {}
-    for sample, answer in zip(*(column.texts.decoded() for column in table.columns), strict=True):
-        if known.setdefault(sample, answer) != answer:
-            raise DataError(f"{path} has two different answers for the sample {sample}; give one")
-    return known
-
-
-def _names(answers: NodeAnswers) -> list[str]:
-    return [*map(text_of, answers.samples or range(answers.votes.shape[1]))]
-
-
-def _positions(keys: Sequence[str], answers: NodeAnswers) -> list[int]:
-    names = _names(answers)
-    positions = {name: position for position, name in enumerate(names)}
-    unmatched = sorted({*keys} - positions.keys())
-    spelled = same_samples(unmatched, names) if unmatched else {}
-    if spelled is None:
-        called = f"called {', '.join(names[:3])} and so on" if answers.samples else "counted from 0"
-        raise DataError(
-            f"{setting('known')} has the sample {unmatched[0]!r}, which is not among the "
-            f"{len(names):,} of the vote; these are {called}"
-        )
-    return [positions[spelled.get(key, key)] for key in keys]
-
-
-def _numbers(texts: set[str], answers: NodeAnswers) -> dict[str, int]:
-    """Return the number of each text that is a class number."""
-    numbers = {text: int(text) for text in texts if text.isdecimal() and len(text) < 10}
-    votes = answers.votes.label if isinstance(answers.votes, SparseVotes) else answers.votes
-    return numbers if min(numbers.values(), default=0) <= votes.max(initial=0) else {}
-
-
-def _class_numbers(texts: set[str], classes: Sequence[Hashable]) -> dict[str, int]:
-    """Return the class of each text that is spelled like one, or states the same as only one."""
-
-    def meaning(text: str) -> str:
-        statement = read_text(text)
-        return text if statement is None else statement.key
-
-    numbers: dict[str, int] = {}
-    for spelling in (str, str.casefold, meaning):
-        if left := texts - numbers.keys():
-            alike: dict[str, list[int]] = {}
-            for number, name in enumerate(classes):
-                alike.setdefault(spelling(text_of(name)), []).append(number)
-            fitting = {text: alike.get(spelling(text), []) for text in left}
-            numbers |= {text: only[0] for text, only in fitting.items() if len(only) == 1}
-    return numbers

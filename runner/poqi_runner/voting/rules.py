@@ -10,7 +10,7 @@ from poqi_runner.errors import setting
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.decisions import Gate
-from poqi_runner.voting.known import KnownAnswers
+from poqi_runner.voting.known import KnownLabels
 from poqi_runner.voting.tally import VoteTable
 from poqi_runner.voting.weights import GivenWeights
 
@@ -50,7 +50,7 @@ class Rules(NamedTuple):
     min_support: int = 1
     independent: bool | None = None
     weights: GivenWeights | None = None
-    known: KnownAnswers | None = None
+    known: KnownLabels | None = None
     changed_readings: Readings | None = None
     network: str = "rounds"
     amplitude: float = 1.0

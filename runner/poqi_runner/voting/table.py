@@ -11,8 +11,7 @@ from poqi_common.output import AGREED_SETS
 from poqi_common.terminal import table
 from poqi_common.words import counted, percent
 from poqi_runner.errors import setting
-from poqi_runner.kinds.texts import about_unread
-from poqi_runner.kinds.votes import SparseVotes
+from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.certainty import Evidence
 from poqi_runner.voting.decisions import UNDECIDED
 from poqi_runner.voting.findings import VoteFindings
@@ -113,6 +112,14 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
     yield from doubts_of(agreement)
     if agreement.unreadable:
         yield f"T{about_unread(agreement.unreadable)[1:]}."
+
+
+def about_unread(count: int) -> str:
+    """Say how many texts have no clear answer, and how the user can say where it is."""
+    return (
+        f"texts without a clear answer: {count:,}; to say where it is, use "
+        f"{setting('extract', 'REGEX')} or {setting('json_field', 'NAME')}"
+    )
 
 
 def rule_of(evidence: Evidence) -> str:

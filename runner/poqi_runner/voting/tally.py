@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.kinds.votes import SparseVotes
+from poqi_runner.votes import SparseVotes
 
 Integers: TypeAlias = NDArray[np.int64]
 

@@ -18,7 +18,7 @@ from typing import Literal, NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.kinds.votes import SparseVotes
+from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.tally import (
     Integers,
     VoteTable,

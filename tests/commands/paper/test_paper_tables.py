@@ -14,7 +14,7 @@ import pytest
 from poqi.commands import paper_tables
 from poqi.main import main
 from poqi_common.errors import Exit
-from poqi_runner.kinds.scores import softmax
+from poqi_runner.kinds.classes.scores import softmax
 from poqi_runner.paper.experiments import VARIANTS
 from poqi_runner.paper.published import DATA_SETS, NETWORKS, TABLE_I, TABLE_II
 from poqi_runner.reading.bundled import OutputsFile, rounded, write_outputs

@@ -10,7 +10,7 @@ import pytest
 from read_files import outputs_in, reading_of
 
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.scores import softmax
+from poqi_runner.kinds.classes.scores import softmax
 
 ANIMALS = ["cat", "dog", "fox", "owl"]
 PICTURES = [f"{name}.jpg" for name in np.random.default_rng(5).permutation(90)[:30]]

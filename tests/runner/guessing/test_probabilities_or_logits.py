@@ -5,7 +5,7 @@ import pytest
 from numpy.typing import NDArray
 
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.scores import softmax
+from poqi_runner.kinds.classes.scores import softmax
 from poqi_runner.load import python_request
 from poqi_runner.load import read as read_answers
 

@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 from read_files import outputs_in, reading_of
 
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.scores import softmax
+from poqi_runner.kinds.classes.scores import softmax
 from poqi_runner.reading.bundled import shipped_outputs
 from poqi_runner.reading.schema import Schema, schemas_of
 

@@ -14,7 +14,7 @@ from read_files import labels_in, outputs_in, reading_of
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.checks import warnings_about_accuracy
-from poqi_runner.kinds.scores import softmax
+from poqi_runner.kinds.classes.scores import softmax
 from poqi_runner.load import read
 from poqi_runner.reading.bundled import (
     SHIPPED,

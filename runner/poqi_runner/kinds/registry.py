@@ -5,10 +5,13 @@ Each is read by the one reader, and has a module with the three functions of :cl
 
 from typing import Protocol, TypeVar, cast
 
-from poqi_runner.agreement import boxes, masks, numbers, tags
-from poqi_runner.agreement.comparison import TruthComparison
 from poqi_runner.agreement.export import Results
+from poqi_runner.kinds.boxes import kind as boxes
+from poqi_runner.kinds.comparison import TruthComparison
+from poqi_runner.kinds.masks import kind as masks
+from poqi_runner.kinds.numbers import kind as numbers
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.tags import kind as tags
 from poqi_runner.voting.rules import Rules
 
 _Result = TypeVar("_Result")

@@ -1,9 +1,9 @@
-"""Agree on the median of the models' numbers, and bound the effect of lies."""
+"""Class ``AgreedNumbers``, the result of :func:`poqi.agree` for numbers."""
 
 from collections.abc import Hashable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 import numpy as np
 from numpy.typing import NDArray
@@ -11,14 +11,9 @@ from numpy.typing import NDArray
 from poqi_common.output import AGREED_NUMBERS
 from poqi_common.terminal import table
 from poqi_common.words import counted
-from poqi_core.protocols.median import middle
-from poqi_core.protocols.rules import most_faults
-from poqi_runner.agreement.comparison import TruthComparison, compared, on_samples, true_like
 from poqi_runner.agreement.export import PAGES, Results, save
 from poqi_runner.errors import setting
-from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.voting.decisions import Gate
-from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import SAMPLE, apart_from, make_frame
 
 if TYPE_CHECKING:
@@ -28,46 +23,6 @@ _SHOWN = 10
 """Maximum number of samples, and of models, in the printed table."""
 
 NO_PAGE = "numbers have no report page; save them as a table, such as agreed.csv"
-
-
-class Medians(NamedTuple):
-    """The median for each sample, and the range of the honest models' median if f models lie.
-
-    All three values are NaN for a sample that too few models answer.
-
-    Attributes:
-        medians: the median for each sample.
-        lowest: the median without the f largest answers.  If f models lie, the median of the honest
-            models is at least this number.
-        highest: the median without the f smallest answers.  If f models lie, the median of the
-            honest models is at most this number.
-    """
-
-    medians: NDArray[np.float64]
-    lowest: NDArray[np.float64]
-    highest: NDArray[np.float64]
-
-
-def medians_of(numbers: NDArray[np.float64], faults: int | None, least: int = 1) -> Medians:
-    """Compute the median for each sample, by the rule that the nodes of a cluster use.
-
-    Args:
-        numbers: the answers of each model, NaN if it has none; shape (models, samples).
-        faults: f, the number of models that may lie; None if f follows from the number of answers
-            to each sample.
-        least: the minimum number of models that must answer a sample.
-    """
-    ascending = np.sort(numbers, axis=0)  # Missing answers, which are NaN, come last.
-    answered = np.count_nonzero(~np.isnan(numbers), axis=0)
-    found = np.full((len(Medians._fields), *answered.shape), np.nan)
-    for count in np.unique(answered[answered >= Gate(faults, least).support(answered)]).tolist():
-        items, liars = answered == count, most_faults(count) if faults is None else faults
-        rows = list(ascending[:count, ..., items])
-        honest = middle(rows[: count - liars], 1), middle(rows[liars:], 1)
-        middles = [each for each in (middle(rows, liars + 1), *honest) if each is not None]
-        medians = [each.low / 2 + each.high / 2 for each in middles]  # A sum could overflow.
-        found[..., items] = np.where(np.asarray(middles[0].is_supported), medians, np.nan)
-    return Medians(*found)
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -198,48 +153,3 @@ class AgreedNumbers:
             f"{len(self.predictions)} nodes agree on {decided:,} of {self.answers.size:,} "
             f"numbers, by their median. {' '.join(safety)}\n\n{table(rows)}"
         )
-
-
-def agree_on(reading: LoadedAnswers, rules: Rules) -> AgreedNumbers:
-    """Let models agree on the median of their numbers.
-
-    ``rules`` supplies f and ``min_support``, the minimum number of answers per sample.
-
-    Raises:
-        ValueError: there are too few models for f liars, or ``rules`` asks for an attack or the
-            published protocol.
-    """
-    if rules.exchanges_messages:
-        raise ValueError(
-            f"{setting('kind', 'numbers')} cannot be combined with {setting('attack')}, or with "
-            f"{setting('profile', 'paper')} or {setting('profile', 'literal')}"
-        )
-    if rules.weights is not None or rules.known is not None:
-        option = setting("weights" if rules.known is None else "known")
-        raise ValueError(f"the median of numbers has no weights; leave out {option}")
-    matched = reading.numbers
-    assert matched is not None
-    numbers = np.stack([*matched.nodes.values()])
-    gate = rules.gate(np.where(np.isnan(numbers), -1, 0), may_be_crowd=matched.may_be_crowd)
-    return AgreedNumbers(
-        *medians_of(numbers, gate.faults, gate.min_support),
-        predictions=numbers,
-        faults=rules.tolerated_faults(len(numbers)),
-        nodes=reading.answers.nodes,
-        samples=matched.samples,
-        gate=gate,
-    )
-
-
-def compare(result: AgreedNumbers, reading: LoadedAnswers) -> TruthComparison:
-    """Compute the mean absolute errors."""
-    if reading.truth is None:
-        return TruthComparison()
-    true = true_like(result.answers, reading.truth.values)
-    errors = [f"{np.nanmean(abs(own - true)):g}" for own in (result.answers, *result.predictions)]
-    return compared(f"mean error{on_samples(~np.isnan(true))}", reading.names, errors)
-
-
-def write(result: AgreedNumbers, reading: LoadedAnswers, comparison: TruthComparison) -> Results:
-    """Return the table of the agreed numbers and their ranges."""
-    return result.results(with_models=False)

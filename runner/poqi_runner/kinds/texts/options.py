@@ -5,14 +5,14 @@ from collections.abc import Sequence
 from functools import lru_cache
 from unicodedata import east_asian_width
 
-from poqi_runner.kinds.conclusions import (
+from poqi_runner.kinds.texts.conclusions import (
     NEGATION,
     conclusions,
     first_sentence,
     plain_text,
     without_questions,
 )
-from poqi_runner.kinds.statements import NO_ANSWER, TextType, read_text
+from poqi_runner.kinds.texts.statements import NO_ANSWER, TextType, read_text
 
 _AROUND = " .,;:!?()[]{}'"
 """Spaces and punctuation that are ignored before and after an answer."""

@@ -13,7 +13,7 @@ from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import decimals
 from poqi_runner.formats.coded import Indices
 from poqi_runner.formats.table import Rows
-from poqi_runner.kinds.votes import labels_or_abstentions
+from poqi_runner.votes import labels_or_abstentions
 
 KINDS_OF_SCORES = ("probabilities", "logits")
 """Kinds of scores that the user can specify for ambiguous numbers."""

@@ -8,7 +8,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Literal, NamedTuple, TypeAlias
 
-from poqi_runner.kinds.conclusions import (
+from poqi_runner.kinds.texts.conclusions import (
     CUT,
     END_OF_SENTENCE,
     LONGEST_ANSWER,
@@ -19,7 +19,7 @@ from poqi_runner.kinds.conclusions import (
     without_latex,
     without_questions,
 )
-from poqi_runner.kinds.formulas import formula_key
+from poqi_runner.kinds.texts.formulas import formula_key
 
 TextType: TypeAlias = Literal["letter", "yes-no", "number", "formula"]
 """What the texts are expected to state."""

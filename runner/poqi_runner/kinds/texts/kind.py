@@ -10,11 +10,11 @@ import numpy as np
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import setting
 from poqi_runner.formats.coded import text_of
-from poqi_runner.kinds.options import match_option
-from poqi_runner.kinds.statements import TEXT_TYPES, Statement, read_text
-from poqi_runner.kinds.votes import NodeAnswers
+from poqi_runner.kinds.texts.options import match_option
+from poqi_runner.kinds.texts.statements import TEXT_TYPES, Statement, read_text
 from poqi_runner.reading.answers import MatchedAnswers, check_names, check_shapes
 from poqi_runner.reading.request import Match, Options
+from poqi_runner.votes import NodeAnswers
 
 _Column: TypeAlias = list[str | None]
 """The answer for each question, or None."""
@@ -109,14 +109,6 @@ def _option_lists(options: Options, questions: Sequence[Hashable]) -> list[tuple
     if len(options) != len(questions):
         raise ValueError(f"there are {len(questions)} questions, but options for {len(options)}")
     return [*map(tuple, options)]
-
-
-def about_unread(count: int) -> str:
-    """Say how many texts have no clear answer, and how the user can say where it is."""
-    return (
-        f"texts without a clear answer: {count:,}; to say where it is, use "
-        f"{setting('extract', 'REGEX')} or {setting('json_field', 'NAME')}"
-    )
 
 
 def _told_apart(answers: Sequence[Statement | None]) -> Sequence[Statement | None]:

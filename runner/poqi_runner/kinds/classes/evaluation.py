@@ -11,8 +11,8 @@ from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import simulate, vote
 from poqi_runner.arrays import row_slices
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.kinds.votes import NodeAnswers
 from poqi_runner.simulation.attacks import ATTACKS
+from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.accuracy import METHODS, accuracy_of, accuracy_of_models
 from poqi_runner.voting.baselines import aggregated, received
 from poqi_runner.voting.certainty import Evidence, certainty_of

@@ -20,11 +20,11 @@ from poqi_core.messages.message_limits import LARGEST_LABEL
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.scores import axes_of_probabilities, with_classes_last
-from poqi_runner.kinds.votes import NodeAnswers, labels_or_abstentions
+from poqi_runner.kinds.classes.scores import axes_of_probabilities, with_classes_last
 from poqi_runner.reading.answers import MatchedAnswers
 from poqi_runner.reading.containers import as_cells
 from poqi_runner.reading.files import in_natural_order
+from poqi_runner.votes import NodeAnswers, labels_or_abstentions
 
 IGNORED = 255
 """Value of a pixel that has no class."""

@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_runner.formats.coded import Indices, occurrences
-from poqi_runner.kinds.boxes import Detected, tiles_of
+from poqi_runner.kinds.boxes.detections import Detected, tiles_of
 
 _OVERLAP = 0.5
 """Minimum overlap at which two boxes count as the same object."""

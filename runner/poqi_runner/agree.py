@@ -9,23 +9,23 @@ from warnings import warn
 import numpy as np
 
 from poqi_common.deprecation import renamed
-from poqi_runner.agreement.boxes import AgreedBoxes
-from poqi_runner.agreement.kinds import kind_of
-from poqi_runner.agreement.masks import AgreedMasks
-from poqi_runner.agreement.numbers import AgreedNumbers
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import vote
-from poqi_runner.kinds.box_tables import not_for_boxes
-from poqi_runner.kinds.classes import GivenClasses
-from poqi_runner.kinds.options import match_option
-from poqi_runner.kinds.statements import TextType
+from poqi_runner.kinds.boxes.kind import AgreedBoxes
+from poqi_runner.kinds.boxes.tables import not_for_boxes
+from poqi_runner.kinds.classes.known import KnownAnswers, known_labels
+from poqi_runner.kinds.classes.numbering import GivenClasses
+from poqi_runner.kinds.masks.kind import AgreedMasks
+from poqi_runner.kinds.numbers.kind import AgreedNumbers
+from poqi_runner.kinds.registry import kind_of
+from poqi_runner.kinds.texts.options import match_option
+from poqi_runner.kinds.texts.statements import TextType
 from poqi_runner.load import Networks, paths_in, python_request, read
 from poqi_runner.models.result import AskedModels
 from poqi_runner.reading.files import root_of
 from poqi_runner.reading.models import matching
 from poqi_runner.reading.request import Match, Options
 from poqi_runner.reading.schema import SCHEMA_FILE, GivenSchema, SchemaKeys, schemas_of
-from poqi_runner.voting.known import KnownAnswers
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.weights import GivenWeights
 
@@ -206,7 +206,6 @@ def agree(
         min_support=min_support,
         independent=independent,
         weights=weights,
-        known=known,
     )
     if known is not None and request.kind in ("boxes", "masks", "numbers"):
         raise ValueError(f"known= needs one class for each sample, not {request.kind}")
@@ -215,7 +214,10 @@ def agree(
         raise not_for_boxes(paths[0])
     for warning in reading.answers.warnings:
         warn(warning, stacklevel=3)
-    rules = rules._replace(faulty=_faulty_numbers(faulty, reading.names))
+    rules = rules._replace(
+        faulty=_faulty_numbers(faulty, reading.names),
+        known=None if known is None else known_labels(known, reading.answers),
+    )
     previews = answers.inputs if isinstance(answers, AskedModels) else None
     if not reading.has_classes:
         return cast(

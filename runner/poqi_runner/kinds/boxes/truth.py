@@ -9,8 +9,8 @@ from pathlib import Path
 import numpy as np
 
 from poqi_runner.errors import DataError, naming_errors
-from poqi_runner.kinds.box_tables import from_corners
-from poqi_runner.kinds.boxes import Detected
+from poqi_runner.kinds.boxes.detections import Detected
+from poqi_runner.kinds.boxes.tables import from_corners
 from poqi_runner.provenance import Json
 
 

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import numpy as np
 
-from poqi_runner.agreement.comparison import TruthComparison, accuracies, on_samples, true_like
 from poqi_runner.agreement.export import Results, results_of
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import vote
+from poqi_runner.kinds.comparison import TruthComparison, accuracies, on_samples, true_like
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.strays import without_strays

@@ -1,23 +1,19 @@
-"""Vote on the masks of pictures, pixel by pixel, even if the pictures differ in size."""
+"""Class ``AgreedMasks``, the result of :func:`poqi.agree` for pictures that differ in size."""
 
 from collections.abc import Hashable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.agreement.comparison import TruthComparison, accuracies, true_like
-from poqi_runner.agreement.export import Results, arrays_of, results_of, save
+from poqi_runner.agreement.export import Results, arrays_of, save
 from poqi_runner.agreement.result import Agreement
-from poqi_runner.agreement.vote import vote
 from poqi_runner.arrays import AnyArray
-from poqi_runner.kinds.masks import Shape, counted_pixels, split_pixels
-from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.masks.pixels import Shape, split_pixels
 from poqi_runner.report.masks import MaskPictures
 from poqi_runner.report.page import Report
 from poqi_runner.report.vote import vote_report
-from poqi_runner.voting.rules import Rules
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -78,34 +74,3 @@ class AgreedMasks:
 
     def _repr_html_(self) -> str:
         return self.report().fragment()
-
-
-def agree_on(reading: LoadedAnswers, rules: Rules) -> Agreement | AgreedMasks:
-    """Let models agree on the class of each pixel."""
-    result, masks = replace(vote(reading.answers, rules), previews=reading.previews), reading.masks
-    if reading.truth is not None:
-        true = np.nan_to_num(true_like(result.labels, reading.truth.values), nan=-1)
-        true, is_counted = counted_pixels(true, result.labels)
-        result = replace(result, truth=np.where(is_counted, true, -1).astype(np.int64))
-    if masks is None or len({*masks.shapes}) == 1:
-        return result
-    return AgreedMasks(result, masks.pictures, masks.shapes)
-
-
-def compare(result: Agreement | AgreedMasks, reading: LoadedAnswers) -> TruthComparison:
-    """Compute the shares of right pixels."""
-    pixels = result.vote if isinstance(result, AgreedMasks) else result
-    if pixels.truth is None:
-        return TruthComparison()
-    known = np.count_nonzero(pixels.truth >= 0)
-    scope = f" of the {known:,} pixels with a true class" if known < pixels.truth.size else ""
-    return accuracies(pixels, scope)
-
-
-def write(
-    result: Agreement | AgreedMasks, reading: LoadedAnswers, comparison: TruthComparison
-) -> Results:
-    """Return the arrays and the report."""
-    if isinstance(result, AgreedMasks):
-        return Results(arrays=result.arrays, report=result.report)
-    return results_of(result)

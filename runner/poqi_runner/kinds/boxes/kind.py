@@ -4,130 +4,33 @@ Overlapping boxes of different models are grouped, and the models vote on the cl
 A model without a box in the group votes for "nothing".
 """
 
-from collections import Counter
-from collections.abc import Hashable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
-from pathlib import Path
-from typing import TypeAlias, cast
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 
 import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.output import AGREEING_MODELS
-from poqi_common.terminal import table
-from poqi_common.words import counted
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.agreement.comparison import TruthComparison
-from poqi_runner.agreement.export import Columns, Results, save
-from poqi_runner.agreement.numbers import medians_of
+from poqi_runner.agreement.export import Columns, Results
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import vote
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.box_tables import BoxColumns, from_corners
-from poqi_runner.kinds.boxes import Detected
+from poqi_runner.kinds.boxes.overlaps import Boxes, are_firm, boxes_in, grouped_boxes
+from poqi_runner.kinds.boxes.result import AgreedBoxes, Detections
+from poqi_runner.kinds.boxes.tables import BoxColumns, from_corners
+from poqi_runner.kinds.boxes.truth import TrueBoxes
+from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.kinds.overlaps import Boxes, are_firm, boxes_in, grouped_boxes
-from poqi_runner.kinds.true_boxes import TrueBoxes
-from poqi_runner.kinds.votes import NodeAnswers
 from poqi_runner.reading.names import words_of
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.page import Report, section
-from poqi_runner.report.vote import vote_report
+from poqi_runner.votes import NodeAnswers
+from poqi_runner.voting.medians import medians_of
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.strays import without_strays
 
 _PRECISIONS = ("mAP", "AP50")
 """Headers of the figures that compare boxes with the true ones."""
-
-_SHOWN = 10
-"""Maximum number of boxes in the printed table."""
-
-Detections: TypeAlias = dict[str, NDArray[np.float64] | list[Hashable] | list[int] | list[bool]]
-"""Boxes in one picture, in torchvision's format.
-
-- ``boxes``: the left, top, right and bottom edges; shape (boxes, 4).
-- ``labels``: the class of each box.
-- ``scores`` (optional): the confidence of each box, from 0 to 1.
-"""
-
-
-@dataclass(frozen=True, eq=False, repr=False)
-class AgreedBoxes:
-    """Boxes on which models agree.  ``repr`` prints the first ten.
-
-    Attributes:
-        answers: one dict per picture.  Each key below maps to a list or array with one entry per
-            agreed box:
-
-            - ``boxes``: the median of each edge; shape (boxes, 4).
-            - ``labels``: the class.
-            - ``support``: the number of models that detected the box with this class.
-            - ``holds_if_one_lies``: true if, whatever one model answers, the others' boxes still
-              give an agreed box of this class.  It is false if a box of another object is so near
-              that a liar could regroup the two.
-            - ``scores``, if most models give any: the highest score that at least half of the
-              models reach.
-        vote: the vote on the groups of overlapping boxes.  Each group is a sample named
-            ``(picture index, group number)``.  Its ``liars_withstood`` is at most 1.
-        samples: the names of the pictures; empty if they have none.
-    """
-
-    answers: tuple[Detections, ...]
-    vote: Agreement
-    samples: tuple[Hashable, ...] = ()
-
-    @property
-    def detected(self) -> list[Detected]:
-        """The agreed boxes of each picture, as arrays; their scores are NaN if there are none."""
-        return [
-            Detected(
-                np.asarray(picture["boxes"]),
-                [*picture["labels"]],
-                np.asarray(picture.get("scores", np.full(len(picture["labels"]), np.nan))),
-            )
-            for picture in self.answers
-        ]
-
-    def save(self, path: str | Path) -> None:
-        """Write the report to an ``.html`` file; each group of overlapping boxes is an object.
-
-        Raises:
-            ValueError: the file has another ending.
-            OSError: the file cannot be written.
-        """
-        save(Path(path), Results(report=self.report))
-
-    def report(self) -> Report:
-        """Return the content of the report that :meth:`save` writes and a notebook shows."""
-        objects: Counter[int] = Counter()
-        names = []
-        for picture, _ in cast("Sequence[tuple[int, int]]", self.vote.samples):
-            objects[picture] += 1
-            name = self.samples[picture] if self.samples else f"picture {picture}"
-            names.append(f"{name}, object {objects[picture]}")
-        counted, note = without_strays(replace(self.vote, samples=tuple(names)), are_boxes=True)
-        report = vote_report(counted, "object")
-        return report._replace(notes=(*report.notes, *note))
-
-    def _repr_html_(self) -> str:
-        return self.report().fragment()
-
-    def __repr__(self) -> str:
-        rows = [["sample", "box", "agreed", "votes"]]
-        for index, picture in enumerate(self.answers):
-            for box, label, support in zip(
-                picture["boxes"], picture["labels"], picture["support"], strict=True
-            ):
-                edges = " ".join(f"{edge:g}" for edge in np.asarray(box).tolist())
-                votes = f"{support} of {len(self.vote.predictions)}"
-                name = self.samples[index] if self.samples else index
-                rows.append([str(name), edges, str(label), votes])
-        boxes, pictures = len(rows) - 1, len(self.answers)
-        summary = (
-            f"{len(self.vote.predictions)} nodes agree on {boxes:,} box{'es' * (boxes != 1)} in "
-            f"{counted(pictures, 'picture')}."
-        )
-        return "\n".join([summary, *map(str, self.vote.suspects), "", table(rows[: _SHOWN + 1])])
 
 
 def agree_on(reading: LoadedAnswers, rules: Rules) -> AgreedBoxes:

@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import occurrences, text_of
-from poqi_runner.kinds.box_tables import BoxColumns, as_corners
+from poqi_runner.kinds.boxes.tables import BoxColumns, as_corners
 from poqi_runner.reading.answers import MatchedAnswers
 from poqi_runner.reading.containers import as_cells
 from poqi_runner.reading.schema import FORMS

@@ -1,0 +1,1 @@
+"""One class for each sample, given as a vote or as scores."""

@@ -1,0 +1,1 @@
+"""Segmentation masks, with a class for each pixel."""

@@ -1,0 +1,1 @@
+"""Numbers, on whose median the models agree."""

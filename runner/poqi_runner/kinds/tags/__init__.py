@@ -1,0 +1,1 @@
+"""Tags, of which a sample can have several."""

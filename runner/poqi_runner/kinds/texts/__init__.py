@@ -1,0 +1,1 @@
+"""Free texts, which state a class."""
