@@ -1,159 +1,71 @@
 """The end of a run of a :class:`.System`: where each process by itself can rest, or cycle forever.
 
-*Weak fairness* demands that a step which stays enabled forever is eventually taken.  So a cycle is
-unfair if some step is enabled in all of its states but never taken.
-
-The graph of one process is explored on demand, during the search.  For the graph of all global
-states after the search, see :mod:`poqi_checker.engine.state_graph`.
+The graph of one process is explored on demand, during the search, and searched for fair cycles
+(:mod:`.fair_cycles`).  For the graph of all global states after the search, see
+:mod:`poqi_checker.engine.state_graph`.
 """
 
-from collections.abc import (
-    Callable,
-    Collection,
-    Container,
-    Hashable,
-    Iterable,
-    Iterator,
-    Sequence,
-)
-from typing import Generic, NamedTuple, TypeAlias, TypeVar
+from collections.abc import Container, Sequence
+from typing import Generic
 
-from poqi_checker.engine.transition_table import (
-    Automaton,
-    Processes,
-    Vector,
+from poqi_checker.engine.fair_cycles import EdgeGraph
+from poqi_checker.engine.graph_functions import (
+    LABEL_BITS,
+    NO_STATE,
+    PROGRESS,
+    REPEATABLE,
+    UNREACHED,
 )
+from poqi_checker.engine.transition_table import Automaton, Edge, Processes, Vector
 from poqi_checker.system import Event, Message, ProcessDelivery, Seen, Shown, State
 
-Vertex = TypeVar("Vertex", bound=Hashable)
 
+class _InvisibleSteps(EdgeGraph):
+    """The local states that a process reaches by steps that no other process can observe."""
 
-class GraphEdge(NamedTuple, Generic[Vertex]):
-    """An edge of a state graph.
+    def __init__(
+        self,
+        automaton: Automaton[State, Event, Message, Shown, Seen],
+        start: int,
+        available: int,
+        known: Container[int],
+    ) -> None:
+        """Explore from the local state ``start``, and find the strongly connected components.
 
-    Attributes:
-        event: the number of the event; edges from other vertices can have the same event.
-        occurrence: a number shared by events that are alternative results of one step.  For
-            example, heads and tails of one coin toss are two events with the same ``occurrence``.
-        progress: whether weak fairness applies: if events with this ``occurrence`` stay enabled
-            forever, one of them must happen.
-        target: the vertex to which the edge leads.
-    """
+        ``available`` is the bit mask of the messages that all processes have sent.  Local states in
+        ``known`` are left out; everything reachable from them must be in ``known``, too.
+        """
+        self._numbers: dict[int, int] = {}
+        """Local state -> its number in the graph."""
+        self._edges: list[Edge] = []
+        first, waiting = [0], [start]
+        while waiting:
+            local = waiting.pop()
+            if local not in self._numbers and local not in known:
+                self._numbers[local] = len(self._numbers)
+                edges = automaton.enabled(local, available).edges
+                self._edges += edges
+                first.append(len(self._edges))
+                waiting += [edge.target for edge in reversed(edges) if not edge.visible]
+        # One more state, which a run must not enter, stands for all that are left out.
+        outside, occurrences = len(self._numbers), automaton.table.occurrences
+        self._first = [*first, len(self._edges)]
+        self._targets = [self._numbers.get(edge.target, outside) for edge in self._edges]
+        self._labels = [
+            occurrences[edge.event] << LABEL_BITS | REPEATABLE | PROGRESS * edge.progress
+            for edge in self._edges
+        ]
+        self._in_scope = [automaton.in_scope[local] for local in self._numbers]
+        self._ends = self._find_ends([NO_STATE] * outside + [UNREACHED], order=[0])
 
-    event: int
-    occurrence: int
-    progress: bool
-    target: Vertex
+    def can_stay(self) -> dict[int, bool]:
+        """Return for each local state whether a fair run can keep coming back to it forever."""
+        _, component, lasts = self._ends
+        return {local: bool(lasts[component[state]]) for local, state in self._numbers.items()}
 
-
-Moves: TypeAlias = Callable[[Vertex], Sequence[GraphEdge[Vertex]]]
-"""A function that returns the edges that leave a vertex."""
-
-
-def strong_components(
-    start: Vertex, following: Callable[[Vertex], Iterable[Vertex]], known: Collection[Vertex]
-) -> Iterator[list[Vertex]]:
-    """Yield the strongly connected components reachable from ``start``.
-
-    Uses an iterative form of Tarjan's algorithm (1972), so components come in reverse topological
-    order.
-
-    Vertices in ``known`` are skipped.  Everything reachable from them must be in ``known``, too.
-    """
-    number = {start: 0}
-    lowest = {start: 0}
-    stack, path = [start], [(start, iter(following(start)))]
-    waiting: set[Vertex] = {start}
-    while path:
-        here, left = path[-1]
-        for after in left:
-            if after in waiting:
-                lowest[here] = min(lowest[here], number[after])
-            elif after not in number and after not in known:
-                number[after] = lowest[after] = len(number)
-                stack.append(after)
-                waiting.add(after)
-                path.append((after, iter(following(after))))
-                break
-        else:
-            path.pop()
-            if path:
-                lowest[path[-1][0]] = min(lowest[path[-1][0]], lowest[here])
-            if lowest[here] == number[here]:
-                component = [stack.pop()]
-                while component[-1] != here:
-                    component.append(stack.pop())
-                waiting.difference_update(component)
-                yield component
-
-
-def demanded_choices(moves: Iterable[GraphEdge[Vertex]]) -> frozenset[int]:
-    """Return the choices in ``moves`` that a fair run must make if they stay enabled forever.
-
-    A coin toss is a choice with two outcomes, and an ordinary event is a choice with one outcome.
-    Each choice is returned as its number, :attr:`GraphEdge.occurrence`.
-    """
-    return frozenset(move.occurrence for move in moves if move.progress)
-
-
-def is_fair(component: Collection[Vertex], moves: Moves[Vertex]) -> bool:
-    """Return whether a fair run can stay in a strongly connected component forever.
-
-    False if some weakly fair event is enabled at every vertex and always leaves the component.
-    """
-    owed: frozenset[int] | None = None
-    made: set[int] = set()
-    for vertex in component:
-        here = moves(vertex)
-        owed = demanded_choices(here) if owed is None else owed & demanded_choices(here)
-        if not owed:
-            return True
-        made.update(move.occurrence for move in here if move.target in component)
-    return owed is not None and owed <= made
-
-
-def fair_cycle(
-    start: Vertex, component: Container[Vertex], moves: Moves[Vertex]
-) -> Sequence[GraphEdge[Vertex]]:
-    """Return the edges of a fair cycle from ``start`` back to ``start``, within ``component``.
-
-    The cycle is empty if a fair run can simply end at ``start``.
-    """
-    owed, here, taken = demanded_choices(moves(start)), start, list[GraphEdge[Vertex]]()
-    while owed:
-        wanted = next(iter(owed))
-
-        def settles(move: GraphEdge[Vertex], wanted: int = wanted) -> bool:
-            return move.occurrence == wanted or wanted not in demanded_choices(moves(move.target))
-
-        for move in _shortest_path(here, component, moves, settles):
-            taken.append(move)
-            here = move.target
-            owed = (owed - {move.occurrence}) & demanded_choices(moves(here))
-    if here != start:
-        taken += _shortest_path(here, component, moves, lambda move: move.target == start)
-    return taken
-
-
-def _shortest_path(
-    start: Vertex,
-    component: Container[Vertex],
-    moves: Moves[Vertex],
-    is_last: Callable[[GraphEdge[Vertex]], bool],
-) -> list[GraphEdge[Vertex]]:
-    """Return a shortest path in ``component`` from ``start`` whose last edge meets ``is_last``."""
-    paths: dict[Vertex, list[GraphEdge[Vertex]]] = {start: []}
-    queue = [start]
-    for here in queue:
-        for move in moves(here):
-            if move.target not in component:
-                continue
-            if is_last(move):
-                return [*paths[here], move]
-            if move.target not in paths:
-                paths[move.target] = [*paths[here], move]
-                queue.append(move.target)
-    raise AssertionError("a fair component has no cycle")
+    def cycle(self) -> list[Edge]:
+        """Return the edges of a fair cycle from the start back to it; none if it can just wait."""
+        return [self._edges[edge] for edge in self._fair_cycle(self._ends.component, 0)]
 
 
 class EndStates(Generic[State, Event, Message, Shown, Seen]):
@@ -168,9 +80,8 @@ class EndStates(Generic[State, Event, Message, Shown, Seen]):
 
     def __init__(self, automaton: Automaton[State, Event, Message, Shown, Seen]) -> None:
         self._automaton = automaton
-        self._known: dict[int, dict[int, frozenset[int] | None]] = {}
-        """Cache of fair cycles: ``_known[sent mask][local state]`` is the state's strongly
-        connected component, or None if the component contains no fair cycle."""
+        self._known: dict[int, dict[int, bool]] = {}
+        """Cache of :meth:`can_stay`, as ``_known[sent mask][local state]``."""
 
     def can_stay(self, local: int, available: int) -> bool:
         """Return whether the process can stay in ``local``, or keep coming back to it, forever.
@@ -179,41 +90,22 @@ class EndStates(Generic[State, Event, Message, Shown, Seen]):
         """
         if not self._automaton.enabled(local, available).progress:
             return self._automaton.in_scope[local]
-        return self._automaton.cycles and self._states_on_cycle(local, available) is not None
-
-    def _moves(self, local: int, available: int) -> list[GraphEdge[int]]:
-        edges, occurrences = (
-            self._automaton.enabled(local, available).edges,
-            self._automaton.table.occurrences,
-        )
-        return [
-            GraphEdge(edge.event, occurrences[edge.event], edge.progress, edge.target)
-            for edge in edges
-        ]
-
-    def _states_on_cycle(self, local: int, available: int) -> frozenset[int] | None:
+        if not self._automaton.cycles:
+            return False
         available &= self._automaton.table.needed
         known = self._known.setdefault(available, {})
         if local not in known:
-
-            def following(here: int) -> list[int]:
-                edges = self._automaton.enabled(here, available).edges
-                return [edge.target for edge in edges if not edge.visible]
-
-            for component in strong_components(local, following, known):
-                cycle = frozenset(component)
-                fair = len(cycle) > 1 and is_fair(cycle, lambda one: self._moves(one, available))
-                known.update(dict.fromkeys(component, cycle if fair else None))
+            known.update(_InvisibleSteps(self._automaton, local, available, known).can_stay())
         return known[local]
 
-    def fair_cycle(self, local: int, available: int) -> Sequence[GraphEdge[int]]:
+    def fair_cycle(self, local: int, available: int) -> Sequence[Edge]:
         """Return the edges of a fair cycle from the local state ``local`` back to it.
 
         The result is empty if the process can simply wait in this state forever.  ``available`` is
         the bit mask of the messages that all processes have sent.
         """
-        cycle = self._states_on_cycle(local, available) or frozenset((local,))
-        return fair_cycle(local, cycle, lambda one: self._moves(one, available))
+        available &= self._automaton.table.needed
+        return _InvisibleSteps(self._automaton, local, available, known=()).cycle()
 
 
 def endless_cycles(
@@ -227,7 +119,7 @@ def endless_cycles(
     """
     sent = processes.sent(vector)
     return [
-        processes.delivery(index, move.event)
+        processes.delivery(index, edge.event)
         for index, local in enumerate(vector)
-        for move in end_states[index].fair_cycle(local, sent)
+        for edge in end_states[index].fair_cycle(local, sent)
     ]

@@ -12,14 +12,13 @@ outcomes of one random choice share.
 can check the budget between calls.  The array ``control`` holds the position at which to resume.
 """
 
-from typing import TypeAlias
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, TypeAlias
 
-import numpy as np
-import numpy.typing as npt
+if TYPE_CHECKING:  # NumPy is slow to load, and the loops also run on lists.
+    from poqi_checker.engine.compiled.array_format import Flags, Int32s, Numbers
 
-from poqi_checker.engine.compiled.array_format import Flags, Numbers
-
-Int32s: TypeAlias = npt.NDArray[np.int32]
+Integers: TypeAlias = "list[int] | Numbers | Int32s | Flags"
 
 PROGRESS, REPEATABLE = 1, 2
 LABEL_BITS = 2
@@ -31,11 +30,11 @@ UNREACHED = -2
 
 
 def reach_successors(
-    first: Numbers,
-    targets: Int32s,
-    closed: Flags,
-    before: Int32s,
-    order: Int32s,
+    first: Integers,
+    targets: Integers,
+    closed: Integers,
+    before: Integers,
+    order: Integers,
     begin: int,
     end: int,
 ) -> int:
@@ -57,12 +56,12 @@ def reach_successors(
 
 
 def is_fair(
-    first: Numbers,
-    targets: Int32s,
-    labels: Int32s,
-    members: Int32s,
-    component: Int32s,
-    events: Int32s,
+    first: Integers,
+    targets: Integers,
+    labels: Integers,
+    members: Integers,
+    component: Integers,
+    events: Sequence[Integers],
     name: int,
 ) -> bool:
     """Return whether a fair run can stay in a strongly connected component forever.
@@ -75,8 +74,8 @@ def is_fair(
         labels: for each edge, its event ID and the flags :data:`PROGRESS` and :data:`REPEATABLE`.
         members: the states of the component.
         component: for each state, the number of its component.
-        events: scratch space of shape (4, events), zeroed before the first call and left unchanged
-            between calls.
+        events: scratch space, four arrays with an entry for each event, zeroed before the first
+            call and left unchanged between calls.
         name: the number of the component.
     """
     # Per event: ``counted`` is the last component in which it was counted, ``times`` the number of
@@ -107,12 +106,12 @@ def is_fair(
 
 
 def shortest_path(
-    first: Numbers,
-    targets: Int32s,
-    labels: Int32s,
-    component: Int32s,
-    by: Int32s,
-    order: Int32s,
+    first: Integers,
+    targets: Integers,
+    labels: Integers,
+    component: Integers,
+    by: Integers,
+    order: Integers,
     begin: int,
     event: int,
     goal: int,
@@ -167,17 +166,17 @@ ROOT, FOUND, DEPTH, WAITING, COMPONENTS = range(5)
 
 
 def find_end(
-    first: Numbers,
-    targets: Int32s,
-    labels: Int32s,
-    before: Int32s,
-    order: Int32s,
-    in_scope: Flags,
-    work: Int32s,
-    component: Int32s,
-    lasts: Flags,
-    events: Int32s,
-    control: Numbers,
+    first: Integers,
+    targets: Integers,
+    labels: Integers,
+    before: Integers,
+    order: Integers,
+    in_scope: Integers,
+    work: Sequence[Integers],
+    component: Integers,
+    lasts: Integers,
+    events: Sequence[Integers],
+    control: Integers,
     steps: int,
 ) -> bool:
     """Find the first state in ``order`` at which a run can either end or start to cycle forever.
@@ -198,11 +197,11 @@ def find_end(
         before: each state's predecessor; states marked :data:`UNREACHED` are excluded.
         order: the states to try.
         in_scope: for each state, whether it is within the bounds of the search.
-        work: scratch space of shape (5, states): the current path, the number of edges followed
-            from each state, the stack, and each state's index and lowlink.
+        work: scratch space, five arrays with an entry for each state: the current path, the number
+            of edges followed from each state, the stack, and each state's index and lowlink.
         component: output; for each state, the number of its component.
         lasts: output; for each component, whether a run can stay in it forever.
-        events: scratch space of shape (4, events).
+        events: scratch space, four arrays with an entry for each event.
         control: the saved progress; see :data:`ROOT`.
         steps: the maximum number of loop iterations in this call.
     """

@@ -2,10 +2,8 @@
 
 A liveness property says that an effect follows a cause, as an answer follows each request.  The
 search starts from the states where the cause holds, and visits only states without the effect.  The
-property is violated if a run can stay among these states: it gets stuck, or repeats a fair cycle.
-
-*Weak fairness* demands that a step which stays enabled forever is eventually taken.  So a cycle is
-unfair if some step is enabled in all of its states but never taken.
+property is violated if a run can stay among these states: it gets stuck, or repeats a fair cycle
+(:mod:`.fair_cycles`).
 
 The graph is held in arrays (:mod:`.graph_functions`), which the plain and the compiled search fill.
 """
@@ -14,28 +12,22 @@ from abc import ABC, abstractmethod
 from array import array
 from collections.abc import Callable, Sequence
 from functools import cache, partial
-from types import ModuleType
 from typing import Generic, NamedTuple, TypeAlias
 
 import numpy as np
 
 from poqi_checker.budget import check_budget
-from poqi_checker.engine import graph_functions
-from poqi_checker.engine.compiled.array_format import Flags, Numbers
+from poqi_checker.engine.compiled.array_format import Flags, Int32s, Numbers
+from poqi_checker.engine.fair_cycles import EdgeGraph
 from poqi_checker.engine.graph_functions import (
-    COMPONENTS,
     LABEL_BITS,
     NO_STATE,
     PROGRESS,
     REPEATABLE,
-    ROOT,
     UNREACHED,
-    Int32s,
 )
 from poqi_checker.engine.transition_table import Processes, Vector
 from poqi_checker.system import Event, Message, Seen, Shown, State
-
-_DEMANDED = REPEATABLE | PROGRESS
 
 Condition: TypeAlias = Callable[[Vector], bool]
 """A function that returns whether a condition is true in a global state."""
@@ -73,13 +65,9 @@ class LivenessResult(NamedTuple):
     violation: Lasso | None
 
 
-class StateGraph(ABC, Generic[State, Event, Message, Shown, Seen]):
+class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
     """The state graph of a finished search; a subclass fills the arrays."""
 
-    _loops: ModuleType
-    """The module :mod:`.graph_functions`, or one with its functions compiled."""
-    _steps_at_once: int
-    """The number of iterations of such a loop between two checks of the budget."""
     _first: Numbers
     _targets: Int32s
     _labels: Int32s
@@ -127,16 +115,14 @@ class StateGraph(ABC, Generic[State, Event, Message, Shown, Seen]):
         sources = initial if cause is None else self._where(cause)
         reached = self._reach(sources, self._where(effect))
         beyond = not self._in_scope[reached.order].all()
-        end = self._find_end(reached, reached.order)
-        if end is None:
+        state, component, _ = self._find_ends(reached.before, reached.order)
+        if state is None:
             return LivenessResult(bool(sources.any()), beyond, None)
-        component, state = end
         path = self._path(reached, state)
         everything = self._reach(initial, np.zeros_like(initial))
         path = [*self._path(everything, path[0]), *path[1:]]
-        return LivenessResult(
-            True, beyond, Lasso(self._vectors(path), self._fair_cycle(component, state))
-        )
+        cycle = [self._delivery(edge) for edge in self._fair_cycle(component, state)]
+        return LivenessResult(True, beyond, Lasso(self._vectors(path), cycle))
 
     def find_unsettled(self, settled: Condition) -> LivenessResult:
         """Find a fair run in which the condition ``settled`` never becomes permanently true.
@@ -151,12 +137,12 @@ class StateGraph(ABC, Generic[State, Event, Message, Shown, Seen]):
         reached = self._reach(initial, np.zeros_like(initial))
         beyond = not self._in_scope[reached.order].all()
         unsettled = reached.order[self._where(settled)[reached.order] == 0]
-        end = self._find_end(reached, unsettled)
-        if end is None:
+        state, component, _ = self._find_ends(reached.before, unsettled)
+        if state is None:
             return LivenessResult(True, beyond, None)
-        component, state = end
         path = self._vectors(self._path(reached, state))
-        return LivenessResult(True, beyond, Lasso(path, self._fair_cycle(component, state)))
+        cycle = [self._delivery(edge) for edge in self._fair_cycle(component, state)]
+        return LivenessResult(True, beyond, Lasso(path, cycle))
 
     def _where(self, condition: Condition) -> Flags:
         """Return a flag for each state: 1 if ``condition`` is true there."""
@@ -188,92 +174,18 @@ class StateGraph(ABC, Generic[State, Event, Message, Shown, Seen]):
             begin, end = end, reach(begin, end)
         return Reached(before, order[:end])
 
-    def _find_end(self, reached: "Reached", order: Int32s) -> tuple[Int32s, int] | None:
-        """Find the first state in ``order`` at which a run can end, or begin an endless cycle.
-
-        The run must stay among the ``reached`` states.
-
-        Returns:
-            ``(component, state)``, where ``component`` maps each state to the number of its
-            strongly connected component.  None if there is no such state.
-        """
-        count, most = len(self._first) - 1, len(reached.order) + 1
-        work, component = np.zeros((5, count), np.int32), np.zeros(count, np.int32)
-        lasts = np.zeros(most, np.uint8)
-        events = np.zeros((4, 1 + (self._labels.max(initial=0) >> LABEL_BITS)), np.int32)
-        control = np.zeros(COMPONENTS + 1, np.int64)
-        finished = False
-        while not finished:
-            check_budget()
-            finished = self._loops.find_end(
-                self._first,
-                self._targets,
-                self._labels,
-                reached.before,
-                order,
-                self._in_scope,
-                work,
-                component,
-                lasts,
-                events,
-                control,
-                self._steps_at_once,
-            )
-        if control[ROOT] == len(order):
-            return None
-        return component, int(order[control[ROOT]])
-
-    def _fair_cycle(self, component: Int32s, start: int) -> list[tuple[int, int]]:
-        """Return a fair cycle through ``start``, as ``(process index, event number)`` steps.
-
-        The cycle is empty if the run can end at ``start``.  ``component`` maps each state to the
-        number of its strongly connected component.
-        """
-        taken, here, owed = list[int](), start, self._progress(start)
-        while owed:
-            check_budget()
-            path = self._shortest_path(component, here, next(iter(owed)), NO_STATE)
-            for edge in path:
-                here = int(self._targets[edge])
-                owed = (owed - {int(self._labels[edge]) >> LABEL_BITS}) & self._progress(here)
-            taken += path
-        taken += [] if here == start else self._shortest_path(component, here, NO_STATE, start)
-        return [self._delivery(edge) for edge in taken]
+    def _highest_label(self) -> int:
+        return int(self._labels.max(initial=0))
 
     def _delivery(self, edge: int) -> tuple[int, int]:
         """Return ``(process index, event number)`` for the edge number ``edge``."""
-        begin = int(np.searchsorted(self._first, edge, "right")) - 1
-        before, after = self._vectors([begin, int(self._targets[edge])])
+        before, after = self._vectors([self._source(edge), int(self._targets[edge])])
         occurrence, index = divmod(int(self._labels[edge]) >> LABEL_BITS, len(before))
         return index, next(
             move.event
             for move in self._processes.moves(before)
             if (move.process_index, move.occurrence, move.target) == (index, occurrence, after)
         )
-
-    def _progress(self, state: int) -> frozenset[int]:
-        """Return the IDs of the weakly fair, repeatable events that are enabled in ``state``."""
-        labels = self._labels[self._first[state] : self._first[state + 1]]
-        return frozenset((labels[labels & _DEMANDED == _DEMANDED] >> LABEL_BITS).tolist())
-
-    def _shortest_path(self, component: Int32s, begin: int, event: int, goal: int) -> list[int]:
-        by, order = np.full_like(component, UNREACHED), np.empty_like(component)
-        path = [
-            self._loops.shortest_path(
-                self._first,
-                self._targets,
-                self._labels,
-                component,
-                by,
-                order,
-                begin,
-                event,
-                goal,
-            )
-        ]
-        while (state := int(np.searchsorted(self._first, path[-1], "right")) - 1) != begin:
-            path.append(int(by[state]))
-        return path[::-1]
 
     def _path(self, reached: "Reached", state: int) -> list[int]:
         """Follow the predecessors in ``reached``, and return the path that leads to ``state``."""
@@ -285,8 +197,6 @@ class StateGraph(ABC, Generic[State, Event, Message, Shown, Seen]):
 
 class PlainStateGraph(StateGraph[State, Event, Message, Shown, Seen]):
     """The state graph of a search in plain Python."""
-
-    _loops, _steps_at_once = graph_functions, 1 << 14
 
     def __init__(
         self,

@@ -16,7 +16,7 @@ from poqi_checker.engine.compiled.liveness_functions import (
 )
 from poqi_checker.engine.compiled.packed_states import Packing
 from poqi_checker.engine.compiled.packed_steps import PackedSteps
-from poqi_checker.engine.graph_functions import NO_STATE
+from poqi_checker.engine.graph_functions import NO_STATE, Integers
 from poqi_checker.engine.state_graph import StateGraph
 from poqi_checker.engine.transition_table import Processes, Vector
 from poqi_checker.system import Event, Message, Seen, Shown, State
@@ -84,6 +84,10 @@ class CompiledStateGraph(StateGraph[State, Event, Message, Shown, Seen]):
                 write_edges(self._states, words, arrays.masks, *shared)
         self._labels = self._labels[: self._first[-1]]  # Self-loops were counted, but not written.
         self._classify(steps)
+
+    def _array(self, length: int, value: int = 0, kind: str = "int32") -> Integers:
+        # Zeros take no memory until they are written.
+        return np.full(length, value, kind) if value else np.zeros(length, kind)
 
     def _classify(self, steps: PackedSteps[State, Event, Message, Shown, Seen]) -> None:
         """Group the states that no property can tell apart."""

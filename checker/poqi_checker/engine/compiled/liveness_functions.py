@@ -15,12 +15,13 @@ from poqi_checker.engine.compiled.array_format import (
     SEEN,
     SENT,
     Flags,
+    Int32s,
     Numbers,
     Words,
 )
 from poqi_checker.engine.compiled.cell_functions import follow
 from poqi_checker.engine.compiled.search_functions import mover_field, row_of, slot_of
-from poqi_checker.engine.graph_functions import NO_STATE, PROGRESS, Int32s
+from poqi_checker.engine.graph_functions import NO_STATE, PROGRESS
 
 _HALF = np.uint64(32)
 _LOWER_HALF = np.uint64(2**32 - 1)
@@ -262,5 +263,5 @@ shortest_path = compiled(
 )(graph_functions.shortest_path)
 find_end = compiled(
     "boolean(int64[::1], int32[::1], int32[::1], int32[::1], int32[::1], uint8[::1], "
-    "int32[:, ::1], int32[::1], uint8[::1], int32[:, ::1], int64[::1], int64)"
+    "UniTuple(int32[::1], 5), int32[::1], uint8[::1], UniTuple(int32[::1], 4), int64[::1], int64)"
 )(graph_functions.find_end)
