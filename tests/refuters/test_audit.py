@@ -1,16 +1,16 @@
 """An audit never passes a history that was changed, at one node or at all."""
 
+import json
 import shutil
 import sqlite3
 from contextlib import closing
 
 import pytest
 from cluster_world import run_lab
-from histories import audit_of, files_of, one_history
+from histories import files_of, one_history
 from new_members import NewMember, begun
 
-from poqi_cluster.errors import ClusterError
-from poqi_cluster.history.store import HistoryFile
+from poqi.main import main
 
 PAGE = 4096
 
@@ -36,7 +36,10 @@ def lab(tmp_path_factory):
                 await lab.ask(*range(step, 1 + 30 * step))
         await one_history(lab)
 
-    return run_lab(folder, scenario)
+    lab = run_lab(folder, scenario)
+    for name in "cluster.toml", "epochs.json":
+        shutil.copy(lab / "node0" / name, lab)
+    return lab
 
 
 def run(file, *statements):
@@ -82,13 +85,15 @@ TABLES = "leaves", "bodies", "search"
 CHANGES = cut, roll_back, swap, drop_bodies, zero_a_page, truncate
 
 
-def test_an_audit_never_passes_a_history_that_was_changed(lab, trials):
+def test_an_audit_never_passes_a_history_that_was_changed(lab, trials, capsys):
     files = files_of(lab)
     good = [file.read_bytes() for file in files]
-    with HistoryFile(files[0]) as history:
-        size = history.extent().size
-    sound = audit_of(lab)
-    assert (sound.verdict, sound.checked, sound.unchecked) == ("holds", size, 0)
+    audit = ["cluster", "audit", str(lab), "--json", *(f"--file={file}" for file in files)]
+    with closing(sqlite3.connect(files[0])) as database:
+        (size,) = database.execute("SELECT size FROM state").fetchone()
+    assert main(audit) == 0
+    sound = json.loads(capsys.readouterr().out)
+    assert (sound["verdict"], sound["checked"], sound["unchecked"]) == ("holds", size, 0)
     for random in trials(36):
         change = CHANGES[random.integers(len(CHANGES))]
         first, second = map(int, random.choice(size, 2, replace=False))
@@ -99,8 +104,6 @@ def test_an_audit_never_passes_a_history_that_was_changed(lab, trials):
             file.write_bytes(content)
         for file in changed:
             change(file, size, first, second)
-        try:
-            verdict = audit_of(lab).verdict
-        except ClusterError:
-            verdict = "unreadable"
-        assert verdict != "holds", (change.__name__, first, second, len(changed))
+        status, error = main(audit), capsys.readouterr().err
+        assert status != 0, (change.__name__, first, second, len(changed))
+        assert "internal error" not in error

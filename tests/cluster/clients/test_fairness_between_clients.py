@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from cluster_world import QuickModel, inputs, run_lab
 
-from poqi_cluster.certificate import request_of
+from poqi_cluster.inputs import request_of
 from poqi_cluster.models import queue
 from poqi_cluster.models.queue import Request
 from poqi_cluster.node.batching import next_batch

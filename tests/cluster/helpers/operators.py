@@ -12,7 +12,6 @@ from poqi_cluster.admin.supervisor import update_members
 from poqi_cluster.client import readiness
 from poqi_cluster.config import read_node_file
 from poqi_cluster.server.routes import HttpApi
-from poqi_common.errors import Exit
 
 
 class Operators:
@@ -37,7 +36,7 @@ class Operators:
             if number in self._interfaces:
                 await self._interfaces.pop(number).cleanup()
 
-    async def run(self, *words, status=Exit.OK):
+    async def run(self, *words, status=0):
         """Run ``poqi cluster`` with the arguments ``words``, and return what it prints.
 
         A command that is expected to succeed gets a long timeout for the nodes to connect, as the
@@ -48,7 +47,7 @@ class Operators:
             status: the exit status that the command must have; None for any.
         """
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(readiness, "_CONNECTING", PATIENCE if status is Exit.OK else 0.5)
+            patch.setattr(readiness, "_CONNECTING", PATIENCE if status == 0 else 0.5)
             ended = await asyncio.to_thread(main, ["cluster", *map(str, words)])
         assert status in (ended, None)
         said = self._capsys.readouterr()

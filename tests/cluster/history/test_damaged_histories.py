@@ -13,7 +13,6 @@ from poqi_cluster.history import keeper
 from poqi_cluster.history.store import HISTORY_FILE, HistoryFile
 from poqi_cluster.monitoring.health import health_of
 from poqi_cluster.storage import journal
-from poqi_common.errors import Exit
 
 
 @pytest.fixture(autouse=True)
@@ -37,7 +36,7 @@ def test_a_history_that_has_stopped_is_unhealthy_and_fails_its_audit(tmp_path, c
         lab.nodes[0].history.recorder.store.copy_to(copy)
         await run("audit", lab.folder, "--file", copy)
         await lab.ask(2)
-        told = await run("audit", lab.folder, "--file", copy, status=Exit.UNDETERMINED)
+        told = await run("audit", lab.folder, "--file", copy, status=3)
         assert "it lacks the decisions from sample 1 of epoch 0 on" in told
         await run("history", lab.folder, "--days", 500)
         await begun(lab, 1)
@@ -47,7 +46,7 @@ def test_a_history_that_has_stopped_is_unhealthy_and_fails_its_audit(tmp_path, c
         await operators.start(file.parent, 0)
         await lab.ask(3)
         assert not is_healthy(lab.nodes[0])
-        told = await run("audit", lab.folder, "--wait", "0.1", status=Exit.VIOLATED)
+        told = await run("audit", lab.folder, "--wait", "0.1", status=1)
         assert "the history has stopped at sample 1 of epoch 0" in told
         assert "lacks the latest decisions" in await run("history", lab.folder)
 
@@ -68,7 +67,7 @@ def test_a_damaged_history_is_unhealthy_and_does_not_stop_the_backup_of_others(t
         await lab.until(lambda: is_healthy(lab.nodes[0]))
         assert "node2/history.sqlite is damaged" in await run("backup", lab.folder, archive)
         whole = archive.read_bytes()
-        told = await run("backup", lab.folder / "node2", archive, status=Exit.FAILED)
+        told = await run("backup", lab.folder / "node2", archive, status=4)
         assert "no node is sound" in told
         assert archive.read_bytes() == whole
 

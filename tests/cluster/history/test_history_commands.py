@@ -14,22 +14,20 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from cluster_world import PATIENCE, QuickModel, free_port, inputs, run_lab
+from cluster_folders import create_cluster, description_in
+from cluster_world import PATIENCE, QuickModel, inputs, run_lab
 from histories import audit_of, create_single, edit, files_of, one_history
 from msgspec import structs
 from new_members import NewMember, begun
 from operators import run_with_operators
 
 from poqi.main import main
-from poqi_cluster.admin.create import create
 from poqi_cluster.auth import member_token
-from poqi_cluster.certificate import certificate_text
 from poqi_cluster.client.https import NodeRequests
-from poqi_cluster.config import read_cluster, read_node, write_cluster
+from poqi_cluster.config import read_node, write_cluster
 from poqi_cluster.history import keeper
-from poqi_cluster.history.store import HISTORY_FILE, HistoryStore
+from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import TILE
-from poqi_common.errors import Exit
 from poqi_core.messages.prediction import ZERO
 
 GOPATH = Path("/usr/share/gocode")
@@ -46,7 +44,7 @@ def _quickly(monkeypatch):
 
 
 async def save_answer(lab, path, *labels):
-    path.write_text(certificate_text(vars(await lab.ask(*labels))))
+    path.write_text(json.dumps(vars(await lab.ask(*labels))))
     np.save(path.with_suffix(".npy"), inputs(*labels))
 
 
@@ -84,7 +82,7 @@ def run(decided, tmp_path, monkeypatch, capsys):
     shutil.copytree(decided, tmp_path, dirs_exist_ok=True)
     monkeypatch.chdir(tmp_path)
 
-    def run(words, status=Exit.OK):
+    def run(words, status=0):
         ended, said = main(["cluster", *words.split()]), capsys.readouterr()
         assert ended == status, said
         return said.out + said.err
@@ -102,7 +100,7 @@ def test_the_history_is_searched_by_input_and_time(run):
     assert "node2 declares the model zoo:poisoned" in after
     assert (before.count(" sample "), after.count(" sample ")) == (2, 1350)
     assert run("history lab").splitlines() == after.splitlines()[-20:]
-    assert "sent in a batch with others" in run("history lab --text unknown", Exit.VIOLATED)
+    assert "sent in a batch with others" in run("history lab --text unknown", 1)
 
 
 def test_the_table_of_votes_names_the_poisoned_model(run, capsys):
@@ -111,7 +109,7 @@ def test_the_table_of_votes_names_the_poisoned_model(run, capsys):
     first = json.loads(run("history lab --input early.npy --json").splitlines()[0])
     decision = {"time": first["time"], "request": first["request"], "agreed_label": "7"}
     assert rows[0] == {"sample": "0", "model": "node0 zoo:model0", "label": "7", **decision}
-    assert main(["evaluate", "--outputs", "votes.csv"]) == Exit.OK
+    assert main(["evaluate", "--outputs", "votes.csv"]) == 0
     named = [line for line in capsys.readouterr().out.splitlines() if "1 instead of 7" in line]
     assert named
     assert all("node2 zoo:poisoned" in line for line in named)
@@ -125,11 +123,11 @@ def test_the_table_of_a_cluster_of_numbers_is_read_as_numbers(run, tmp_path):
         await one_history(lab)
 
     shutil.rmtree("lab")
-    create(tmp_path / "lab", ["127.0.0.1"] * 4, [""] * 4, 1, (), free_port(8), decimals=2)
+    create_cluster(tmp_path / "lab", "--kind", "numbers", "--decimals", 2)
     run_lab(tmp_path, scenario)
     assert "audit passed" in run("audit lab")
     run("history lab --out numbers.csv")
-    assert main(["evaluate", "--outputs", "numbers.csv", "--save-labels", "agreed.csv"]) == Exit.OK
+    assert main(["evaluate", "--outputs", "numbers.csv", "--save-labels", "agreed.csv"]) == 0
     rows = csv.DictReader(Path("agreed.csv").read_text().splitlines())
     assert [float(row["agreed_number"]) for row in rows] == [1.5, -0.25]
 
@@ -171,12 +169,12 @@ def test_an_audit_names_the_node_at_which_any_row_was_changed_or_removed(run):
         edit(files[1], statement)
         found = audit_of(Path("lab"), files=files[:2])
         assert [bool(node.violation) for node in found.nodes] == [False, True], statement
-    assert "the history of node 1 is wrong" in run("audit lab --save late", Exit.VIOLATED)
-    assert json.loads(run("audit lab --json", Exit.VIOLATED))["nodes"][1]["violation"]
+    assert "the history of node 1 is wrong" in run("audit lab --save late", 1)
+    assert json.loads(run("audit lab --json", 1))["nodes"][1]["violation"]
     assert not Path("late").exists()
     assert " sample " in run("history lab")
     files[1].unlink()
-    assert "node 1 could not be checked" in run("audit lab", Exit.UNDETERMINED)
+    assert "node 1 could not be checked" in run("audit lab", 3)
 
 
 def test_an_earlier_head_shows_that_all_operators_have_rewritten_the_history(run, tmp_path):
@@ -188,14 +186,14 @@ def test_an_earlier_head_shows_that_all_operators_have_rewritten_the_history(run
         await one_history(lab)
 
     for node in Path("lab").glob("node?"):
-        for file in node.glob(f"{HISTORY_FILE}*"):
+        for file in node.glob("history.sqlite*"):
             file.unlink()
         (node / "journal").write_text("unused\n")
     run_lab(tmp_path, scenario)
     run("audit lab")
-    assert "2 entries were changed" in run("audit lab --since early", Exit.VIOLATED)
-    assert "no node has as many" in run("audit lab --since late", Exit.VIOLATED)
-    assert "another decision" in run("prove early.cert --cluster lab", Exit.VIOLATED)
+    assert "2 entries were changed" in run("audit lab --since early", 1)
+    assert "no node has as many" in run("audit lab --since late", 1)
+    assert "another decision" in run("prove early.cert --cluster lab", 1)
 
 
 def test_a_certificate_is_proved_to_be_in_the_history_offline(run):
@@ -214,9 +212,9 @@ def test_a_certificate_is_proved_to_be_in_the_history_offline(run):
         ("".join(lines[:12]), "too few known members"),
     ):
         file.write_text(changed, "utf-8")
-        assert reason in run(verify, Exit.VIOLATED)
+        assert reason in run(verify, 1)
     file.write_bytes(b"\xff")
-    assert "is not a proof" in run(verify, Exit.MISUSE)
+    assert "is not a proof" in run(verify, 2)
 
 
 @pytest.mark.parametrize(
@@ -235,12 +233,12 @@ def test_a_certificate_is_proved_to_be_in_the_history_offline(run):
     ],
 )
 def test_misuse_gets_one_clear_line(run, words, told):
-    assert told in run(words, Exit.MISUSE)
+    assert told in run(words, 2)
 
 
 def test_reading_the_history_needs_a_right_of_its_own(tmp_path, capsys):
     def get(lab, token, node, path):
-        with closing(NodeRequests(read_cluster(lab.folder), token, PATIENCE)) as requests:
+        with closing(NodeRequests(description_in(lab.folder), token, PATIENCE)) as requests:
             return str(dict(requests.send([node], "GET", f"/v1/history/{path}"))[node])
 
     async def scenario(operators):
@@ -249,7 +247,7 @@ def test_reading_the_history_needs_a_right_of_its_own(tmp_path, capsys):
         auditor.mkdir()
         for name in "cluster.toml", "token":
             shutil.copy(lab.folder / name, auditor)
-        assert "audit = true" in await operators.run("history", auditor, status=Exit.MISUSE)
+        assert "audit = true" in await operators.run("history", auditor, status=2)
         for service in lab.services.values():
             clients = '[auditor]\ntoken = "a"\naudit = true\n[shop]\ntoken = "s"\n'
             (service.node.folder.path / "clients.toml").write_text(clients)
@@ -274,15 +272,15 @@ def test_reading_the_history_needs_a_right_of_its_own(tmp_path, capsys):
 
 def test_a_cluster_without_a_history_begins_one(tmp_path, capsys):
     folder = tmp_path / "lab"
-    cluster = create(folder, ["127.0.0.1"] * 4, [""] * 4, 1, (), free_port(8))
+    cluster = description_in(create_cluster(folder))
     for path in folder, *folder.glob("node?"):
         write_cluster(path, structs.replace(cluster, history=""))
 
     async def scenario(operators):
         lab, run = operators.lab, operators.run
         await save_answer(lab, tmp_path / "old.cert", 1)
-        assert "--start begins one" in await run("audit", folder, status=Exit.MISUSE)
-        assert "upgrade node 3" in await run("history", folder, "--start", status=Exit.FAILED)
+        assert "--start begins one" in await run("audit", folder, status=2)
+        assert "upgrade node 3" in await run("history", folder, "--start", status=4)
         lab.start(3)
         await operators.open(3)
         await lab.connected()
@@ -290,12 +288,12 @@ def test_a_cluster_without_a_history_begins_one(tmp_path, capsys):
         await begun(lab, 1)
         await lab.ask(2, 3)
         # A client of PoQI 0.3 that follows the change writes cluster.toml without the history.
-        write_cluster(folder, structs.replace(read_cluster(folder), history=""))
+        write_cluster(folder, structs.replace(description_in(folder), history=""))
         assert "already" in await run("history", folder, "--start")
         assert (await run("audit", folder)).count("2 entries; 2 labels") == 4
         old = tmp_path / "old.cert"
         await run("verify", old, tmp_path / "old.npy", "--cluster", folder)
-        told = await run("prove", old, "--cluster", folder, status=Exit.UNDETERMINED)
+        told = await run("prove", old, "--cluster", folder, status=3)
         assert "this history begins in epoch 1" in told
 
     run_with_operators(tmp_path, capsys, scenario, nodes=range(3))
@@ -319,9 +317,9 @@ def test_the_last_whole_history_cannot_leave_and_a_lost_one_is_begun_again(
         lab.services[1].clients = lab.services[0].clients
         await operators.open(0, 1)
         await lab.connected()
-        assert "not whole yet at node 1" in await run("remove", folder, 0, status=Exit.FAILED)
+        assert "not whole yet at node 1" in await run("remove", folder, 0, status=4)
         await lab.kill(0)
-        (folder / "node0" / HISTORY_FILE).unlink()
+        (folder / "node0" / "history.sqlite").unlink()
         lab.start(0)
         await operators.open(0)
         await lab.connected()
@@ -330,7 +328,7 @@ def test_the_last_whole_history_cannot_leave_and_a_lost_one_is_begun_again(
         await begun(lab, 2)
         await lab.ask(2)
         assert "the history up to epoch 1 is left out" in await run("audit", folder)
-        told = await run("audit", folder, "--since", tmp_path / "early", status=Exit.VIOLATED)
+        told = await run("audit", folder, "--since", tmp_path / "early", status=1)
         assert "is of another history" in told
 
     run_with_operators(tmp_path, capsys, scenario, nodes=[0])
@@ -345,7 +343,7 @@ def test_a_recovery_begins_another_history_that_shows_what_was_lost(run, tmp_pat
             await lab.stop()
 
     async def decide_more(lab):
-        await lab.ask(len(lab.nodes), read_cluster(lab.folder).epoch)
+        await lab.ask(len(lab.nodes), description_in(lab.folder).epoch)
         await one_history(lab)
 
     run_lab(tmp_path, decide)
@@ -358,12 +356,12 @@ def test_a_recovery_begins_another_history_that_shows_what_was_lost(run, tmp_pat
     run("recover lab")
     run_lab(tmp_path, decide_more)
     assert run("audit lab").count("2 entries; 2 labels") == 4
-    assert "a recovery has lost 1 of" in run("audit lab --since late", Exit.VIOLATED)
-    assert "with --file" in run("audit lab --since early", Exit.UNDETERMINED)
+    assert "a recovery has lost 1 of" in run("audit lab --since late", 1)
+    assert "with --file" in run("audit lab --since early", 3)
     (old,) = Path("lab/node0").glob("history.*.sqlite")
     for command in "history lab", "history lab --out votes.csv", "audit lab", "audit lab --json":
         assert f"--file {old} reads it" in run(command)
-    assert f"--file {old}" in run("prove early.cert --cluster lab", Exit.UNDETERMINED)
+    assert f"--file {old}" in run("prove early.cert --cluster lab", 3)
     assert "9 entries; 1,353 labels" in run(f"audit lab --since early --file {old}")
     run(f"prove early.cert --cluster lab --file {old}")
     run("verify early.cert early.npy --cluster lab --proof early.tlog-proof")
@@ -456,4 +454,4 @@ def test_go_verifies_a_history_of_several_tiles_and_refuses_a_fork(run, verifier
     run("audit fork/lab --save early")
     assert verifier() == ["head", "leaves", "inclusion"]
     edit(files_of(Path("lab"))[0], "UPDATE subtrees SET hash = zeroblob(32)")
-    assert "entries up to 255, or their hash, was changed" in run("audit lab", Exit.VIOLATED)
+    assert "entries up to 255, or their hash, was changed" in run("audit lab", 1)

@@ -8,12 +8,13 @@ from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
+from cluster_folders import settings_of
 from cluster_world import free_port, run_lab
 from histories import create_single, files_of, one_history
 from new_members import begun
 from operators import run_with_operators
 
-from poqi_cluster.config import read_node, read_node_file
+from poqi_cluster.config import read_node
 from poqi_cluster.history import keeper, pruning
 from poqi_cluster.history.clock import TOLERANCE
 from poqi_cluster.history.entry import with_time
@@ -23,7 +24,6 @@ from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import SHA256, leaf_bytes
 from poqi_cluster.network.wire import HistoryEntry
-from poqi_common.errors import Exit
 from poqi_core import ledger
 from poqi_core.ledger import Leaf
 
@@ -124,7 +124,7 @@ def test_an_audit_accepts_what_was_pruned_for_its_age_and_counts_it(tmp_path, ca
 
     async def scenario(operators):
         lab, run = operators.lab, operators.run
-        assert "no decision to check" in await run("audit", lab.folder, status=Exit.UNDETERMINED)
+        assert "no decision to check" in await run("audit", lab.folder, status=3)
         for label in range(3):
             await lab.ask(label)
         assert "history_days = 1e-06" in await run("history", lab.folder, "--days", "1e-6")
@@ -154,10 +154,10 @@ def test_the_limits_reach_a_new_member_and_survive_a_restore(tmp_path, capsys, i
         assert lab.nodes[0].history.pruner.limits == wanted
         await run("backup", folder, tmp_path / "lab.tgz")
         port = free_port(2)
-        await run("add", folder, "--model", "any:model", "--port", port, status=Exit.FAILED)
-        new = read_node_file(folder / "node1")  # It must be started before it is added.
-        assert (new.history_days, new.history_gigabytes) == wanted
-        assert new.address == f"127.0.0.1:{port}"
+        await run("add", folder, "--model", "any:model", "--port", port, status=4)
+        new = settings_of(folder / "node1")  # It must be started before it is added.
+        assert (new["history_days"], new["history_gigabytes"]) == wanted
+        assert new["address"] == f"127.0.0.1:{port}"
         await operators.stop(0)
         shutil.rmtree(folder)
         with tarfile.open(tmp_path / "lab.tgz") as archive:

@@ -5,6 +5,7 @@ import shutil
 from functools import partial
 
 import pytest
+from cluster_folders import description_in, public_key, verified
 from cluster_world import QuickModel, check_journals, inputs
 from new_members import begun
 from operators import run_with_operators
@@ -12,12 +13,8 @@ from operators import run_with_operators
 from poqi.client import Cluster
 from poqi_cluster.admin.folders import folders_to_start
 from poqi_cluster.admin.supervisor import update_members
-from poqi_cluster.certificate import verify
-from poqi_cluster.config import read_cluster, read_node, read_node_file
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.membership.epochs import cluster_of
 from poqi_cluster.node.reconfiguration import wait_to_join, waiting_node
-from poqi_common.errors import Exit
 
 
 async def join(operators, number, folder):
@@ -36,18 +33,18 @@ def test_a_new_node_must_run_before_the_others_need_it_to_decide(tmp_path, capsy
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
         await operators.delete_node(3)
-        said = await operators.run("add", folder, "--host", "127.0.0.9", status=Exit.FAILED)
+        said = await operators.run("add", folder, "--host", "127.0.0.9", status=4)
         assert "afterwards, 4 of 5 nodes would be needed to decide anything" in said
         assert "start node 4 at 127.0.0.9" in said
         assert f"poqi cluster start {folder / 'node4'}" in said
-        said = await operators.run("add", folder, status=Exit.FAILED)  # The address is right now.
-        key = read_node_file(folder / "node4").public
+        said = await operators.run("add", folder, status=4)  # The address is right now.
+        key = public_key(folder / "node4")
         joining = asyncio.create_task(join(operators, 4, folder / "node4"))
         while "of 5 nodes 1 may lie" not in said:
-            assert read_cluster(folder).epoch == 0
+            assert description_in(folder).epoch == 0
             said = await operators.run("add", folder, status=None)
         await joining
-        assert read_cluster(folder).number_of(key) == 4
+        assert description_in(folder).number_of(key) == 4
         await operators.classify(Cluster(folder), 4)
         assert lab.nodes[4].folder.cluster.epoch == 1
 
@@ -64,21 +61,21 @@ def test_add_uses_the_folder_that_a_refused_add_has_made(tmp_path, capsys):
         lab, folder = operators.lab, operators.lab.folder
         await lab.kill(3)
         await operators.close(3)
-        await operators.run("add", folder, status=Exit.FAILED)
-        key = read_node_file(folder / "node4").public
-        said = await operators.run("remove", folder, 1, status=Exit.FAILED)
+        await operators.run("add", folder, status=4)
+        key = public_key(folder / "node4")
+        said = await operators.run("remove", folder, 1, status=4)
         assert (
             "start node 3 again (or remove the nodes that are lost for good), and then run" in said
         )
         assert "node4" not in said
-        said = await operators.run("add", folder, "--host", "127.0.0.1:7", status=Exit.MISUSE)
+        said = await operators.run("add", folder, "--host", "127.0.0.1:7", status=2)
         assert "write it without https:// and without a port" in said
         assert not (folder / "replaced").exists()
         await operators.run("remove", folder, 3)
         await begun(lab, 1, 0, 1, 2)
         said = await operators.run("add", folder)
         assert f"start it: poqi cluster start {folder / 'node4'}" in said
-        assert read_cluster(folder).number_of(key) == 3
+        assert description_in(folder).number_of(key) == 3
         assert len(folders_to_start(folder)) == 4
         await operators.start(folder / "node4", 3)
         await operators.classify(Cluster(folder), 4)
@@ -92,7 +89,7 @@ def test_nothing_is_put_aside_if_too_few_are_there_to_decide(tmp_path, capsys):
         await lab.kill(2, 3)
         await operators.close(2, 3)
         for command in ("replace", folder, 2), ("remove", folder, 3), ("rotate", folder, 0):
-            said = await operators.run(*command, status=Exit.FAILED)
+            said = await operators.run(*command, status=4)
             assert "2 of 4 nodes are running and ready, but a membership change needs 3" in said
         assert not (folder / "replaced").exists()
         assert folders_to_start(folder) == [folder / f"node{number}" for number in range(4)]
@@ -139,17 +136,17 @@ def test_a_node_that_has_moved_up_is_not_removed_by_mistake(tmp_path, capsys):
         lab, folder = operators.lab, operators.lab.folder
         await operators.run("remove", folder, 2)
         await begun(lab, 1, 0, 1, 3)
-        said = await operators.run("remove", folder, 2, status=Exit.MISUSE)
+        said = await operators.run("remove", folder, 2, status=2)
         assert "node 2 has left already, and the former node 3 is now node 2; add --yes" in said
         with pytest.raises(ClusterError, match="has left the cluster; poqi cluster add makes a"):
             update_members(next((folder / "replaced").iterdir()))
         said = await operators.run("status", folder)
         assert f"its folder is {folder / 'node3'}" in said
         await operators.run("add", folder)
-        assert read_node(folder / "node4").number == 3
-        said = await operators.run("remove", folder, 3, status=Exit.MISUSE)
+        assert description_in(folder / "node4").number_of(public_key(folder / "node4")) == 3
+        said = await operators.run("remove", folder, 3, status=2)
         assert f"{folder / 'node3'} has node 2, not node 3: name the folder" in said
-        said = await operators.run("rotate", folder, "node2", status=Exit.MISUSE)
+        said = await operators.run("rotate", folder, "node2", status=2)
         assert f"there is no node in {folder / 'node2'}" in said
         kept = shutil.copytree(folder / "node4", tmp_path / "kept")
         said = await operators.run("remove", folder, "node4")
@@ -166,7 +163,7 @@ def test_a_new_cluster_is_made_of_two_nodes_that_are_left_of_four(tmp_path, caps
         lab, folder = operators.lab, operators.lab.folder
         client, beside = Cluster(shutil.copytree(folder, tmp_path / "client")), Cluster(folder)
         before = await lab.ask(1)
-        said = await operators.run("recover", folder, status=Exit.MISUSE)
+        said = await operators.run("recover", folder, status=2)
         assert "stop all nodes first" in said
         for number in 2, 3:
             await operators.delete_node(number)
@@ -176,7 +173,7 @@ def test_a_new_cluster_is_made_of_two_nodes_that_are_left_of_four(tmp_path, caps
             (folder / file).unlink()
         said = await operators.run("recover", folder)
         assert f"node 1 is kept: {folder / 'node1'}\nnode 2 is new: {folder / 'node2'}" in said
-        said = await operators.run("recover", folder, status=Exit.MISUSE)
+        said = await operators.run("recover", folder, status=2)
         assert "4 of 4 nodes are left, and 3 are enough to decide: start them" in said
         for number in range(4):
             await operators.start(folder / f"node{number}", number)
@@ -190,7 +187,7 @@ def test_a_new_cluster_is_made_of_two_nodes_that_are_left_of_four(tmp_path, caps
         after = await lab.ask(2, at=3)
         await operators.run("rotate", folder, 0)
         for certificate, label in (before, 1), (after, 2):
-            verify(cluster_of(folder, certificate.epoch), vars(certificate), inputs(label))
+            assert verified(folder, vars(certificate), inputs(label))["proved"]
 
     check_journals(run_with_operators(tmp_path, capsys, scenario))
 

@@ -7,6 +7,7 @@ from hashlib import sha256
 from http.client import HTTPSConnection
 
 import pytest
+from cluster_folders import description_in, public_key, settings_of
 from cluster_world import PATIENCE, free_port, inputs
 from new_members import begun
 from operators import run_with_operators
@@ -15,14 +16,11 @@ from poqi.client import Cluster
 from poqi_cluster.admin.create import create
 from poqi_cluster.admin.membership import Operator
 from poqi_cluster.admin.provision import model_of
-from poqi_cluster.auth import read_token
-from poqi_cluster.config import read_cluster, read_node_file
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.tls import client_context
 from poqi_cluster.node import replies
-from poqi_common.errors import Exit
 
 
 @pytest.mark.long
@@ -32,9 +30,9 @@ def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, ca
         old = shutil.copy(folder / "cluster.toml", tmp_path)  # Another client has only this file.
         client, other = Cluster(folder), Cluster(old, (folder / "token").read_text().strip())
         await operators.classify(client, 3)
-        said = await operators.run("replace", folder, 9, status=Exit.MISUSE)
+        said = await operators.run("replace", folder, 9, status=2)
         assert "there is no node 9" in said
-        said = await operators.run("replace", folder, 2, status=Exit.FAILED)
+        said = await operators.run("replace", folder, 2, status=4)
         assert "a node is already running in" in said
         assert "stop it first, or give it new keys" in said
         await operators.delete_node(2)
@@ -45,7 +43,7 @@ def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, ca
                 settings.write('listen = "0.0.0.0"\n')
         said = await operators.run("replace", folder, 2)
         assert f"start it: poqi cluster start {folder / 'node2'}" in said
-        assert read_node_file(folder / "node2").listen == "0.0.0.0"
+        assert settings_of(folder / "node2")["listen"] == "0.0.0.0"
         assert (folder / "node2" / "clients.toml").exists()
         await operators.start(folder / "node2", 2)
         await operators.classify(client, 4)
@@ -53,7 +51,7 @@ def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, ca
         assert "of 5 nodes 1 may lie" in said
         await operators.start(folder / "node4", 4)
         await operators.classify(other, 7)
-        assert other.description == read_cluster(folder)
+        assert other.description == description_in(folder)
         key = lab.nodes[1].folder.key
         await operators.run("rotate", folder, 1)
         await lab.until(lambda: lab.nodes[1].folder.key != key)
@@ -97,7 +95,7 @@ def test_a_client_of_the_first_release_is_told_which_file_to_copy(tmp_path, caps
 
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
-        cluster, token = read_cluster(folder), read_token(folder)
+        cluster, token = description_in(folder), (folder / "token").read_text().strip()
 
         async def ask(node, label):
             asked = asked_as_the_first_release_does, cluster, token, node, label
@@ -124,7 +122,7 @@ def test_operators_who_have_one_node_each_approve_a_change_one_after_another(tmp
         for name in ("cluster.toml", "token"):
             shutil.copy(lab.folder / name, folder)
         await operators.delete_node(2)
-        said = await operators.run("replace", folder, 2, status=Exit.MISUSE)
+        said = await operators.run("replace", folder, 2, status=2)
         assert "add --model" in said
         said = await operators.run("replace", folder, 2, "--model", "models:mine")
         assert "0 of 3 operators have approved this" in said
@@ -134,7 +132,7 @@ def test_operators_who_have_one_node_each_approve_a_change_one_after_another(tmp
         assert change.read_bytes() == first
         with pytest.raises(ClusterError, match="a quorum of operators must approve them first"):
             await operators.start(folder / "node2", 2)
-        key = b64encode(sha256(read_node_file(folder / "node2").public).digest()).decode()[:-1]
+        key = b64encode(sha256(public_key(folder / "node2")).digest()).decode()[:-1]
         assert f"must show the key SHA256:{key}" in said
         said = await operators.run("approve", change, lab.folder / "node0")
         assert f"takes part with new keys, SHA256:{key}" in said

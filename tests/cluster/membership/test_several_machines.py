@@ -1,38 +1,37 @@
 """Operating a cluster whose nodes run from folders of their own, apart from ``lab``."""
 
 import asyncio
+import json
 import shutil
 import tarfile
-from base64 import b64encode
 
 import pytest
+from cluster_folders import create_cluster, description_in, public_key, settings_of, verified
 from cluster_world import free_port, inputs
-from msgspec import structs
 from new_members import begun
 from operators import run_on_machines, run_with_operators
 
 from poqi.client import Cluster
 from poqi.main import main
-from poqi_cluster.admin.create import create
 from poqi_cluster.admin.membership import Operator
 from poqi_cluster.admin.provision import model_of
 from poqi_cluster.admin.supervisor import update_members
-from poqi_cluster.certificate import verify
-from poqi_cluster.config import read_cluster, read_node, read_node_file, write_node_file
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.membership.epochs import cluster_of
 from poqi_cluster.monitoring.metrics import Counts, NodeStatus
-from poqi_common.errors import Exit
 
 
 def change_settings(folder, **settings):
-    write_node_file(folder, structs.replace(read_node_file(folder), **settings))
+    lines = (
+        f"{name} = {json.dumps(value)}\n"
+        for name, value in (settings_of(folder) | settings).items()
+    )
+    (folder / "node.toml").write_text("".join(lines), encoding="utf-8")
 
 
 def has_private_key(folder, node):
     """Return whether any file under ``folder`` has a private key of the node in ``node``."""
     tls = (node / "tls.pem").read_bytes().partition(b"PRIVATE KEY-----")[2][:100]
-    secrets = b64encode(read_node_file(node).key), tls
+    secrets = settings_of(node)["key"].encode(), tls
     files = [path.read_bytes() for path in folder.rglob("*") if path.is_file()]
     return any(secret in content for secret in secrets for content in files)
 
@@ -40,13 +39,13 @@ def has_private_key(folder, node):
 def test_keys_are_rotated_only_in_the_folder_from_which_the_node_runs(tmp_path, capsys):
     async def scenario(operators):
         lab, folder, own = operators.lab, operators.lab.folder, operators.machine(1)
-        said = await operators.run("rotate", folder, 1, status=Exit.MISUSE)
+        said = await operators.run("rotate", folder, 1, status=2)
         assert "On its machine (127.0.0.2), name its own folder: poqi cluster rotate node1" in said
-        assert "also name the node" in await operators.run("rotate", folder, status=Exit.MISUSE)
-        await operators.run("rotate", own, 2, status=Exit.MISUSE)
+        assert "also name the node" in await operators.run("rotate", folder, status=2)
+        await operators.run("rotate", own, 2, status=2)
         await operators.stop(3)
         shutil.copytree(operators.machine(3), folder / "node3", dirs_exist_ok=True)
-        said = await operators.run("rotate", folder, 3, status=Exit.MISUSE)
+        said = await operators.run("rotate", folder, 3, status=2)
         assert "may be an old copy" in said
         await operators.start_on_machine(3)
         assert not list(tmp_path.rglob("next"))
@@ -79,7 +78,7 @@ def test_replace_brings_back_no_old_settings(tmp_path, capsys):
         said = await operators.run("replace", folder, 2)
         assert "it has the model models:better2" in said
         assert "copy clients.toml into its folder from the machine of a running node" in said
-        assert read_node_file(folder / "node2").listen == ""
+        assert "listen" not in settings_of(folder / "node2")
         assert not (folder / "node2" / "clients.toml").exists()
         await operators.start_on_machine(2)
         await operators.lab.ask(2, at=2)
@@ -94,7 +93,7 @@ def test_replace_brings_back_no_old_settings(tmp_path, capsys):
 def test_a_lost_node_has_the_model_that_an_honest_peer_remembers(
     tmp_path, monkeypatch, reports, model
 ):
-    create(tmp_path / "lab", ["127.0.0.1"] * 4, ["old:one"], 1, (), free_port(8))
+    create_cluster(tmp_path / "lab", model="old:one")
     statuses = [
         NodeStatus(number, 0, 0, 0, (), Counts(), model="old:one", models=("", "", "", report))
         for number, report in enumerate(reports)
@@ -108,7 +107,7 @@ def test_recover_keeps_only_the_nodes_that_are_left(tmp_path, capsys):
 
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
-        before = read_cluster(folder).members
+        before = description_in(folder).members
         shutil.copytree(operators.machine(2), folder / "node2", dirs_exist_ok=True)
         (folder / "node2" / "clients.toml").write_text('[left]\ntoken = "revoked"\n')
         for label in range(8):
@@ -123,7 +122,7 @@ def test_recover_keeps_only_the_nodes_that_are_left(tmp_path, capsys):
         said = await operators.run("recover", folder)
         assert f"node 2 is new: {folder / 'node2'}, with the model models:m2" in said
         assert not list(folder.glob("node*/clients.toml"))
-        after = read_cluster(folder).members
+        after = description_in(folder).members
         assert [member in before for member in after] == [True, True, False, False]
         for number in range(4):
             await operators.start_on_machine(number)
@@ -137,15 +136,13 @@ def test_a_node_moves_to_another_machine_and_its_old_folder_cannot_run(tmp_path,
         lab, folder, old = operators.lab, operators.lab.folder, operators.machine(2)
         client = Cluster(shutil.copytree(folder, tmp_path / "client"))
         new = shutil.copytree(old, tmp_path / "elsewhere")
-        said = await operators.run("move", new, "--host", "127.0.0.9", status=Exit.MISUSE)
+        said = await operators.run("move", new, "--host", "127.0.0.9", status=2)
         assert f"node 2 does not run from {new}" in said
         await operators.stop(2)
         change_settings(old, listen="127.0.0.3")
         shutil.copytree(old, new, dirs_exist_ok=True)
-        port = read_cluster(folder).members[0].address.rpartition(":")[2]
-        said = await operators.run(
-            "move", new, "--host", "127.0.0.1", "--port", port, status=Exit.MISUSE
-        )
+        port = description_in(folder).members[0].address.rpartition(":")[2]
+        said = await operators.run("move", new, "--host", "127.0.0.1", "--port", port, status=2)
         assert "node 0 has the ports" in said
         await operators.run("move", new, "--host", "127.0.0.8", "--port", port)  # A mistake.
         said = await operators.run("move", new, "--host", "127.0.0.9", "--port", port)
@@ -155,12 +152,12 @@ def test_a_node_moves_to_another_machine_and_its_old_folder_cannot_run(tmp_path,
         await begun(lab, 1)
         await lab.connected()
         await lab.ask(5, at=2)
-        assert (read_node(new).model, read_node(new).listen) == ("models:m2", "")
+        assert (settings_of(new)["model"], "listen" in settings_of(new)) == ("models:m2", False)
         await operators.classify(client, 6)
         assert client.description.members[2].address == f"127.0.0.9:{port}"
         said = await operators.run("move", new, "--host", "127.0.0.9")
-        assert (said, read_cluster(new).epoch) == (f"node 2 is at 127.0.0.9:{port}\n", 1)
-        assert read_cluster(new).number_of(read_node_file(old).public) is None
+        assert (said, description_in(new).epoch) == (f"node 2 is at 127.0.0.9:{port}\n", 1)
+        assert description_in(new).number_of(public_key(old)) is None
 
     run_on_machines(tmp_path, capsys, scenario)
 
@@ -170,16 +167,16 @@ def test_a_cluster_is_created_from_keys_that_never_leave_their_machines(tmp_path
     nodes = [tmp_path / f"machine{number}" / f"node{number}" for number in range(4)]
     for number, node in enumerate(nodes):
         options = "--host", f"127.0.0.{number + 1}", "--port", port, "--model", "models:mine"
-        assert main(["cluster", "keygen", str(node), *options]) == Exit.OK
+        assert main(["cluster", "keygen", str(node), *options]) == 0
     files = [f"--member={node / 'member.toml'}" for node in nodes]
     for wrong, said in [
         (files[0], "have the same key or port"),
         (f"--member={nodes[0] / 'node.toml'}", "node.toml cannot be used"),
         ("--nodes=5", "leave out --hosts"),
     ]:
-        assert main(["cluster", "create", str(folder), *files, wrong]) == Exit.MISUSE
+        assert main(["cluster", "create", str(folder), *files, wrong]) == 2
         assert said in capsys.readouterr().err
-    assert main(["cluster", "create", str(folder), *files]) == Exit.OK
+    assert main(["cluster", "create", str(folder), *files]) == 0
     with pytest.raises(ClusterError, match=r"copy cluster\.toml and token into it"):
         update_members(nodes[0])
     for node in nodes:
@@ -197,10 +194,10 @@ def test_a_cluster_is_created_from_keys_that_never_leave_their_machines(tmp_path
 def test_the_backup_of_one_node_restores_the_cluster_with_new_keys(tmp_path, capsys):
     async def scenario(operators):
         lab, folder, own = operators.lab, operators.lab.folder, operators.machine(1)
-        file, old = own / "node1.tgz", read_cluster(folder)
-        said = await operators.run("backup", folder, file, status=Exit.MISUSE)
+        file, old = own / "node1.tgz", description_in(folder)
+        said = await operators.run("backup", folder, file, status=2)
         assert "on the machine of a node, name that node's folder" in said
-        said = await operators.run("backup", own, tmp_path / "no" / "file", status=Exit.MISUSE)
+        said = await operators.run("backup", own, tmp_path / "no" / "file", status=2)
         assert "cannot write" in said
         (own / "clients.toml").write_text('[shop]\ntoken = "s3cret"\n')
         first = await lab.ask(1, at=1)
@@ -214,18 +211,18 @@ def test_the_backup_of_one_node_restores_the_cluster_with_new_keys(tmp_path, cap
             archive.extractall(restored, filter="data")
         assert not has_private_key(restored, own)
         assert list((restored / "node1").glob("history*"))
-        assert "is a backup" in await operators.run("start", restored / "node1", status=Exit.MISUSE)
-        assert "runs elsewhere" in await operators.run("recover", restored, status=Exit.MISUSE)
+        assert "is a backup" in await operators.run("start", restored / "node1", status=2)
+        assert "runs elsewhere" in await operators.run("recover", restored, status=2)
         await operators.stop(0, 1, 2, 3)
         await operators.run("recover", restored)
-        assert all(old.number_of(member.key) is None for member in read_cluster(restored).members)
+        assert all(old.number_of(member.key) is None for member in description_in(restored).members)
         for number in range(4):
-            assert read_node(restored / f"node{number}").model == f"models:m{number}"
+            assert settings_of(restored / f"node{number}")["model"] == f"models:m{number}"
             await operators.start(restored / f"node{number}", number)
         answer = await asyncio.to_thread(Cluster(restored, "s3cret").classify, inputs(3))
         assert answer.certificate.sample > first.sample
         for certificate, label in (first, 1), (later, 2):
-            verify(cluster_of(restored, certificate.epoch), vars(certificate), inputs(label))
+            assert verified(restored, vars(certificate), inputs(label))["proved"]
 
     run_on_machines(tmp_path, capsys, scenario)
 
@@ -248,9 +245,7 @@ def test_a_backup_is_whole_while_nodes_begin_new_journals(tmp_path, capsys, monk
         with tarfile.open(file) as archive:
             archive.extractall(restored.parent, filter="data")
         (restored / "node3" / "backup.json").write_text("{")
-        assert "backup.json cannot be used" in await operators.run(
-            "recover", restored, status=Exit.FAILED
-        )
+        assert "backup.json cannot be used" in await operators.run("recover", restored, status=4)
         shutil.rmtree(restored / "node3")
         await operators.run("recover", restored, "--without", 3)
         for number in range(3):

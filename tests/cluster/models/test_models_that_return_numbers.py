@@ -3,16 +3,13 @@
 import asyncio
 
 import pytest
-from cluster_world import check_journals, free_port, inputs, run_lab
-from msgspec import to_builtins
+from cluster_folders import create_cluster, description_in, verified
+from cluster_world import check_journals, inputs, run_lab
 from operators import run_with_operators
 from served_models import serving
 
 from poqi.client import Cluster
 from poqi.main import main
-from poqi_cluster.admin.create import create
-from poqi_cluster.certificate import verify
-from poqi_cluster.config import read_cluster
 from poqi_cluster.inputs import inputs_of
 from poqi_cluster.models.labels import labels_from_numbers, number_of, number_text
 from poqi_cluster.models.worker import ModelProcess
@@ -53,7 +50,7 @@ def test_answers_that_are_too_large_or_not_numbers_are_refused_with_the_reason()
 
 def test_nodes_decide_the_median_and_prove_it(tmp_path):
     """One node lies, and another one has no answer for the second input."""
-    cluster = create(tmp_path / "lab", ["127.0.0.1"] * 4, [""] * 4, 1, (), free_port(8), decimals=1)
+    create_cluster(tmp_path / "lab", "--kind", "numbers", "--decimals", 1)
     answers = [(10, 200), (30, 400), (20, None), (10**9, -(10**9))]
 
     async def scenario(lab):
@@ -63,10 +60,9 @@ def test_nodes_decide_the_median_and_prove_it(tmp_path):
         certificate = await asyncio.shield(lab.nodes[0].classify(asked))
         assert certificate.labels == (ZERO + 25, ZERO + 200)
         assert certificate.ties == (False, False)
-        assert cluster.numbers_of(certificate.labels) == (2.5, 20.0)
-        assert [*map(cluster.class_name, certificate.labels)] == ["2.5", "20"]
-        _, nodes = verify(cluster, to_builtins(certificate), asked)
-        assert len(nodes) > 1
+        report = verified(lab.folder, vars(certificate), asked)
+        assert (report["numbers"], report["names"]) == ([2.5, 20.0], ["2.5", "20"])
+        assert len(report["nodes"]) > 1
         await lab.caught_up()
         assert [node.counts.outvoted for node in lab.nodes.values()] == [0, 0, 0, 2]
 
@@ -79,7 +75,7 @@ def test_members_change_where_answers_are_numbers(tmp_path, capsys):
     Nodes vote on a membership change as they do on an input.  In such a cluster the median of the
     votes decides, so a single liar cannot dictate the result.
     """
-    create(tmp_path / "lab", ["127.0.0.1"] * 4, [""] * 4, 1, (), free_port(8), decimals=0)
+    create_cluster(tmp_path / "lab", "--kind", "numbers", "--decimals", 0)
 
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
@@ -92,7 +88,7 @@ def test_members_change_where_answers_are_numbers(tmp_path, capsys):
         answer = await asyncio.to_thread(client.classify, inputs(1))
         assert (answer.numbers, answer.names) == ((7.0,), ("7",))
         assert answer.document["numbers"] == [7.0]
-        assert (read_cluster(folder).epoch, read_cluster(folder).decimals) == (1, 0)
+        assert (description_in(folder).epoch, description_in(folder).decimals) == (1, 0)
 
     run_with_operators(tmp_path, capsys, scenario)
 

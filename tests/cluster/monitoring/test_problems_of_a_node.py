@@ -46,6 +46,20 @@ async def said_at(lab: Lab, number: int, path: str) -> str:
     return await asyncio.to_thread(ask)
 
 
+async def health_of(lab: Lab, number: int) -> dict[str, object]:
+    """Return a node's answer to ``GET /health``, whose status must say the same."""
+    interface = await HttpApi(lab.services[number]).open()
+    try:
+        status, text = 200, await said_at(lab, number, "/health")
+    except HTTPError as refusal:
+        status, text = refusal.code, refusal.read()
+    finally:
+        await interface.cleanup()
+    health = json.loads(text)
+    assert status == (200 if health["healthy"] else 503)
+    return health
+
+
 def test_a_model_without_a_label_is_reported_as_a_problem_of_its_node(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         lab.models[3].answer, lab.models[3].problem = (ABSTAINS,), "it gave NaN"
@@ -56,7 +70,8 @@ def test_a_model_without_a_label_is_reported_as_a_problem_of_its_node(tmp_path: 
             problem = "its model gives no label for inputs that other models label: it gave NaN"
             assert json.loads(await said_at(lab, 3, "/v1/status"))["problems"] == [problem]
             health = json.loads(await said_at(lab, 3, "/health"))
-            assert health == {"healthy": True, "problems": [problems.PROBLEMS["model"]]}
+            sentence = "Its model gives no label for inputs that other models label."
+            assert health == {"healthy": True, "problems": [sentence]}
             metrics = await said_at(lab, 3, "/metrics")
             assert 'poqi_problem{name="model"} 1' in metrics
             assert "poqi_abstained 1" in metrics
@@ -71,14 +86,9 @@ def test_a_model_without_a_label_is_reported_as_a_problem_of_its_node(tmp_path: 
 
 def test_health_says_that_too_few_nodes_are_connected(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
-        interface = await HttpApi(lab.services[0]).open()
-        try:
-            with pytest.raises(HTTPError) as caught:
-                await said_at(lab, 0, "/health")
-            assert caught.value.code == 503
-            assert "too few other nodes to decide" in json.loads(caught.value.read())["problems"][0]
-        finally:
-            await interface.cleanup()
+        health = await health_of(lab, 0)
+        assert not health["healthy"]
+        assert "too few other nodes to decide" in health["problems"][0]
 
     run_lab(tmp_path, scenario, range(2))
 
@@ -170,8 +180,9 @@ def test_a_lost_journal_is_reported_while_the_node_runs(tmp_path: Path, how: str
             journal.write_bytes(content if how == "replaced" else b"")
         await lab.until(lambda: "journal" in lab.services[0].detector.problems)
         assert "poqi cluster replace" in lab.services[0].status().problems[0]
-        health = problems.health_of(lab.nodes[0], lab.services[0].detector.problems)
-        assert health["problems"] == [problems.PROBLEMS["journal"]]
+        assert (await health_of(lab, 0))["problems"] == [
+            "Its journal was deleted or overwritten, so it must not be started again."
+        ]
 
     run_lab(tmp_path, scenario)
 
@@ -203,7 +214,7 @@ def test_a_node_is_not_healthy_until_it_has_caught_up(
         await lab.ask(9)
         await lab.caught_up()
         await lab.until(lambda: not lab.services[3].detector.problems)
-        assert problems.health_of(lab.nodes[3], ()) == {"healthy": True}
+        assert await health_of(lab, 3) == {"healthy": True}
 
     run_lab(tmp_path, scenario)
 
@@ -215,6 +226,6 @@ def test_one_peer_that_claims_to_be_ahead_makes_no_node_unhealthy(tmp_path: Path
         lab.nodes[1].connections.send(0, packed(KnownSignaturesFrame((), 10**9)))
         await lab.ask(2, at=1)
         await lab.caught_up()
-        assert problems.health_of(lab.nodes[0], ()) == {"healthy": True}
+        assert await health_of(lab, 0) == {"healthy": True}
 
     run_lab(tmp_path, scenario)

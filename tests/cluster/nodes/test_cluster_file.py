@@ -7,23 +7,29 @@ from datetime import date
 from pathlib import Path
 
 import pytest
-from cluster_world import free_port
+from cluster_folders import create_cluster, description_in
 from cryptography import x509
 from msgspec import structs
 
-from poqi_cluster.admin.create import create
+from poqi import __version__
+from poqi.client import Cluster
+from poqi.main import main
 from poqi_cluster.config import read_cluster, read_node, write_cluster
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.tls import tls_context
-from poqi_core.version import __version__
 
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("files") / "lab"
-    create(folder, ["127.0.0.1"] * 4, [""] * 4, 1, (), free_port(8))
-    return folder
+    return create_cluster(tmp_path_factory.mktemp("files") / "lab")
+
+
+def refusal(folder: Path, capsys: pytest.CaptureFixture[str]) -> str:
+    """Return the one line with which a command refuses a folder."""
+    assert main(["cluster", "status", str(folder)]) == 2
+    (line,) = capsys.readouterr().err.splitlines()
+    return line
 
 
 @pytest.mark.parametrize(
@@ -38,15 +44,15 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     ],
 )
 def test_an_error_names_the_damaged_file_and_its_fault(
-    file: str, whole: str, damaged: str, reason: str, folder: Path, tmp_path: Path
+    file: str, whole: str, damaged: str, reason: str, folder: Path, tmp_path: Path, capsys
 ) -> None:
     for name in ("cluster.toml", "node.toml"):
         text = (folder / "node0" / name).read_text("utf-8")
         changed = re.sub(whole, damaged, text, count=1) if name == file else text
         (tmp_path / name).write_text(changed, encoding="utf-8")
-    with pytest.raises(ClusterError, match=reason) as caught:
-        read_node(tmp_path)
-    assert str(tmp_path / file) in str(caught.value)
+    line = refusal(tmp_path, capsys)
+    assert re.search(reason, line)
+    assert str(tmp_path / file) in line
 
 
 def test_a_damaged_key_of_the_connections_is_named(folder: Path, tmp_path: Path) -> None:
@@ -88,21 +94,21 @@ def test_a_cluster_that_names_no_outcome_keeps_the_rule_of_its_release(
 def test_a_file_of_the_first_release_has_no_number_and_later_ones_have_more(
     name: str, folder: Path, tmp_path: Path
 ) -> None:
-    known = read_node(folder / "node0")
+    known = description_in(folder)
     for lines in ("", "format = 1\nsince = 2030\n"):
         copy = changed(folder, tmp_path, name, head(name), lines)
-        assert read_node(copy).cluster == known.cluster
+        assert Cluster(copy).description == known
 
 
 @pytest.mark.parametrize("name", ["cluster.toml", "node.toml"])
 def test_a_newer_file_is_refused_in_one_line_that_says_who_reads_it(
-    name: str, folder: Path, tmp_path: Path
+    name: str, folder: Path, tmp_path: Path, capsys
 ) -> None:
     newer = 'format = 9\npoqi = "9.1"\n'
     copy = changed(folder, tmp_path, name, head(name), newer)
-    with pytest.raises(ClusterError, match=r"format 9, .* PoQI 9.1 reads it$") as caught:
-        read_node(copy)
-    assert str(copy / name) in str(caught.value)
+    line = refusal(copy, capsys)
+    assert re.search(r"format 9, .* PoQI 9.1 reads it$", line)
+    assert str(copy / name) in line
 
 
 def test_a_key_of_another_cluster_is_noticed(folder: Path, tmp_path: Path) -> None:
@@ -125,7 +131,8 @@ def test_a_key_of_another_cluster_is_noticed(folder: Path, tmp_path: Path) -> No
 def test_a_certificate_names_the_host_that_clients_ask(
     host: str, address: str, names: str, tmp_path: Path
 ) -> None:
-    (member,) = create(tmp_path / "lab", [host], [""], 0, (), 7100).members
+    folder = create_cluster(tmp_path / "lab", "--hosts", host, "--port", 7100)
+    (member,) = description_in(folder).members
     assert member.address == address
     assert host_and_port(address) == (host, 7100)
     certificate = x509.load_pem_x509_certificate(member.certificate.encode())
@@ -137,17 +144,18 @@ def test_a_certificate_names_the_host_that_clients_ask(
 
 @pytest.mark.parametrize(
     "host",
-    ["a b", "c" * 64, "10.0.0.256", "10.0.0", "10.0.0.1:7100", "https://node", "node/", "-a", ""],
+    ["a b", "c" * 64, "10.0.0.256", "10.0.0", "10.0.0.1:7100", "https://node", "node/", "-a", " "],
 )
-def test_a_mistyped_host_is_refused(host: str, tmp_path: Path) -> None:
-    with pytest.raises(ClusterError, match="is not a valid host name or IP address"):
-        create(tmp_path / "lab", [host], [""], 0, (), 7100)
+def test_a_mistyped_host_is_refused(host: str, tmp_path: Path, capsys) -> None:
+    assert main(["cluster", "create", str(tmp_path / "lab"), f"--hosts={host}"]) == 2
+    assert "is not a valid host name or IP address" in capsys.readouterr().err
     assert not (tmp_path / "lab").exists()
 
 
 @pytest.mark.parametrize("host", ["poqi_node0", "node-1.lab", "node.example.", "3com.example"])
 def test_names_of_containers_and_machines_are_hosts(host: str, tmp_path: Path) -> None:
-    (member,) = create(tmp_path / "lab", [host], [""], 0, (), 7100).members
+    folder = create_cluster(tmp_path / "lab", "--hosts", host, "--port", 7100)
+    (member,) = description_in(folder).members
     assert member.address == f"{host}:7100"
 
 

@@ -9,8 +9,7 @@ import pytest
 from cluster_world import PATIENCE, Lab, inputs, run_lab
 from histories import stop_the_clock
 
-from poqi_cluster.certificate import request_of
-from poqi_cluster.inputs import read_inputs
+from poqi_cluster.inputs import read_inputs, request_of
 from poqi_cluster.models.worker import Inputs, Labels
 from poqi_cluster.network.wire import (
     BatchFrame,

@@ -20,16 +20,15 @@ from urllib.error import HTTPError
 
 import numpy as np
 import pytest
+from cluster_folders import description_in
 from cluster_world import PATIENCE, free_port
 from msgspec import structs
 
 from poqi.client import Cluster, load_inputs
 from poqi.main import main
-from poqi_cluster.auth import read_token
 from poqi_cluster.client import https
 from poqi_cluster.config import read_cluster, write_cluster
 from poqi_cluster.errors import ClusterError
-from poqi_common.errors import Exit
 
 POQI = [sys.executable, "-m", "poqi", "cluster"]
 
@@ -68,7 +67,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         for _ in range(8):  # An impatient user presses Ctrl-C again and again.
             os.killpg(nodes.pid, signal.SIGINT)
             time.sleep(0.02)
-    assert nodes.wait(PATIENCE) in (Exit.OK, -signal.SIGINT)
+    assert nodes.wait(PATIENCE) in (0, -signal.SIGINT)
     said.seek(0)
     assert not re.search("Traceback|SpawnProcess", said.read())
 
@@ -93,19 +92,17 @@ def test_an_image_is_classified_and_the_certificate_holds_without_a_network(
     lab: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     image, certificate = str(lab / "images" / "7.png"), str(tmp_path / "7.cert")
-    assert main(["cluster", "classify", str(lab), image, "--save", certificate]) == Exit.OK
+    assert main(["cluster", "classify", str(lab), image, "--save", certificate]) == 0
     assert capsys.readouterr().out.startswith(f"{image}: 7  (signed by nodes ")
     description = str(lab / "cluster.toml")
-    assert main(["cluster", "verify", certificate, image, "--cluster", description]) == Exit.OK
+    assert main(["cluster", "verify", certificate, image, "--cluster", description]) == 0
     assert " is 7: nodes " in capsys.readouterr().out
     other = str(lab / "images" / "1.png")
-    assert (
-        main(["cluster", "verify", certificate, other, "--cluster", description]) == Exit.VIOLATED
-    )
+    assert main(["cluster", "verify", certificate, other, "--cluster", description]) == 1
     assert "it certifies different inputs or labels" in capsys.readouterr().out
-    assert main(["cluster", "status", str(lab)]) == Exit.OK
+    assert main(["cluster", "status", str(lab)]) == 0
     assert "connected to 3 nodes" in capsys.readouterr().out
-    assert main(["show", str(lab)]) == Exit.OK
+    assert main(["show", str(lab)]) == 0
     assert ": 7 (H); nodes 0, 1, 2 and 3 said 7 (H)\n" in capsys.readouterr().out
 
 
@@ -121,8 +118,8 @@ def test_nodes_that_do_not_start_are_waited_for_as_long_as_somebody_likes(
     monkeypatch.setattr("time.monotonic", lambda: now)
     monkeypatch.setattr("time.sleep", wait)
     folder = str(tmp_path / "still")
-    assert main(["cluster", "create", folder, "--port", str(free_port(8))]) == Exit.OK
-    assert main(["cluster", "classify", folder, "--text", "x", "--wait", "2"]) == Exit.FAILED
+    assert main(["cluster", "create", folder, "--port", str(free_port(8))]) == 0
+    assert main(["cluster", "classify", folder, "--text", "x", "--wait", "2"]) == 4
     assert 1.5 <= now <= 2
     said = capsys.readouterr().err
     assert "waiting up to 2 s for the nodes" in said
@@ -134,14 +131,14 @@ def test_a_text_gets_a_label_with_a_proof(
 ) -> None:
     certificate = str(tmp_path / "text.cert")
     asked = ["cluster", "classify", str(lab), "--text", "again", "--save", certificate, "--json"]
-    assert main(asked) == Exit.OK
+    assert main(asked) == 0
     said = json.loads(capsys.readouterr().out)
     assert (said["text"], said["names"]) == ("again", ["5"])
     proof = ["cluster", "verify", certificate, "--cluster", str(lab), "--text"]
-    assert main([*proof, "again"]) == Exit.OK
-    assert main([*proof, "never"]) == Exit.VIOLATED
+    assert main([*proof, "again"]) == 0
+    assert main([*proof, "never"]) == 1
     (tmp_path / "lines.txt").write_text("one\nthree\n", encoding="utf-8")
-    assert main(["cluster", "classify", str(lab), str(tmp_path / "lines.txt")]) == Exit.OK
+    assert main(["cluster", "classify", str(lab), str(tmp_path / "lines.txt")]) == 0
     assert "lines.txt: 3, 5  (signed by" in capsys.readouterr().out
     assert Cluster(lab).classify(["one", "three"]).labels == (3, 5)
 
@@ -151,7 +148,7 @@ def _request(
 ) -> bytes:
     """Send an HTTPS request to node 1, check the node's TLS certificate, and return the answer."""
     head = {"Authorization": f"Bearer {token}", "Content-Encoding": packing or "identity"}
-    address = read_cluster(lab).members[1].http
+    address = description_in(lab).members[1].http
     request = urllib.request.Request(f"https://{address}{path}", body, head)
     trusted = ssl.create_default_context(cafile=lab / "certificates.pem")
     with urllib.request.urlopen(request, context=trusted, timeout=PATIENCE) as answer:
@@ -160,14 +157,14 @@ def _request(
 
 
 def test_programs_speak_http_and_json(lab: Path) -> None:
-    token = read_token(lab)
+    token = (lab / "token").read_text().strip()
     inputs = load_inputs(lab / "images" / "3.png")
     body = json.dumps({"inputs": inputs.tolist()}).encode()
     answer = _request(lab, "/v1/classify", body, token)
     assert json.loads(answer)["labels"] == [3]
     (lab.parent / "answer.json").write_bytes(answer)
     proof = ["cluster", "verify", str(lab.parent / "answer.json"), str(lab / "images" / "3.png")]
-    assert main([*proof, "--cluster", str(lab)]) == Exit.OK
+    assert main([*proof, "--cluster", str(lab)]) == 0
     text = json.dumps({"inputs": ["seven.."]}).encode()
     assert json.loads(_request(lab, "/v1/classify", text, token))["labels"] == [7]
     assert json.loads(_request(lab, "/health")) == {"healthy": True}
@@ -203,12 +200,12 @@ def test_the_folder_of_a_node_is_enough_to_ask_and_watch_the_cluster(
     """In a deployment with one machine per node, each machine has only its own node's folder."""
     picture = str(lab / "images" / "7.png")
     for place in lab / "node1", lab / "cluster.toml", lab / "node1" / "cluster.toml":
-        assert main(["cluster", "classify", str(place), picture]) == Exit.OK
-        assert main(["cluster", "status", str(place)]) == Exit.OK
+        assert main(["cluster", "classify", str(place), picture]) == 0
+        assert main(["cluster", "status", str(place)]) == 0
         assert "7.png: 7  (signed by" in capsys.readouterr().out
-    assert main(["cluster", "add", str(lab / "node1")]) == Exit.MISUSE
+    assert main(["cluster", "add", str(lab / "node1")]) == 2
     assert "node1 is the folder of a node; name the folder of" in capsys.readouterr().err
-    assert main(["cluster", "start", str(lab)]) == Exit.FAILED
+    assert main(["cluster", "start", str(lab)]) == 4
     assert (
         capsys.readouterr().err == f"poqi cluster start: all nodes of {lab} are already running\n"
     )
@@ -218,12 +215,12 @@ def test_a_large_request_is_read_while_the_node_goes_on(lab: Path) -> None:
     pixels = np.tile(load_inputs(lab / "images" / "3.png"), (1, 8, 8))
     body = json.dumps({"inputs": pixels.tolist()}).encode()
     assert len(body) > 1 << 18
-    _request(lab, "/v1/classify", body, read_token(lab))
+    _request(lab, "/v1/classify", body, (lab / "token").read_text().strip())
     assert json.loads(_request(lab, "/health")) == {"healthy": True}
 
 
 def test_a_client_trusts_the_certificates_of_the_cluster_alone(lab: Path) -> None:
-    address = read_cluster(lab).members[0].http
+    address = description_in(lab).members[0].http
     with pytest.raises(OSError, match="CERTIFICATE_VERIFY_FAILED"):
         urllib.request.urlopen(f"https://{address}/health", context=ssl.create_default_context())
 
@@ -263,7 +260,7 @@ def test_the_others_go_on_while_a_node_is_frozen_and_after_it_was_killed(lab: Pa
         cluster.classify(load_inputs(lab / "images" / "6.png")[:, ::-1])
         time.sleep(0.2)
     again.terminate()
-    assert again.wait(PATIENCE) == Exit.OK
+    assert again.wait(PATIENCE) == 0
 
 
 def test_a_node_that_cannot_write_stops_and_says_why(lab: Path) -> None:
@@ -285,7 +282,7 @@ def test_a_node_that_cannot_write_stops_and_says_why(lab: Path) -> None:
         assert time.monotonic() < ends
         cluster.classify(generator.integers(256, size=(1, 8, 8), dtype=np.uint8))
     write_cluster(lab / "node2", before)
-    assert node.returncode == Exit.FAILED
+    assert node.returncode == 4
     assert node.stderr is not None
     assert f"cannot write {journal}" in node.stderr.read().splitlines()[-1]
 
@@ -352,7 +349,7 @@ def test_misuse_is_told_in_a_line(
     arguments: list[str], says: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     filled = [argument.format(folder=tmp_path) for argument in arguments]
-    assert main(["cluster", *filled]) in (Exit.MISUSE, Exit.FAILED)
+    assert main(["cluster", *filled]) == 2
     error = capsys.readouterr().err
     assert says in error
     assert error.count("\n") == 1

@@ -1,18 +1,26 @@
 """Files with pictures, texts or JSON become inputs for models, or are refused with a reason."""
 
+import re
 from pathlib import Path
 
 import numpy as np
 import pytest
+from cluster_folders import create_cluster
 from PIL import Image
 
-from poqi_cluster.client.inputs import load_inputs
-from poqi_cluster.errors import ClusterError
+from poqi.client import load_inputs
+from poqi.main import main
 from poqi_cluster.inputs import as_sent, inputs_of, request_of
 from poqi_runner.models.pictures import with_pixels
 
 GREY = Image.fromarray(np.arange(0, 240, 5, dtype=np.uint8).reshape(6, 8))
 COLOURED = Image.merge("RGB", (GREY, GREY.transpose(Image.Transpose.ROTATE_180), GREY))
+
+
+@pytest.fixture(scope="module")
+def lab(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Create a cluster that never runs, as files are refused before any node is asked."""
+    return create_cluster(tmp_path_factory.mktemp("unasked") / "lab", "--nodes", 1)
 
 
 def saved(image: Image.Image, name: str, folder: Path, **options: object) -> Path:
@@ -111,12 +119,9 @@ def test_texts_and_records_are_what_a_program_would_ask_about(
     assert request_of(load_inputs(tmp_path / name)) == request_of(inputs)
 
 
-def test_a_text_in_utf_16_is_read_and_one_in_an_unknown_encoding_refused(tmp_path: Path) -> None:
+def test_a_text_in_utf_16_is_read(tmp_path: Path) -> None:
     (tmp_path / "x.txt").write_text("schön", encoding="utf-16")
     assert request_of(load_inputs(tmp_path / "x.txt")) == request_of(["schön"])
-    (tmp_path / "x.txt").write_text("schön", encoding="latin-1")
-    with pytest.raises(ClusterError, match="not UTF-8 text; save it as UTF-8"):
-        load_inputs(tmp_path / "x.txt")
 
 
 def transparent(folder: Path) -> Path:
@@ -153,6 +158,11 @@ def a_list_over_several_lines(folder: Path) -> Path:
     return folder / "x.jsonl"
 
 
+def in_an_unknown_encoding(folder: Path) -> Path:
+    (folder / "x.txt").write_text("schön", encoding="latin-1")
+    return folder / "x.txt"
+
+
 def empty(folder: Path) -> Path:
     (folder / "x.npy").touch()
     return folder / "x.npy"
@@ -168,11 +178,11 @@ def empty(folder: Path) -> Path:
         (of_a_good_camera, "too large; .* make it smaller"),
         (table, "neither a picture .* nor a .npy, .txt, .json, .jsonl, .ndjson file"),
         (a_list_over_several_lines, "line 1 is not valid JSON.* belongs in a .json file"),
+        (in_an_unknown_encoding, "not UTF-8 text; save it as UTF-8"),
         (empty, "x.npy"),
         (lambda folder: empty(folder).rename(folder / "x.txt"), "it is empty"),
     ],
 )
-def test_what_is_not_seen_in_one_way_is_refused(make: object, reason: str, tmp_path: Path) -> None:
-    assert callable(make)
-    with pytest.raises(ClusterError, match=reason):
-        load_inputs(make(tmp_path))
+def test_what_is_not_seen_in_one_way_is_refused(make, reason, lab, tmp_path, capsys):
+    assert main(["cluster", "classify", str(lab), str(make(tmp_path)), "--wait", "0.1"]) == 2
+    assert re.search(reason, capsys.readouterr().err)
