@@ -15,12 +15,12 @@ import pandas as pd
 import pytest
 from numpy.typing import NDArray
 from PIL import Image
-from read_files import reading_of
 
 import poqi
 import poqi_traces
 from poqi.main import main
 from poqi_core.readings import PROFILES
+from poqi_runner.load import read
 from poqi_runner.reading.bundled import shipped_outputs
 
 ROOT = Path(__file__).parents[2]
@@ -86,7 +86,7 @@ def test_arrays_lists_and_tensors_give_the_same() -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("profile", PROFILES)
 def test_the_command_evaluate_finds_the_same(profile: str, capsys) -> None:
-    real, labels = reading_of(shipped_outputs("cifar10"), first=60).labelled_outputs()
+    real, labels = read(shipped_outputs("cifar10")).of_samples(np.arange(60)).labelled_outputs()
     options = "--samples 60 --faulty-nodes 6 --attack equivocating --seed 3 --assumed-faults 2"
     assert main(["evaluate", *options.split(), "--profile", profile, "--json"]) == 0
     report = json.loads(capsys.readouterr().out)

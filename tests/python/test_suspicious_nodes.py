@@ -7,7 +7,6 @@ import numpy as np
 import pandas as pd
 import pytest
 from numpy.typing import NDArray
-from read_files import reading_of
 from sklearn import datasets, model_selection
 from sklearn.naive_bayes import GaussianNB
 from sklearn.neighbors import KNeighborsClassifier
@@ -15,10 +14,11 @@ from sklearn.tree import DecisionTreeClassifier
 
 import poqi
 from poqi.main import main
+from poqi_runner.load import read
 from poqi_runner.reading.bundled import shipped_outputs
 from poqi_runner.voting.suspects import suspicious_nodes
 
-CIFAR10 = reading_of(shipped_outputs("cifar10")).answers.labels
+CIFAR10 = read(shipped_outputs("cifar10")).answers.labels
 """The labels that PoQI's seven CIFAR-10 networks predict, with a row for each network."""
 
 DRAWN = np.random.default_rng(0).integers(10, size=CIFAR10.shape[1])

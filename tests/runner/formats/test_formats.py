@@ -2,6 +2,7 @@
 
 import json
 import pickle
+import re
 import resource
 import struct
 import sys
@@ -13,17 +14,15 @@ from time import process_time
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import outputs_in, reading_of
+from read_files import refusal_of, report_on, vote_on
 from scipy import sparse
 
 import poqi
 from poqi_runner import arrays
-from poqi_runner.errors import DataError
 from poqi_runner.formats import arrow
-from poqi_runner.formats.registry import read_tables
-from poqi_runner.formats.table import TableOptions
-from poqi_runner.kinds.outputs import Outputs
-from poqi_runner.kinds.truth import TrueLabels
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.load import read
+from poqi_runner.reading.request import ReadRequest
 
 NAMES = ["cat", "dog", "fox"]
 TRUE = np.random.default_rng(1).integers(3, size=12)
@@ -147,11 +146,10 @@ def torch(folder: Path) -> None:
 )
 def test_what_a_program_writes_is_read_right(write: Writer, tmp_path: Path) -> None:
     write(tmp_path)
-    outputs, labels = reading_of(tmp_path).outputs()
-    assert outputs.vectors == pytest.approx(PROBABILITIES)
-    assert outputs.warnings == ()
-    assert labels is not None
-    assert labels.values.tolist() == TRUE.tolist()
+    reading = read(tmp_path)
+    assert reading.answers.vectors == pytest.approx(PROBABILITIES)
+    assert reading.answers.warnings == ()
+    assert reading.truth.values.tolist() == TRUE.tolist()
 
 
 def test_bfloat16_loses_digits_alone(tmp_path: Path) -> None:
@@ -159,8 +157,8 @@ def test_bfloat16_loses_digits_alone(tmp_path: Path) -> None:
     halves = (LOGITS[0].astype("<f4").view("<u4") >> 16).astype("<u2").tobytes()
     head = json.dumps({"m": {"dtype": "BF16", "shape": [12, 3], "data_offsets": [0, 72]}}).encode()
     (tmp_path / "m.safetensors").write_bytes(struct.pack("<Q", len(head)) + head + halves)
-    outputs = outputs_in(tmp_path / "m.safetensors")
-    assert outputs.vectors[0] == pytest.approx(PROBABILITIES[0], abs=0.01)
+    vote = poqi.agree(tmp_path / "m.safetensors", number=".")
+    assert vote.answers == pytest.approx(LOGITS[0], rel=2**-7)
 
 
 @pytest.mark.parametrize("damage", [b"", b"12345678"])
@@ -169,8 +167,8 @@ def test_a_safetensors_file_of_another_length_is_damaged(damage: bytes, tmp_path
     safetensors(tmp_path)
     data = (path := tmp_path / "m1.safetensors").read_bytes()
     path.write_bytes(data + damage if damage else data[:-8])
-    with pytest.raises(DataError, match="is not a safetensors file, or is damaged"):
-        reading_of(path)
+    with pytest.raises(ValueError, match="is not a safetensors file, or is damaged"):
+        poqi.agree(path)
 
 
 class Harm:
@@ -182,11 +180,11 @@ class Harm:
 
 def test_no_file_runs_a_program(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     np.save(tmp_path / "m.npy", np.array([Harm()], dtype=object))
-    with pytest.raises(DataError, match="save plain numbers"):
-        reading_of(tmp_path / "m.npy")
+    with pytest.raises(ValueError, match="save plain numbers"):
+        poqi.agree(tmp_path / "m.npy")
     (tmp_path / "m.npy").write_bytes(pickle.dumps(Harm()))
-    with pytest.raises(DataError, match="not a NumPy file"):
-        reading_of(tmp_path / "m.npy")
+    with pytest.raises(ValueError, match="not a NumPy file"):
+        poqi.agree(tmp_path / "m.npy")
     assert capsys.readouterr().out == ""
 
 
@@ -210,25 +208,26 @@ def test_what_can_be_read_in_two_ways_is_asked_about(
 ) -> None:
     path = tmp_path / "m.csv"
     path.write_text(text, encoding="cp1252")
-    with pytest.raises(DataError, match=complaint):
-        reading_of(path)
+    with pytest.raises(ValueError, match=complaint):
+        poqi.agree(path)
     if told:
-        assert reading_of(path, **{"encoding" if len(told) > 1 else "decimal": told}).classes == 2
+        vote = vote_on(path, **{"encoding" if len(told) > 1 else "decimal": told})
+        assert vote.answers.tolist() == (["dog"] if len(told) > 1 else [1, 0, 0])
 
 
 def test_a_missing_package_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "pyarrow", None)
     FRAMES[0].to_csv(tmp_path / "m.parquet")
     with pytest.raises(
-        DataError,
+        ValueError,
         match=r"install pyarrow: pip install '.\[tables\]', run in the checkout; or save it",
     ):
-        reading_of(tmp_path / "m.parquet")
+        poqi.agree(tmp_path / "m.parquet")
 
 
-def first(folder: Path, samples: int = 5) -> tuple[Outputs, TrueLabels]:
-    """Read the outputs and true labels of the first ``samples`` samples, as ``--samples`` does."""
-    return reading_of(folder, first=samples).labelled_outputs()
+def first(folder: Path) -> LoadedAnswers:
+    """Read the outputs and true labels of the first five samples, as ``--samples`` does."""
+    return read(folder, ReadRequest(first=5))
 
 
 @pytest.fixture(params=["csv", "parquet", "excel"])
@@ -244,16 +243,15 @@ def long(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
 
 def test_the_first_samples_need_no_more_than_the_first_rows(long: Path) -> None:
     """Later rows are counted but not parsed, so an error in the last row does not matter."""
-    outputs, labels = first(long)
-    assert outputs.vectors == pytest.approx(PROBABILITIES[:2, :5])
-    assert labels.values.tolist() == [0] * 5
-    with pytest.raises(DataError, match="--samples must be from 1 to 3000, not 3001"):
-        first(long, 3001)
+    reading = first(long)
+    assert reading.answers.vectors == pytest.approx(PROBABILITIES[:2, :5])
+    assert reading.truth.values.tolist() == [0] * 5
+    assert "--samples must be from 1 to 3000, not 3001" in refusal_of(long, "--samples", 3001)
     if (path := long / "m1.csv").exists():
         path.write_text(path.read_text().removesuffix("\n") + "?\n")
-        assert first(long)[0].samples == 5
-        with pytest.raises(DataError, match="in row 2999"):
-            reading_of(long)
+        assert first(long).samples == 5
+        with pytest.raises(ValueError, match="in row 2999"):
+            poqi.agree(long)
 
 
 def test_a_missing_row_is_noticed_even_if_few_samples_are_read(long: Path) -> None:
@@ -262,8 +260,7 @@ def test_a_missing_row_is_noticed_even_if_few_samples_are_read(long: Path) -> No
         ending = path.suffix[1:].replace("xlsx", "excel")
         frame = getattr(pd, f"read_{ending}")(path).drop(index=3)
         getattr(frame, f"to_{ending}")(path, index=False)
-    with pytest.raises(DataError, match=r"has 2,999 samples|other models have 2,999"):
-        first(long)
+    assert re.search("has 2,999 samples|other models have 2,999", refusal_of(long, "--samples", 5))
 
 
 def test_rows_of_several_lines_and_empty_ones_are_counted_right(tmp_path: Path) -> None:
@@ -274,10 +271,10 @@ def test_rows_of_several_lines_and_empty_ones_are_counted_right(tmp_path: Path) 
         path = tmp_path / f"m{node}.csv"
         path.write_text(frame.to_csv(index_label="text", sep=";") + ";;;\n   \n;;;\n")
     np.save(tmp_path / "labels.npy", np.tile(TRUE, 250))
-    outputs, labels = first(tmp_path)
-    assert outputs.vectors == pytest.approx(PROBABILITIES[:2, :5])
-    assert outputs.sample_names == tuple(text.strip() for text in texts[:5])
-    assert labels.values.tolist() == TRUE[:5].tolist()
+    reading = first(tmp_path)
+    assert reading.answers.vectors == pytest.approx(PROBABILITIES[:2, :5])
+    assert reading.answers.samples == tuple(text.strip() for text in texts[:5])
+    assert reading.truth.values.tolist() == TRUE[:5].tolist()
 
 
 def test_all_labels_tell_whether_they_count_from_1(long: Path) -> None:
@@ -287,7 +284,8 @@ def test_all_labels_tell_whether_they_count_from_1(long: Path) -> None:
     """
     labels = pd.read_csv(long / "labels.csv") + 1
     labels.to_csv(long / "labels.csv", index=False)
-    assert first(long)[1].values.tolist() == [0] * 5
+    accuracy = report_on(long, "--samples", 5)["accuracy"]["nodes"]
+    assert accuracy == (LOGITS[:2, :5].argmax(axis=2) == 0).mean(axis=1).tolist()
 
 
 @pytest.mark.parametrize(
@@ -299,9 +297,9 @@ def test_large_arrays_lie_in_temporary_files(
     monkeypatch.setattr(arrays, "_LARGE", 1)
     monkeypatch.setattr(arrays, "_PIECE", 7)
     write(tmp_path)
-    outputs = outputs_in(tmp_path)
-    assert isinstance(outputs.vectors, np.memmap)
-    assert outputs.vectors == pytest.approx(PROBABILITIES)
+    vectors = read(tmp_path).answers.vectors
+    assert isinstance(vectors, np.memmap)
+    assert vectors == pytest.approx(PROBABILITIES)
 
 
 @pytest.mark.parametrize("room", [0, 20_000, 60_000])
@@ -314,10 +312,10 @@ def test_a_long_table_needs_no_room_on_the_disk(
     usual, most = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (room, most))
     try:
-        outputs = outputs_in(tmp_path)
+        vote = poqi.agree(tmp_path, number=NAMES)
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, (usual, most))
-    assert outputs.vectors[0] == pytest.approx(frame.to_numpy())
+    assert pytest.approx(frame.to_numpy()) == vote.predictions.T
 
 
 def test_a_long_table_is_read_right_where_it_is_plain_and_where_it_is_not(tmp_path: Path) -> None:
@@ -328,16 +326,17 @@ def test_a_long_table_is_read_right_where_it_is_plain_and_where_it_is_not(tmp_pa
     frame = pd.DataFrame(np.tile(PROBABILITIES[0], (500, 1)), texts, NAMES)
     plain = frame.to_csv(index_label="file", float_format="%.5f")
     (tmp_path / "m.csv").write_text(plain.replace("4500.png", "\n , \n4500.png"))
-    outputs = outputs_in(tmp_path / "m.csv")
-    assert outputs.sample_names == tuple(texts)
-    assert outputs.vectors[0] == pytest.approx(frame.to_numpy(), abs=1e-4)
+    vote = poqi.agree(tmp_path / "m.csv", sample="file", number=NAMES)
+    assert vote.samples == tuple(texts)
+    assert pytest.approx(frame.to_numpy(), abs=1e-4) == vote.predictions.T
 
 
 @pytest.mark.parametrize("ending", ["csv", "parquet"])
 def test_a_column_of_lists_can_stand_alone(ending: str, tmp_path: Path) -> None:
     frame = pd.DataFrame({"logits": LOGITS[0].tolist()})
     getattr(frame, f"to_{ending}")(tmp_path / f"m.{ending}", index=False)
-    assert outputs_in(tmp_path).vectors[0] == pytest.approx(PROBABILITIES[0])
+    assert vote_on(tmp_path).labels.tolist() == LOGITS[0].argmax(axis=1).tolist()
+    assert poqi.agree(tmp_path, kind="numbers").answers == pytest.approx(LOGITS[0])
 
 
 @pytest.mark.parametrize(
@@ -350,22 +349,23 @@ def test_a_late_list_of_another_kind_is_noticed(
     monkeypatch.setattr(arrow, "_ROWS", 5)
     lists = [*(100 * LOGITS[0, :10]).astype(int).tolist(), last]
     pd.DataFrame({"logits": lists, "file": FILES[:11]}).to_parquet(tmp_path / "m.parquet")
-    with pytest.raises(DataError, match=complaint):
-        outputs_in(tmp_path)
+    with pytest.raises(ValueError, match=complaint):
+        poqi.agree(tmp_path)
 
 
 def test_truths_can_have_empty_cells(tmp_path: Path) -> None:
     checked = pd.array([True, None, False] * 4, "boolean")
     FRAMES[0].assign(checked=checked).to_parquet(tmp_path / "m.parquet")
-    assert outputs_in(tmp_path).vectors[0] == pytest.approx(PROBABILITIES[0])
+    vote = vote_on(tmp_path)
+    assert (vote.classes, vote.labels.tolist()) == ((*NAMES,), LOGITS[0].argmax(axis=1).tolist())
 
 
 def test_a_cell_that_is_lacking_between_spaces_is_noticed(tmp_path: Path) -> None:
     rows = [f"{sample}.png day 0.5 0.2 {sample / 2000}\n" for sample in range(2000)]
     rows[1500] = rows[1500].replace("day", "")
     (tmp_path / "m.txt").write_text("file when cat dog fox\n" + "".join(rows))
-    with pytest.raises(DataError, match="has 4 cells in row 1500"):
-        reading_of(tmp_path)
+    with pytest.raises(ValueError, match="has 4 cells in row 1500"):
+        poqi.agree(tmp_path)
 
 
 def test_the_names_of_many_samples_are_compared_quickly() -> None:
@@ -373,7 +373,7 @@ def test_the_names_of_many_samples_are_compared_quickly() -> None:
     answers = dict.fromkeys(names, "cat")
     began = process_time()
     assert poqi.agree({"a": answers, "b": dict(reversed(answers.items()))}).samples == names
-    with pytest.raises(DataError, match=r"b has no sample of a, but '0\.png\?'"):
+    with pytest.raises(ValueError, match=r"b has no sample of a, but '0\.png\?'"):
         poqi.agree({"a": answers, "b": {f"{name}?": "cat" for name in names}})
     assert process_time() - began < 20
 
@@ -385,10 +385,10 @@ def test_one_long_text_does_not_make_the_others_large(tmp_path: Path) -> None:
     for path in (tmp_path / "m.csv", tmp_path / "m.parquet"):
         getattr(frame, f"to_{path.suffix[1:]}")(path, index=False)
         tracemalloc.start()
-        outputs = outputs_in(path)
+        vote = vote_on(path)
         _, most = tracemalloc.get_traced_memory()
         tracemalloc.stop()
-        assert outputs.sample_names[1] == "review 1"
+        assert vote.samples[1] == "review 1"
         assert most < 30 * 2**20
 
 
@@ -397,8 +397,8 @@ def test_one_long_text_does_not_make_the_others_large(tmp_path: Path) -> None:
 def test_sparse_matrices_are_read_as_scipy_reads_them(kind, samples: int, tmp_path: Path) -> None:
     for node, values in enumerate(PROBABILITIES):
         sparse.save_npz(tmp_path / f"m{node}.npz", kind(values[:samples]))
-    (table,) = read_tables(tmp_path / "m1.npz", TableOptions())
-    assert np.array_equal(table.columns[0].cells, PROBABILITIES[1, :samples])
+    vote = poqi.agree(tmp_path, kind="numbers")
+    assert np.array_equal(vote.predictions, PROBABILITIES[:, :samples])
 
 
 def test_the_parts_of_a_sparse_matrix_without_a_format_are_read_as_csr(tmp_path: Path) -> None:
@@ -406,12 +406,11 @@ def test_the_parts_of_a_sparse_matrix_without_a_format_are_read_as_csr(tmp_path:
     matrix = sparse.csr_matrix(values)
     parts = {name: getattr(matrix, name) for name in ("data", "indices", "indptr", "shape")}
     np.savez(tmp_path / "m.npz", **parts)
-    (table,) = read_tables(tmp_path / "m.npz", TableOptions())
-    assert np.array_equal(table.columns[0].cells, values)
+    assert np.array_equal(poqi.agree(tmp_path / "m.npz", kind="numbers").answers, values)
 
 
 @pytest.mark.parametrize("kind", [sparse.bsr_matrix, sparse.dia_matrix])
 def test_other_sparse_formats_are_refused_with_advice(kind, tmp_path: Path) -> None:
     sparse.save_npz(tmp_path / "m.npz", kind(PROBABILITIES[0]))
-    with pytest.raises(DataError, match=r"save matrix.tocsr\(\)"):
-        read_tables(tmp_path / "m.npz", TableOptions())
+    with pytest.raises(ValueError, match=r"save matrix.tocsr\(\)"):
+        poqi.agree(tmp_path / "m.npz")

@@ -10,7 +10,6 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 
-from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import as_numbers, as_text, is_number_or_missing
 from poqi_runner.formats.header import HEAD
 from poqi_runner.formats.registry import read_tables
@@ -98,7 +97,7 @@ def test_a_file_that_is_split_in_chunks_has_the_same_cells(
     def cells_in(path: Path) -> object:
         try:
             (table,) = read_tables(path, TableOptions())
-        except DataError as error:
+        except ValueError as error:
             return str(error)
         return [(one.name, [*one.texts.values], one.texts.codes.tolist()) for one in table.columns]
 

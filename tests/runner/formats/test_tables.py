@@ -10,22 +10,18 @@ import pandas as pd
 import pyarrow
 import pytest
 from pyarrow import parquet
+from read_files import vote_and_warnings, vote_on
 
-from poqi_runner.errors import DataError
-from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.registry import read_tables
-from poqi_runner.formats.table import Table, TableOptions
+from poqi_runner.formats.table import TableOptions
 
 FRAME = pd.DataFrame({"image": ["a.png", "b.png"], "cat": [0.25, 0.5], "dog": [0.75, 0.5]})
 
 
-def table_in(path: Path) -> Table:
-    (found,) = read_tables(path, TableOptions())
-    return found
-
-
-def shown(table: Table) -> dict[str, list[object]]:
-    return {column.name: column.cells.tolist() for column in table.columns}
+def numbers_in(path: Path) -> dict[str, list[object]]:
+    """Return the numbers in each column, which a vote on numbers takes for a model."""
+    vote = vote_on(path, kind="numbers")
+    return dict(zip(vote.nodes, vote.predictions.tolist(), strict=True))
 
 
 @pytest.mark.parametrize(
@@ -49,52 +45,50 @@ def test_every_format_gives_the_same_columns(
     ending: str, write: Callable[[Path], object], tmp_path: Path
 ) -> None:
     write(path := tmp_path / f"m.{ending}")
-    found = shown(table_in(path))
-    assert found.pop("index", [0, 1]) == [0, 1]  # to_json(orient="table") writes this column.
-    assert found == FRAME.to_dict("list")
+    assert numbers_in(path) == {"cat": [0.25, 0.5], "dog": [0.75, 0.5]}
+    assert vote_on(path).samples == ("a.png", "b.png")
 
 
-def written(folder: Path, *lines: str) -> Table:
+def written(folder: Path, *lines: str) -> Path:
     path = folder / "m.csv"
     path.write_text("".join(f"{line}\n" for line in lines), encoding="utf-8")
-    return table_in(path)
+    return path
 
 
 def test_names_in_two_rows_are_joined(tmp_path: Path) -> None:
     table = written(tmp_path, ",vgg,,resnet,", "file,cat,dog,cat,dog", "a.png,0.1,0.9,0.2,0.8")
-    assert [*shown(table)] == ["file", "vgg cat", "vgg dog", "resnet cat", "resnet dog"]
+    assert [*numbers_in(table)] == ["vgg cat", "vgg dog", "resnet cat", "resnet dog"]
+    assert vote_on(table, sample="file").samples == ("a.png",)
 
 
 def test_names_behind_the_mark_of_a_comment_count(tmp_path: Path) -> None:
     np.savetxt(tmp_path / "m.txt", np.full((3, 2), 0.5), header="cat dog")
-    assert [*shown(table_in(tmp_path / "m.txt"))] == ["cat", "dog"]
-    assert [*shown(written(tmp_path, "#cat,#dog", "0.5,0.5"))] == ["cat", "#dog"]
+    assert [*numbers_in(tmp_path / "m.txt")] == ["cat", "dog"]
+    assert [*numbers_in(written(tmp_path, "#cat,#dog", "0.5,0.5"))] == ["cat", "#dog"]
 
 
 def test_a_separator_can_stand_in_the_names_of_samples(tmp_path: Path) -> None:
     table = written(tmp_path, "text,cat,dog", "a | b,0.1,0.9", "c | d,0.2,0.8")
-    assert table.columns[0].cells.tolist() == ["a | b", "c | d"]
+    assert vote_on(table).samples == ("a | b", "c | d")
 
 
 def test_one_row_of_names_is_enough_if_it_tells_the_columns_apart(tmp_path: Path) -> None:
-    table = written(tmp_path, "input,output,", "file,cat,dog", "a.png,0.1,0.9")
-    assert [*shown(table)] == ["file", "cat", "dog"]
-    table = written(tmp_path, "file,cat,dog", "text,number,number", "a.png,0.1,0.9")
-    assert [*shown(table)] == ["file", "cat", "dog"]
+    for head in ("input,output,", "file,cat,dog"), ("file,cat,dog", "text,number,number"):
+        vote = vote_on(written(tmp_path, *head, "a.png,0.1,0.9"), sample="file")
+        assert (vote.samples, vote.classes) == (("a.png",), ("cat", "dog"))
 
 
 @pytest.mark.parametrize("text", ['{"cat": 0.1}\n{"cat": 0.2,}\n', '[{"cat": 0.1},\n{"cat"}]'])
 def test_a_line_that_is_not_valid_json_is_named(text: str, tmp_path: Path) -> None:
     (tmp_path / "m.json").write_text(text)
-    with pytest.raises(DataError, match=r"m\.json: line 2 is not valid JSON"):
-        table_in(tmp_path / "m.json")
+    with pytest.raises(ValueError, match=r"m\.json: line 2 is not valid JSON"):
+        vote_on(tmp_path / "m.json")
 
 
 def test_columns_without_names_are_told_by_their_place(tmp_path: Path) -> None:
     table = written(tmp_path, "0.1,0.9", "0.2,0.8")
-    assert not table.has_names
-    assert all(is_unnamed(column.name) for column in table.columns)
-    assert len({column.name for column in table.columns}) == 2
+    assert numbers_in(table) == {"column 0": [0.1, 0.2], "column 1": [0.9, 0.8]}
+    assert vote_on(table).classes == ()
 
 
 @pytest.mark.parametrize(
@@ -114,41 +108,40 @@ def test_columns_without_names_are_told_by_their_place(tmp_path: Path) -> None:
 )
 def test_a_cell_can_name_its_numbers(cells: Sequence[str], tmp_path: Path) -> None:
     table = written(tmp_path, "file,said", f"a.png,{cells[0]}", f"b.png,{cells[1]}")
-    said = table.columns[1]
-    assert said.labels is not None
-    assert said.labels.tolist() == [["cat", "dog"], ["dog", "cat"]]
-    assert said.cells.tolist() == [[0.9, 0.1], [0.7, 0.3]]
+    assert vote_on(table).answers.tolist() == ["cat", "dog"]
+    assert numbers_in(table) == {"m": [[0.9, 0.1], [0.7, 0.3]]}
 
 
 def test_the_names_of_the_columns_stand_above_cells_with_pairs(tmp_path: Path) -> None:
     table = written(tmp_path, "image,said", "img1,cat:0.9 dog:0.1", "img2,dog:0.7 cat:0.3")
-    assert shown(table) == {"image": ["img1", "img2"], "said": [[0.9, 0.1], [0.7, 0.3]]}
+    vote = vote_on(table, sample="image", number="said")
+    assert vote.samples == ("img1", "img2")
+    assert numbers_in(table) == {"m": vote.answers.tolist()} == {"m": [[0.9, 0.1], [0.7, 0.3]]}
 
 
 @pytest.mark.parametrize("cells", [("[1e-05, 1]", "[1, 0]"), ("[1E-05 1]", "[1 0]")])
 def test_a_small_number_without_a_decimal_point_stays(cells: Sequence[str], tmp_path: Path) -> None:
     table = written(tmp_path, "file,said", f'a.png,"{cells[0]}"', f'b.png,"{cells[1]}"')
-    assert table.columns[1].cells.tolist() == [[1e-05, 1.0], [1.0, 0.0]]
+    assert numbers_in(table) == {"m": [[1e-05, 1.0], [1.0, 0.0]]}
 
 
 def test_an_array_of_another_length_stands_beside_the_columns(tmp_path: Path) -> None:
     np.savez(tmp_path / "m.npz", probs=np.full((5, 2), 0.5), classes=np.array(["cat", "dog"]))
-    table = table_in(tmp_path / "m.npz")
-    assert table.rows == 5
-    assert [*shown(table)] == ["probs"]
-    assert table.other_arrays["classes"].tolist() == ["cat", "dog"]
+    vote = vote_on(tmp_path / "m.npz")
+    assert (vote.predictions.shape, vote.classes) == ((1, 5), ("cat", "dog"))
 
 
 def test_a_join_of_two_tables_has_its_key_twice(tmp_path: Path) -> None:
     table = written(tmp_path, "file,cat,file", "a.png,0.9,a.png", "b.png,0.3,b.png")
-    assert [*shown(table)] == ["file", "cat"]
-    with pytest.raises(DataError, match="several columns with the same name"):
-        written(tmp_path, "cat,dog,cat", "0.9,0.1,0.2", "0.3,0.7,0.1")
+    assert numbers_in(table) == {"m": [0.9, 0.3]}
+    assert vote_on(table).samples == ("a.png", "b.png")
+    with pytest.raises(ValueError, match="several columns with the same name"):
+        vote_on(written(tmp_path, "cat,dog,cat", "0.9,0.1,0.2", "0.3,0.7,0.1"))
 
 
 def test_a_last_row_that_is_too_short_is_named(tmp_path: Path) -> None:
-    with pytest.raises(DataError, match="1 cells in row 2"):
-        written(tmp_path, "cat,dog", "0.9,0.1", "0.3,0.7", "0.4")
+    with pytest.raises(ValueError, match="1 cells in row 2"):
+        vote_on(written(tmp_path, "cat,dog", "0.9,0.1", "0.3,0.7", "0.4"))
 
 
 @pytest.mark.parametrize(
@@ -162,23 +155,23 @@ def test_a_last_row_that_is_too_short_is_named(tmp_path: Path) -> None:
 )
 def test_numpy_can_store_columns_by_name(held: object, tmp_path: Path) -> None:
     np.save(tmp_path / "m.npy", np.asarray(held), allow_pickle=True)
-    found = shown(table_in(tmp_path / "m.npy"))
-    assert (found["cat"], found["dog"]) == ([0.25, 0.5], [0.75, 0.5])
-    assert found.get("image") in (None, ["a.png", "b.png"])
+    assert numbers_in(tmp_path / "m.npy") == {"cat": [0.25, 0.5], "dog": [0.75, 0.5]}
+    vote = vote_on(tmp_path / "m.npy")
+    assert vote.classes == ("cat", "dog")
+    assert vote.samples in ((), ("a.png", "b.png"))
 
 
 def test_batches_of_several_lengths_are_joined(tmp_path: Path) -> None:
     batches = np.empty(3, dtype=object)
     batches[:] = [np.full((rows, 2), rows / 10) for rows in (3, 3, 1)]
     np.save(tmp_path / "m.npy", batches, allow_pickle=True)
-    (column,) = table_in(tmp_path / "m.npy").columns
-    assert column.cells.tolist() == [[0.3, 0.3]] * 6 + [[0.1, 0.1]]
+    assert numbers_in(tmp_path / "m.npy") == {"m": [[0.3, 0.3]] * 6 + [[0.1, 0.1]]}
 
 
 def test_a_cell_can_have_a_whole_document(tmp_path: Path) -> None:
     text = "long " * 100_000
     table = written(tmp_path, "text,cat,dog", f'"{text}",0.1,0.9', "short,0.2,0.8")
-    assert table.columns[0].cells.tolist() == [text.strip(), "short"]
+    assert vote_on(table).samples == (text.strip(), "short")
 
 
 MANY = pd.DataFrame({"cat": np.linspace(0.01, 0.99, 5000), "dog": np.linspace(0.99, 0.01, 5000)})
@@ -233,10 +226,9 @@ def test_parquet_can_have_pictures_and_a_number_for_each_class(tmp_path: Path) -
     named = [{"bytes": b"PNG", "path": "a.png"}] * 2
     held = pyarrow.table({"picture": pictures, "image": named, "said": said})
     parquet.write_table(held, tmp_path / "m.parquet")
-    (column,) = table_in(tmp_path / "m.parquet").columns
-    assert column.labels is not None
-    assert column.labels.tolist() == [["cat", "dog"]] * 2
-    assert column.cells.tolist() == [[0.9, 0.1], [0.3, 0.7]]
+    vote = vote_on(tmp_path / "m.parquet")
+    assert (vote.classes, vote.samples) == (("cat", "dog"), ())
+    assert numbers_in(tmp_path / "m.parquet") == {"m": [[0.9, 0.1], [0.3, 0.7]]}
 
 
 def test_a_damaged_feather_file_is_named(tmp_path: Path) -> None:
@@ -245,8 +237,8 @@ def test_a_damaged_feather_file_is_named(tmp_path: Path) -> None:
     data = (tmp_path / "m.feather").read_bytes()
     size = next(size for size in (4, 8) if places(size, 10) in data)
     (tmp_path / "m.feather").write_bytes(data.replace(places(size, 10), places(size, 2**30)))
-    with pytest.raises(DataError, match="is not a Feather file"):
-        table_in(tmp_path / "m.feather")
+    with pytest.raises(ValueError, match="is not a Feather file"):
+        vote_on(tmp_path / "m.feather")
 
 
 def places(size: int, end: int) -> bytes:
@@ -259,11 +251,8 @@ def places(size: int, end: int) -> bytes:
     return b"".join(place.to_bytes(size, "little") for place in (0, 5, end))
 
 
-def test_a_wide_table_is_read_without_a_warning_of_numpy(
-    tmp_path: Path, recwarn: pytest.WarningsRecorder
-) -> None:
+def test_a_wide_table_is_read_without_a_warning_of_numpy(tmp_path: Path) -> None:
     rows = np.random.default_rng(1).normal(size=(20, 200))
     np.savetxt(tmp_path / "wide.csv", rows, delimiter=",")
-    (table,) = read_tables(tmp_path / "wide.csv", TableOptions())
-    assert table.rows == 20
-    assert not recwarn.list
+    vote, warnings = vote_and_warnings(tmp_path / "wide.csv", kind="numbers")
+    assert (vote.predictions.shape, warnings) == ((200, 20), [])

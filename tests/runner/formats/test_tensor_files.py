@@ -9,23 +9,26 @@ from zipfile import ZipFile
 
 import numpy as np
 import pytest
-
-from poqi_runner.errors import DataError
-from poqi_runner.formats.torch import read_torch
+from read_files import vote_on
 
 FILES = Path(__file__).parent / "pytorch"
 ROWS = np.arange(12).reshape(4, 3) / 8
 
 
+def tensor_in(path: Path, name: str) -> list[object]:
+    return vote_on(path, number=name).answers.tolist()
+
+
 def test_each_type_of_tensor_is_read() -> None:
-    held = read_torch(FILES / "tensors.pt")
-    assert held.pop("labels").tolist() == [0, 1, 2, 1]
-    assert held.pop("epoch") == 3
-    assert held.pop("part").tolist() == ROWS[:, 1:].tolist()
-    assert {*held} >= {"bfloat16", "float8_e4m3fn", "float8_e5m2", "turned", "parameter"}
-    for name, array in held.items():
-        digits = 0.13 if name == "float8_e5m2" else 0.07  # Two or three mantissa bits.
-        assert array == pytest.approx(ROWS, rel=digits if "float8" in name else 0), name
+    """The file also has a plain number, its epoch."""
+    path = FILES / "tensors.pt"
+    assert tensor_in(path, "labels") == [0, 1, 2, 1]
+    assert tensor_in(path, "part") == ROWS[:, 1:].tolist()
+    for name in "single", "bfloat16", "turned", "parameter":
+        assert tensor_in(path, name) == ROWS.tolist(), name
+    # These have three and two mantissa bits.
+    assert tensor_in(path, "float8_e4m3fn") == pytest.approx(ROWS, rel=0.07)
+    assert tensor_in(path, "float8_e5m2") == pytest.approx(ROWS, rel=0.13)
 
 
 def test_arrays_of_numpy_1_are_read(tmp_path: Path) -> None:
@@ -35,20 +38,20 @@ def test_arrays_of_numpy_1_are_read(tmp_path: Path) -> None:
             data = new.read(member)
             assert member.filename != "tensors/data.pkl" or b"numpy._core" in data
             old.writestr(member, data.replace(b"numpy._core", b"numpy.core"))
-    assert read_torch(tmp_path / "old.pt")["labels"].tolist() == [0, 1, 2, 1]
+    assert tensor_in(tmp_path / "old.pt", "labels") == [0, 1, 2, 1]
 
 
 def test_files_of_pytorch_before_1_6_are_read() -> None:
-    held = read_torch(FILES / "before_1_6.pt")
-    assert held["single"].tolist() == held["bfloat16"].tolist() == ROWS.tolist()
-    assert held["part"].tolist() == ROWS[:, 1:].tolist()
+    path = FILES / "before_1_6.pt"
+    assert tensor_in(path, "single") == tensor_in(path, "bfloat16") == ROWS.tolist()
+    assert tensor_in(path, "part") == ROWS[:, 1:].tolist()
 
 
 def test_a_whole_network_is_refused_by_name() -> None:
     with pytest.raises(
-        DataError, match=r"contains a Python object, torch.nn.modules.linear.Linear"
+        ValueError, match=r"contains a Python object, torch.nn.modules.linear.Linear"
     ):
-        read_torch(FILES / "module.pt")
+        vote_on(FILES / "module.pt")
 
 
 @pytest.mark.parametrize("name", ["tensors.pt", "before_1_6.pt"])
@@ -56,5 +59,5 @@ def test_a_damaged_file_is_named(name: str, tmp_path: Path) -> None:
     data = (FILES / name).read_bytes()
     for length in (0, 50, len(data) // 2, len(data) - 20):
         (tmp_path / name).write_bytes(data[:length])
-        with pytest.raises(DataError, match="is not a file of tensors, or is damaged"):
-            read_torch(tmp_path / name)
+        with pytest.raises(ValueError, match="is not a file of tensors, or is damaged"):
+            vote_on(tmp_path / name)

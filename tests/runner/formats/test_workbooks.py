@@ -9,13 +9,9 @@ import numpy as np
 import pandas as pd
 import pytest
 from openpyxl import Workbook
-from read_files import reading_of
-
-from poqi_runner.errors import DataError
-from poqi_runner.formats.excel import sheets_in
+from read_files import vote_on
 
 ROWS = [["image", "cat", "dog"], ["a.png", 0.25, 0.75], ["b.png", 1, 0]]
-SHOWN = [["image", "cat", "dog"], ["a.png", "0.25", "0.75"], ["b.png", "1", "0"]]
 
 
 def written(path: Path, *rows: list[object]) -> Workbook:
@@ -26,9 +22,11 @@ def written(path: Path, *rows: list[object]) -> Workbook:
     return book
 
 
-def rows_in(path: Path) -> list[list[str]]:
-    (sheet,) = sheets_in(path)
-    return [*sheet.rows]
+def rows_in(path: Path) -> list[list[object]]:
+    """Return the table that a vote on numbers finds, with a model in each column."""
+    vote = vote_on(path, kind="numbers", sample="image")
+    rows = zip(vote.samples, vote.predictions.T.tolist(), strict=True)
+    return [["image", *vote.nodes], *([sample, *numbers] for sample, numbers in rows)]
 
 
 def test_the_stated_size_of_a_sheet_can_be_wrong(tmp_path: Path) -> None:
@@ -39,23 +37,26 @@ def test_the_stated_size_of_a_sheet_can_be_wrong(tmp_path: Path) -> None:
             sheet = re.sub(rb'(<dimension ref=)"A1:C3"', rb'\1"A1"', source.read(member))
             assert member != "xl/worksheets/sheet1.xml" or b'ref="A1"' in sheet
             target.writestr(member, sheet)
-    assert rows_in(tmp_path / "wps.xlsx") == SHOWN
+    assert rows_in(tmp_path / "wps.xlsx") == ROWS
 
 
 def test_hidden_and_empty_sheets_do_not_count(tmp_path: Path) -> None:
     book = written(tmp_path / "m.xlsx", *ROWS)
     book.create_sheet("empty")
-    book.create_sheet("old", 0).append(["draft"])
+    draft = book.create_sheet("old", 0)
+    for row in ["image", "cat", "dog"], ["c.png", 0.5, 0.5]:
+        draft.append(row)
     book["old"].sheet_state = "hidden"
     book.active = 1
     book.save(tmp_path / "m.xlsx")
-    assert rows_in(tmp_path / "m.xlsx") == SHOWN
+    assert rows_in(tmp_path / "m.xlsx") == ROWS
 
 
 def test_days_are_written_as_in_csv(tmp_path: Path) -> None:
-    days = pd.Series(pd.to_datetime(["2024-05-01", "2024-05-02"]), name="day")
-    days.to_excel(tmp_path / "m.xlsx", index=False)
-    assert rows_in(tmp_path / "m.xlsx") == [["day"], ["2024-05-01"], ["2024-05-02"]]
+    days = pd.to_datetime(["2024-05-01", "2024-05-02"])
+    pd.DataFrame({"day": days, "rain": [0.2, 0.9]}).to_excel(tmp_path / "m.xlsx", index=False)
+    vote = vote_on(tmp_path / "m.xlsx", sample="day", number="rain")
+    assert vote.samples == ("2024-05-01", "2024-05-02")
 
 
 @pytest.mark.parametrize(
@@ -76,10 +77,10 @@ def test_only_outputs_must_have_their_values_stored(
     rows = [[name(row), row / 10, output(row)] for row in (2, 3)]
     written(tmp_path / "m.xlsx", ["image", "cat", "dog"], *rows)
     if fault is None:
-        assert rows_in(tmp_path / "m.xlsx")[1][1:] == ["0.2", "0.5"]
+        assert vote_on(tmp_path / "m.xlsx", kind="numbers").predictions[:, 0].tolist() == [0.2, 0.5]
         return
-    with pytest.raises(DataError, match=f"a formula in {fault} without a value"):
-        rows_in(tmp_path / "m.xlsx")
+    with pytest.raises(ValueError, match=f"a formula in {fault} without a value"):
+        vote_on(tmp_path / "m.xlsx")
 
 
 def two_sheets(path: Path, first: str, second: str, *, begin: int = 0) -> Path:
@@ -99,16 +100,13 @@ def two_sheets(path: Path, first: str, second: str, *, begin: int = 0) -> Path:
 
 
 def test_every_model_of_every_sheet_takes_part(tmp_path: Path) -> None:
-    outputs = reading_of(two_sheets(tmp_path / "a.xlsx", "vgg res", "vit mob"))
-    assert ([one.name for one in outputs.sources], outputs.samples) == (
-        ["vgg", "res", "vit", "mob"],
-        30,
-    )
-    outputs = reading_of(two_sheets(tmp_path / "b.xlsx", "vgg res", "vgg res", begin=30))
-    assert ([one.name for one in outputs.sources], outputs.samples) == (["vgg", "res"], 60)
+    vote = vote_on(two_sheets(tmp_path / "a.xlsx", "vgg res", "vit mob"))
+    assert (vote.nodes, len(vote.samples)) == (("vgg", "res", "vit", "mob"), 30)
+    vote = vote_on(two_sheets(tmp_path / "b.xlsx", "vgg res", "vgg res", begin=30))
+    assert (vote.nodes, len(vote.samples)) == (("vgg", "res"), 60)
 
 
 @pytest.mark.parametrize(("second", "begin"), [("vgg res", 0), ("vgg vit", 30), ("res vgg", 30)])
 def test_sheets_that_repeat_models_are_asked_about(second, begin, tmp_path: Path) -> None:
-    with pytest.raises(DataError, match="models with the same name in several sheets"):
-        reading_of(two_sheets(tmp_path / "a.xlsx", "vgg res", second, begin=begin))
+    with pytest.raises(ValueError, match="models with the same name in several sheets"):
+        vote_on(two_sheets(tmp_path / "a.xlsx", "vgg res", second, begin=begin))

@@ -7,16 +7,15 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import outputs_in, reading_of
+from read_files import models_in, report_on, vote_on
 
-from poqi_runner.errors import DataError
-from poqi_runner.kinds.classes.scores import softmax
+from poqi_runner.load import read
 
 ANIMALS = ["cat", "dog", "fox", "owl"]
 PICTURES = [f"{name}.jpg" for name in np.random.default_rng(5).permutation(90)[:30]]
 TRUE = np.random.default_rng(1).integers(4, size=30)
 LOGITS = np.random.default_rng(2).normal(size=(3, 30, 4)) + 3 * np.eye(4)[TRUE]
-PROBABILITIES = softmax(LOGITS)
+PROBABILITIES = np.exp(LOGITS) / np.exp(LOGITS).sum(axis=2, keepdims=True)
 ANSWERS = LOGITS.argmax(axis=2)
 BEST_FIRST = np.argsort(-LOGITS, axis=2)
 FRAMES = [pd.DataFrame(rows, PICTURES, ANIMALS).rename_axis("image") for rows in PROBABILITIES]
@@ -194,13 +193,14 @@ def json_with_a_matrix_for_each_model(folder: Path) -> None:
 )
 def test_the_one_layout_that_fits_is_taken(write: Writer, tmp_path: Path) -> None:
     write(tmp_path)
-    outputs = outputs_in(tmp_path)
-    assert outputs.vectors.shape == (3, 30, 4)
-    names = [name.partition(".")[0] for name in outputs.sample_names]
-    rows = [names.index(one.partition(".")[0]) for one in PICTURES] if names else slice(None)
-    labels = np.array(outputs.class_names or ANIMALS)[outputs.vectors[:, rows].argmax(axis=2)]
+    vote = vote_on(tmp_path)
+    assert vote.predictions.shape == (3, 30)
+    names = [name.partition(".")[0] for name in vote.samples]
+    rows = [names.index(name.partition(".")[0]) for name in PICTURES] if names else slice(None)
+    labels = np.array(vote.classes or ANIMALS)[vote.predictions[:, rows]]
     assert labels.tolist() == np.array(ANIMALS)[ANSWERS].tolist()
-    assert len(outputs.layouts) == 1
+    report = report_on(tmp_path)
+    assert (report["classes"], len(report["layouts"])) == (4, 1)
 
 
 @pytest.mark.parametrize("favour", [0, 9])
@@ -209,9 +209,9 @@ def test_a_column_that_repeats_the_highest_logit_is_no_class(favour: int, tmp_pa
     logits = LOGITS + favour * np.eye(4)[1] - 20
     frames = [pd.DataFrame(rows, PICTURES, ANIMALS) for rows in logits]
     save([frame.assign(max_logit=frame.max(axis=1)) for frame in frames], tmp_path)
-    outputs = outputs_in(tmp_path)
-    assert outputs.class_names == tuple(ANIMALS)
-    assert outputs.vectors.argmax(axis=2).tolist() == logits.argmax(axis=2).tolist()
+    vote = vote_on(tmp_path)
+    assert vote.classes == tuple(ANIMALS)
+    assert vote.predictions.tolist() == logits.argmax(axis=2).tolist()
 
 
 @pytest.mark.parametrize("lengthened", [pd.DataFrame.stack, pd.DataFrame.unstack])
@@ -226,15 +226,15 @@ def test_models_in_a_column_without_a_name_are_not_taken_for_classes(
     shares = 1 / (1 + np.exp(noise + 3 - 6 * (TRUE[:, np.newaxis] % 2)))
     table = pd.DataFrame(shares, PICTURES, ["vgg", "vit", "mlp"])
     lengthened(table).rename("p").to_csv(tmp_path / "all.csv")
-    outputs = outputs_in(tmp_path)
-    assert outputs.names == ("vgg", "vit", "mlp")
-    np.testing.assert_allclose(outputs.vectors[:, :, 1].T, shares)
+    reading = read(tmp_path)
+    assert reading.names == ("vgg", "vit", "mlp")
+    np.testing.assert_allclose(reading.answers.vectors[:, :, 1].T, shares)
 
 
 def test_a_column_that_does_not_compete_with_the_logits_is_no_class(tmp_path: Path) -> None:
     frames = [pd.DataFrame(rows, PICTURES, ANIMALS).assign(area=TIMES[0]) for rows in LOGITS]
     save([frame + 0.1 * node for node, frame in enumerate(frames)], tmp_path)
-    assert outputs_in(tmp_path).class_names == tuple(ANIMALS)
+    assert vote_on(tmp_path).classes == tuple(ANIMALS)
 
 
 def two_epochs(folder: Path) -> None:
@@ -335,28 +335,27 @@ def test_what_can_be_read_in_several_ways_is_asked_about(
     write: Writer, question: str, tmp_path: Path
 ) -> None:
     write(tmp_path)
-    with pytest.raises(DataError, match=question):
-        reading_of(tmp_path)
+    with pytest.raises(ValueError, match=question):
+        vote_on(tmp_path)
 
 
 def test_two_true_labels_show_that_margins_are_of_models(tmp_path: Path) -> None:
     margins_of_boosters(tmp_path)
     pd.DataFrame({"image": PICTURES, "label": TRUE % 2}).to_csv(tmp_path / "labels.csv")
-    outputs = outputs_in(tmp_path)
-    assert (outputs.names, outputs.classes) == (("xgb", "lgbm", "net"), 2)
+    report = report_on(tmp_path)
+    assert (models_in(report), report["classes"]) == (["xgb", "lgbm", "net"], 2)
 
 
-@pytest.mark.parametrize(("write", "models_in"), [(two_epochs, "epoch"), (two_samples, "columns")])
-def test_an_option_says_where_the_models_are(write: Writer, models_in: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("write", "where"), [(two_epochs, "epoch"), (two_samples, "columns")])
+def test_an_option_says_where_the_models_are(write: Writer, where: str, tmp_path: Path) -> None:
     write(tmp_path)
-    assert len(reading_of(tmp_path, models_in=models_in).sources) == 2
+    assert len(report_on(tmp_path, "--models-in", where)["outputs"]) == 2
 
 
 @pytest.mark.parametrize(
     ("write", "options", "nodes"),
     [
         (an_odd_column_beside_the_models, {"truth": "species"}, 3),
-        (votes_by_question_and_judge, {"models_in": "rows"}, 3),
         (thousands_of_trees, {"decimal": ","}, 1),
     ],
 )
@@ -364,15 +363,22 @@ def test_the_option_that_a_question_names_settles_it(
     write: Writer, options: dict[str, str], nodes: int, tmp_path: Path
 ) -> None:
     write(tmp_path)
-    outputs = outputs_in(tmp_path, **options)
-    labels = np.array(outputs.class_names)[outputs.vectors.argmax(axis=2)]
+    vote = vote_on(tmp_path, **options)
+    labels = np.array(vote.classes)[vote.predictions]
     assert labels.tolist() == np.array(ANIMALS)[ANSWERS[:nodes]].tolist()
+
+
+def test_an_option_says_that_the_models_are_rows(tmp_path: Path) -> None:
+    votes_by_question_and_judge(tmp_path)
+    schema = report_on(tmp_path, "--models-in", "rows")["input"]["schema"]
+    vote = vote_on(tmp_path, schema=schema)
+    assert np.array(vote.classes)[vote.predictions].tolist() == np.array(ANIMALS)[ANSWERS].tolist()
 
 
 def test_more_than_fifty_models_can_vote(tmp_path: Path) -> None:
     votes = pd.DataFrame({f"worker{n}": np.array(ANIMALS)[ANSWERS[n % 3]] for n in range(70)})
     votes.to_csv(tmp_path / "votes.csv")
-    assert outputs_in(tmp_path).nodes == 70
+    assert len(vote_on(tmp_path).nodes) == 70
 
 
 def test_each_file_is_read_or_left_out_by_name(tmp_path: Path) -> None:
@@ -381,8 +387,8 @@ def test_each_file_is_read_or_left_out_by_name(tmp_path: Path) -> None:
     pd.DataFrame({"epoch": range(9), "loss": np.linspace(2, 0.1, 9)}).to_csv(tmp_path / "log.csv")
     (tmp_path / "m4.pkl").write_bytes(b"")
     (tmp_path / "README.md").write_text("These are mine.")
-    outputs = outputs_in(tmp_path)
-    assert outputs.names == ("m0", "m1", "m2")
-    assert {*outputs.left_out} == {"sample_submission.csv", "log.csv", "m4.pkl"}
-    assert outputs.other_files == ("README.md",)
-    assert len(outputs.warnings) == 3, "each says why"
+    report = report_on(tmp_path)
+    assert models_in(report) == ["m0", "m1", "m2"]
+    assert {*report["left_out"]} == {"sample_submission.csv", "log.csv", "m4.pkl"}
+    assert report["other_files"] == ["README.md"]
+    assert len(report["warnings"]) == 3, "each says why"

@@ -10,18 +10,16 @@ import numpy as np
 import pandas as pd
 import pytest
 from numpy.typing import NDArray
-from read_files import outputs_in, reading_of
+from read_files import vote_on
 
-from poqi_runner.errors import DataError
-from poqi_runner.kinds.classes.scores import softmax
+from poqi_runner.load import read
 from poqi_runner.reading.bundled import shipped_outputs
-from poqi_runner.reading.schema import Schema, schemas_of
 
 ANIMALS = ("cat", "dog", "fox", "owl", "yak", "bee")
 NETS = ("vgg", "resnet", "vit", "mlp", "svm")
 
 
-REAL = outputs_in(shipped_outputs("cifar10")).vectors.astype(float)
+REAL = read(shipped_outputs("cifar10")).answers.vectors.astype(float)
 
 
 class RandomOutputs:
@@ -49,7 +47,7 @@ class RandomOutputs:
             known = REAL[: shape[0]][:, some[0]][:, :, some[1]]
             logits = np.log(known + 1e-6) + numbers.normal(size=(*shape[:2], 1))
         self.is_logits = self.random.random() < 0.4
-        self.vectors = softmax(logits)
+        self.vectors = np.exp(logits) / np.exp(logits).sum(axis=2, keepdims=True)
         self.numbers = logits.round(4) if self.is_logits else self.vectors.round(5)
 
     def table(self, model: int) -> pd.DataFrame:
@@ -155,9 +153,9 @@ WRITERS = (
 )
 
 
-def read(folder: Path, drawn: RandomOutputs) -> NDArray[np.float64]:
+def vectors_in(folder: Path, drawn: RandomOutputs) -> NDArray[np.float64]:
     """Read the outputs in ``folder``, and sort models, samples and classes as in ``drawn``."""
-    outputs = outputs_in(folder)
+    outputs, _ = read(folder).outputs()
     names = [next((n for n in drawn.models if n in one), "") for one in outputs.names]
     assert len(names) == len(drawn.models)
     models = [names.index(name) for name in drawn.models] if all(names) else [0]
@@ -180,11 +178,11 @@ def places(wanted: Sequence[str], known: Sequence[str]) -> list[int]:
     return [names.index(name) if name in names else -1 for name in wanted]
 
 
-def offered(message: str) -> Iterator[tuple[Schema, ...]]:
+def offered(message: str) -> Iterator[dict[str, object]]:
     """Yield the schemas that an error message offers, except one with blanks to fill in."""
     for written in re.findall(r"^schema=(.*)$", message, re.M):
         if "'?'" not in written:
-            yield schemas_of(literal_eval(written))
+            yield literal_eval(written)
 
 
 def check(seed: int, folder: Path) -> str:
@@ -193,10 +191,10 @@ def check(seed: int, folder: Path) -> str:
     write = drawn.random.choice(WRITERS)
     write(drawn, folder)
     try:
-        found = read(folder, drawn)
-    except DataError as error:
-        for schemas in offered(str(error)):  # Each suggestion must work.
-            reading_of(folder, schemas=schemas)
+        found = vectors_in(folder, drawn)
+    except ValueError as error:
+        for schema in offered(str(error)):  # Each suggestion must work.
+            vote_on(folder, schema=schema)
         return str(error)
     assert found.argmax(axis=2).tolist() == drawn.vectors.argmax(axis=2).tolist()
     if write is not best_answers:

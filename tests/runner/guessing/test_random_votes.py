@@ -5,7 +5,7 @@ from random import Random
 
 import pandas as pd
 import pytest
-from read_files import reading_of
+from read_files import vote_on
 
 LABELS = (("cat", "dog", "fox", "owl"), ("A", "B", "C"), ("benign tumour", "normal"), ("yes", "no"))
 NETS = (
@@ -32,13 +32,13 @@ def described(random: Random) -> dict[str, str]:
 
 def read(folder: Path) -> tuple[Answers, dict[str, str]]:
     """Return the answers of all models, and the true label of each sample."""
-    reading = reading_of(folder / "votes", truth=folder / "truth.csv")
-    names, samples = reading.answers.classes, reading.answers.samples
+    vote = vote_on(folder / "votes", schema={"labels": "../truth.csv"})
+    names, samples = vote.classes, vote.samples
     answers = {
         model: {sample: names[n] for sample, n in zip(samples, own, strict=True) if n >= 0}
-        for model, own in zip(reading.names, reading.answers.labels, strict=True)
+        for model, own in zip(vote.nodes, vote.predictions, strict=True)
     }
-    return answers, {one: names[n] for one, n in zip(samples, reading.truth.values, strict=True)}
+    return answers, {sample: names[n] for sample, n in zip(samples, vote.truth, strict=True)}
 
 
 @pytest.mark.parametrize("seed", range(40))

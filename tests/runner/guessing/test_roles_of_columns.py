@@ -9,9 +9,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from numpy.typing import NDArray
-from read_files import labels_in, outputs_in, reading_of
-
-from poqi_runner.errors import DataError
+from read_files import report_on, true_labels, vote_and_warnings, vote_on
 
 SAMPLES, CLASSES = 30, 4
 NAMES = ("cat", "dog", "fox", "owl")
@@ -68,10 +66,12 @@ def test_only_what_a_network_says_about_a_class_is_a_class(
     outputs: NDArray[np.float64],
     tmp_path: Path,
 ) -> None:
-    read = outputs_in(tables(tmp_path, header.replace(",", "").split(" "), row, outputs))
-    assert read.vectors == pytest.approx(PROBABILITIES)
-    assert read.sample_names[: len(samples)] == samples
-    assert read.class_names in (NAMES, (), ("3", "4", "5", "6"))
+    vote = vote_on(tables(tmp_path, header.replace(",", "").split(" "), row, outputs))
+    assert vote.predictions.tolist() == ANSWERS.tolist()
+    assert vote.samples[: len(samples)] == samples
+    assert vote.classes in (NAMES, (), ("3", "4", "5", "6"))
+    if not vote.classes:
+        assert report_on(tmp_path)["classes"] == CLASSES
 
 
 @pytest.mark.parametrize(
@@ -94,14 +94,14 @@ def test_labels_name_their_class(
     """With classes called 0, 1, 10 and 2, the label 10 is the third class."""
     outputs = tables(tmp_path, classes, lambda node, sample: [], PROBABILITIES)
     np.save(tmp_path / "truth.npy", labels)
-    assert labels_in(outputs, truth=tmp_path / "truth.npy") == TRUE.tolist()
+    assert true_labels(outputs, truth=tmp_path / "truth.npy") == TRUE.tolist()
 
 
 def test_the_number_and_the_name_of_a_class_are_labels(tmp_path: Path) -> None:
     outputs = tables(tmp_path, NAMES, lambda node, sample: [], PROBABILITIES)
     rows = [[label, NAMES[label]] for label in TRUE]
     file = save(tmp_path / "y.csv", ["label_id", "label_name"], rows)
-    assert labels_in(outputs, truth=file) == TRUE.tolist()
+    assert true_labels(outputs, truth=file) == TRUE.tolist()
 
 
 def test_columns_and_rows_are_matched_by_their_names(tmp_path: Path) -> None:
@@ -111,16 +111,16 @@ def test_columns_and_rows_are_matched_by_their_names(tmp_path: Path) -> None:
         rows = [[sample, *PROBABILITIES[node, sample, order]] for sample in range(SAMPLES)]
         header = ["", *(("0", "1", "10", "2")[column] for column in order)]
         files.append(save(tmp_path / f"m{node}.csv", header, [*rows[node:], *rows[:node]]))
-    assert outputs_in(*files).vectors == pytest.approx(PROBABILITIES)
+    assert vote_on(files).predictions.tolist() == ANSWERS.tolist()
     save(tmp_path / "y.csv", ["", "0"], [[n, (0, 1, 10, 2)[TRUE[n]]] for n in range(SAMPLES)][::-1])
-    assert labels_in(*files, truth=tmp_path / "y.csv") == TRUE.tolist()
+    assert true_labels(files, truth=tmp_path / "y.csv") == TRUE.tolist()
 
 
 @pytest.mark.parametrize("names", [("18_24", "25_34", "35_44", "45_54"), ("False", "True")])
 def test_names_can_look_like_numbers_to_python(names: tuple[str, ...], tmp_path: Path) -> None:
     shown = PROBABILITIES[:, :, : len(names)]
-    outputs = outputs_in(tables(tmp_path, names, lambda node, sample: [], shown))
-    assert (outputs.samples, outputs.class_names) == (SAMPLES, names)
+    vote = vote_on(tables(tmp_path, names, lambda node, sample: [], shown))
+    assert (len(vote.labels), vote.classes) == (SAMPLES, names)
 
 
 def test_numbers_for_classes_in_several_orders_are_asked_about(tmp_path: Path) -> None:
@@ -128,11 +128,11 @@ def test_numbers_for_classes_in_several_orders_are_asked_about(tmp_path: Path) -
     save(tmp_path / "b.csv", NAMES[::-1], PROBABILITIES[1][:, ::-1])
     np.save(tmp_path / "y.npy", TRUE)
     files = (tmp_path / "a.csv", tmp_path / "b.csv")
-    with pytest.raises(DataError, match="give their order with classes="):
-        labels_in(*files, truth=tmp_path / "y.npy")
-    assert labels_in(*files, truth=tmp_path / "y.npy", classes=NAMES) == TRUE.tolist()
+    with pytest.raises(ValueError, match="give their order with classes="):
+        true_labels(files, truth=tmp_path / "y.npy")
+    assert true_labels(files, truth=tmp_path / "y.npy", classes=NAMES) == TRUE.tolist()
     np.save(tmp_path / "c.npy", PROBABILITIES[2])
-    (warning,) = outputs_in(*files, tmp_path / "c.npy").warnings
+    _, (warning,) = vote_and_warnings([*files, tmp_path / "c.npy"])
     assert re.match(r"c has no vote: .*c\.npy does not say which class is which", warning)
 
 
@@ -151,25 +151,28 @@ def test_a_models_own_answer_is_never_the_truth(
 ) -> None:
     header = [name, *NAMES]
     outputs = tables(tmp_path, header, lambda node, sample: [NAMES[said(node, sample)]], LOGITS)
-    labels = labels_in(outputs)
-    assert (labels is not None) is is_true
-    assert labels is None or labels == TRUE.tolist()
+    if is_true:
+        assert true_labels(outputs) == TRUE.tolist()
+    else:
+        with pytest.raises(ValueError, match="no true labels"):
+            true_labels(outputs)
 
 
 def test_a_file_of_answers_among_the_outputs_is_no_truth(tmp_path: Path) -> None:
     tables(tmp_path, NAMES, lambda node, sample: [], LOGITS)
     save(tmp_path / "m4.csv", ["label"], [[NAMES[answer]] for answer in ANSWERS[0]])
-    reading = reading_of(tmp_path)
-    assert (reading.truth, reading.answers.labels[4].tolist()) == (None, ANSWERS[0].tolist())
-    assert labels_in(tmp_path, truth=tmp_path / "m4.csv") == ANSWERS[0].tolist()
+    with pytest.raises(ValueError, match="no true labels"):
+        true_labels(tmp_path)
+    assert vote_on(tmp_path).predictions[4].tolist() == ANSWERS[0].tolist()
+    assert true_labels(tmp_path, truth=tmp_path / "m4.csv") == ANSWERS[0].tolist()
 
 
 def test_files_with_different_truths_are_refused(tmp_path: Path) -> None:
     outputs = tables(
         tmp_path, ["y_true", *NAMES], lambda node, sample: [ANSWERS[node, sample]], LOGITS
     )
-    with pytest.raises(DataError, match="have different labels in y_true, but only one"):
-        labels_in(outputs)
+    with pytest.raises(ValueError, match="have different labels in y_true, but only one"):
+        true_labels(outputs)
 
 
 def one_hot(folder: Path, first: Row) -> list[Path]:
@@ -180,14 +183,14 @@ def one_hot(folder: Path, first: Row) -> list[Path]:
 def test_a_first_row_that_could_be_names_or_a_sample(tmp_path: Path) -> None:
     """The first row ``0,1`` is a sample, unless an option or another file shows it is a header."""
     files = tuple(one_hot(tmp_path, ["0", "1"]))
-    outputs = outputs_in(*files)
-    assert outputs.samples == 21
-    assert "its first row, 0,1, is read as a sample" in outputs.warnings[0]
+    vote, warnings = vote_and_warnings(files)
+    assert len(vote.labels) == 21
+    assert "its first row, 0,1, is read as a sample" in warnings[0]
     for header, samples in ((0, 20), (False, 21)):
-        outputs = outputs_in(*files, header=header)
-        assert (outputs.samples, outputs.warnings) == (samples, ())
+        vote, warnings = vote_and_warnings(files, header=header)
+        assert (len(vote.labels), warnings) == (samples, [])
     np.save(tmp_path / "other.npy", np.eye(2)[np.zeros(20, dtype=int)])
-    assert outputs_in(*files, tmp_path / "other.npy").samples == 20
+    assert len(vote_on([*files, tmp_path / "other.npy"]).labels) == 20
 
 
 @pytest.mark.parametrize("first", ["0", "3"])
@@ -195,6 +198,6 @@ def test_the_outputs_tell_whether_labels_have_a_header(first: str, tmp_path: Pat
     np.save(tmp_path / "m.npy", PROBABILITIES[0])
     outputs = tmp_path / "m.npy"
     save(tmp_path / "y.csv", [first], TRUE[:, np.newaxis])
-    assert labels_in(outputs, truth=tmp_path / "y.csv") == TRUE.tolist()
+    assert true_labels(outputs, truth=tmp_path / "y.csv") == TRUE.tolist()
     save(tmp_path / "y.csv", [], TRUE[:, np.newaxis])
-    assert labels_in(outputs, truth=tmp_path / "y.csv") == TRUE.tolist()
+    assert true_labels(outputs, truth=tmp_path / "y.csv") == TRUE.tolist()

@@ -1,27 +1,55 @@
-"""Read files as the commands do, with the settings as keywords."""
+"""See how files are read, as a user does: by a vote, a certification or a report."""
 
+import io
+import json
+import warnings
+from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
+from typing import Any
 
-from poqi_runner.kinds.outputs import LoadedAnswers, Outputs
-from poqi_runner.load import read
-from poqi_runner.reading.request import ReadRequest
-from poqi_runner.reading.schema import schemas_of
-
-
-def reading_of(*paths: Path, **settings: object) -> LoadedAnswers:
-    """Read files; each keyword is a field of ``ReadRequest``, or else a key of the schema."""
-    own = {key: settings.pop(key) for key in ReadRequest._fields if key in settings}
-    if isinstance(own.get("truth"), str):
-        settings["truth"] = own.pop("truth")
-    return read(paths, ReadRequest(settings=schemas_of(settings)[0])._replace(**own))
+import poqi
+from poqi.main import main
 
 
-def outputs_in(*paths: Path, **settings: object) -> Outputs:
-    """Return the probabilities in files, whatever true labels there are."""
-    return reading_of(*paths, **{"truth": False, **settings}).outputs()[0]
+def vote_and_warnings(answers: object, **arguments: object) -> tuple[poqi.Agreement, list[str]]:
+    """Call ``poqi.agree``, and catch its warnings."""
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        vote = poqi.agree(answers, **arguments)
+    return vote, [str(warning.message) for warning in caught]
 
 
-def labels_in(*paths: Path, **settings: object) -> list[int] | None:
-    """Return the class number of each true label; None if none are found."""
-    truth = reading_of(*paths, **settings).truth
-    return truth and truth.values.tolist()
+def vote_on(answers: object, **arguments: object) -> poqi.Agreement:
+    """Call ``poqi.agree``, whatever it warns of."""
+    return vote_and_warnings(answers, **arguments)[0]
+
+
+def true_labels(answers: object, truth: Path | None = None, **arguments: object) -> list[int]:
+    """Return the class number of each true label, as ``poqi.certify`` finds them."""
+    return poqi.certify(answers, truth, faults=0, **arguments).vote.truth.tolist()
+
+
+def _evaluate(outputs: Path, *options: object) -> tuple[int, str, str]:
+    command = ["evaluate", "--json", "--profile", "hardened", "--outputs", outputs, *options]
+    with redirect_stdout(io.StringIO()) as out, redirect_stderr(io.StringIO()) as err:
+        status = main([*map(str, command)])
+    return status, out.getvalue(), " ".join(err.getvalue().split())
+
+
+def report_on(outputs: Path, *options: object) -> dict[str, Any]:
+    """Return what ``poqi evaluate --json`` prints."""
+    status, report, error = _evaluate(outputs, *options)
+    assert status == 0, error
+    return json.loads(report)
+
+
+def refusal_of(outputs: Path, *options: object) -> str:
+    """Return why ``poqi evaluate`` refuses files, in one line."""
+    status, _, error = _evaluate(outputs, *options)
+    assert status == 2
+    return error
+
+
+def models_in(report: dict[str, Any]) -> list[str]:
+    """Return the names of the models in a report."""
+    return [model["name"] for model in report["outputs"]]

@@ -5,9 +5,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from read_files import outputs_in
-
-from poqi.main import main
+from read_files import models_in, report_on, vote_and_warnings
 
 CLASSES = "cat,dog,fox"
 
@@ -26,25 +24,25 @@ def saved(path: Path, numbers: np.ndarray, decimals: str = "%.6f") -> None:
 
 
 def test_a_copy_by_the_browser_is_named_with_the_option_that_leaves_it_out(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    tmp_path: Path,
 ) -> None:
     for name, seed in {"a": 1, "a (1)": 1, "b": 2, "c": 3}.items():
         saved(tmp_path / f"{name}.csv", softmax_outputs(seed))
-    (warning,) = outputs_in(tmp_path).warnings
+    _, (warning,) = vote_and_warnings(tmp_path)
     assert warning == (
         "a (1): it has the same outputs as a, and both vote; if one is a copy, leave it out"
     )
-    assert main(["evaluate", "--outputs", str(tmp_path)]) == 0
-    assert "if one is a copy, add --exclude 'a (1)'" in capsys.readouterr().err
-    others = outputs_in(tmp_path, unwanted=["a (1)"])
-    assert (others.names, others.warnings) == (("a", "b", "c"), ())
+    (warning,) = report_on(tmp_path)["warnings"]
+    assert "if one is a copy, add --exclude 'a (1)'" in warning
+    report = report_on(tmp_path, "--exclude", "a (1)")
+    assert (models_in(report), report["warnings"]) == (["a", "b", "c"], [])
 
 
 def test_the_same_numbers_in_two_formats_are_copies(tmp_path: Path) -> None:
     saved(tmp_path / "table.csv", softmax_outputs(1), "%.4f")
     np.save(tmp_path / "array.npy", np.log(softmax_outputs(1)) + 3)
     np.save(tmp_path / "other.npy", softmax_outputs(2))
-    names, warning = outputs_in(tmp_path).warnings
+    _, (names, warning) = vote_and_warnings(tmp_path)
     assert re.match(r"the names of the classes \(.*\) come only from table, so no guarantee", names)
     assert warning.startswith("table: it has the same outputs as array, and both vote")
 
@@ -57,4 +55,4 @@ def test_models_that_are_nearly_always_sure_can_agree(tmp_path: Path, name: str)
     """
     for file, numbers in {"a": TRUTH, name: TRUTH, "c": softmax_outputs(3).argmax(axis=1)}.items():
         saved(tmp_path / f"{file}.csv", np.eye(3)[numbers])
-    assert len(outputs_in(tmp_path).warnings) == (name == "a copy")
+    assert len(vote_and_warnings(tmp_path)[1]) == (name == "a copy")

@@ -1,7 +1,6 @@
 """Five laws of the reader, tried on random answers in the common layouts."""
 
-import tomllib
-import warnings
+import re
 from collections.abc import Callable
 from pathlib import Path
 from random import Random
@@ -10,18 +9,18 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 import pytest
+from read_files import vote_on
 
 import poqi
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.load import read
-from poqi_runner.reading.request import ReadRequest
-from poqi_runner.reading.schema import as_toml, schemas_of
+from poqi.main import main
 
 CLASSES = (("cat", "dog", "fox", "owl"), ("no", "yes"), (0, 1, 2), ("A", "B", "C", "D", "E"))
 MODELS = ("resnet", "vgg", "vit", "swin", "bert", "svm", "knn")
 
 Said = dict[str, dict[str, object]]
 """Model -> sample -> answer."""
+
+Vote = poqi.Agreement | poqi.AgreedNumbers
 
 
 def seeds(quick: int, every: int) -> pytest.MarkDecorator:
@@ -63,10 +62,14 @@ class World:
         """The columns with the answers."""
         return [*next(iter(self.tables.values())).columns[1:]]
 
-    def request(self, **keys: object) -> ReadRequest:
+    @property
+    def named_kind(self) -> str | None:
+        """The kind that a user must name, as for tags and numbers."""
+        return {"tags": "multilabel", "numbers": "numbers"}.get(self.kind)
+
+    def read(self, source: object, **keys: object) -> Vote:
         """Say no more than the kind of tags and numbers, unless there are ``keys``."""
-        kind = {"tags": "multilabel", "numbers": "numbers"}.get(self.kind)
-        return ReadRequest(schemas_of({"kind": kind, **keys}), truth=False)
+        return vote_on(source, kind=self.named_kind, **keys)
 
 
 class Layout(NamedTuple):
@@ -122,26 +125,23 @@ def in_python(layout: Layout) -> object:
     return layout.tables.get("all", layout.tables)
 
 
-def said_in(loaded: LoadedAnswers) -> Said:
+def said_in(vote: Vote) -> Said:
     """Return what each model was understood to say."""
-    answers = loaded.answers
 
     def named(label: np.ndarray) -> object:
-        if answers.labels_of_sets:
-            return {str(answers.labels_of_sets[tag]) for tag in np.flatnonzero(label == 1)}
-        return None if label < 0 else str(answers.classes[label] if answers.classes else label)
+        if isinstance(vote, poqi.AgreedNumbers):
+            return None if np.isnan(label) else float(label)
+        if vote.labels_of_sets:
+            return {str(vote.labels_of_sets[tag]) for tag in np.flatnonzero(label == 1)}
+        return None if label < 0 else str(vote.classes[label] if vote.classes else label)
 
-    if loaded.numbers is not None:
-        rows = [own.tolist() for own in loaded.numbers.nodes.values()]
-    else:
-        rows = [[*map(named, own)] for own in answers.labels]
     return {
         model: {
-            sample: one
-            for sample, one in zip(answers.samples, own, strict=True)
-            if one is not None and one == one
+            sample: answer
+            for sample, answer in zip(vote.samples, map(named, labels), strict=True)
+            if answer is not None
         }
-        for model, own in zip(loaded.names, rows, strict=True)
+        for model, labels in zip(vote.nodes, vote.predictions, strict=True)
     }
 
 
@@ -159,7 +159,7 @@ def test_one_door_and_what_releases_read(seed: int, tmp_path: Path) -> None:
         in_python(layout),
     ):
         for keys in {}, layout.keys:
-            assert said_in(read(source, world.request(**keys))) == world.said
+            assert said_in(world.read(source, **keys)) == world.said
 
 
 @seeds(6, 24)
@@ -175,11 +175,13 @@ def test_order_means_nothing(seed: int, tmp_path: Path) -> None:
     }
     layout = layout._replace(tables=mixed)
     for source in saved(layout, tmp_path / "data"), in_python(layout):
-        assert said_in(read(source, world.request())) == world.said
+        assert said_in(world.read(source)) == world.said
 
 
 @seeds(6, 24)
-def test_the_printed_schema_reads_the_same(seed: int, tmp_path: Path) -> None:
+def test_the_printed_schema_reads_the_same(
+    seed: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     world = World(seed)
     if seed % 2 and world.kind != "tags":
         for table in world.tables.values():
@@ -187,15 +189,16 @@ def test_the_printed_schema_reads_the_same(seed: int, tmp_path: Path) -> None:
                 np.array(world.classes)[world.truth] if world.kind != "numbers" else 1.5
             )
     folder = saved(each_by_itself(world) if seed % 2 else laid_out(world), tmp_path / "data")
-    guessed = read(folder, world.request()._replace(truth=None))
-    (folder / "schema.toml").write_text("\n".join(as_toml(guessed.schemas)))
-    again = read(folder)
-    assert (guessed.is_guess, again.is_guess) == (True, False)
-    assert said_in(again) == said_in(guessed) == world.said
-    assert (again.truth and again.truth.values.tolist()) == (
-        guessed.truth and guessed.truth.values.tolist()
-    )
-    assert schemas_of(tomllib.loads("\n".join(as_toml(again.schemas)))) == guessed.schemas
+    assert said_in(world.read(folder)) == world.said
+    command = ["evaluate", "--profile", "hardened", "--outputs", str(folder)]
+    assert main([*command, *(["--kind", world.named_kind] if world.named_kind else [])]) == 0
+    report, guess = re.split("This schema is a guess.*", capsys.readouterr().out)
+    (tmp_path / "schema.toml").write_text(guess.partition("\n\n")[0])
+    assert main([*command, "--schema", str(tmp_path / "schema.toml")]) == 0
+    again, schema = capsys.readouterr().out.split("The data was read by this schema:")
+    assert schema == guess
+    assert re.sub("time: .*\n", "", again) == re.sub("(layout|time): .*\n", "", report)
+    assert said_in(vote_on(folder, schema=tmp_path / "schema.toml")) == world.said
 
 
 ODD = (
@@ -239,8 +242,8 @@ LIES: tuple[Callable[[pd.DataFrame, Random], pd.DataFrame], ...] = (
 )
 
 
-def others_are_as_before(loaded: LoadedAnswers, world: World, liar: str) -> bool:
-    said = said_in(loaded)
+def others_are_as_before(vote: Vote, world: World, liar: str) -> bool:
+    said = said_in(vote)
     said.pop(liar, None)
     return said == {model: own for model, own in world.said.items() if model != liar}
 
@@ -254,7 +257,7 @@ def test_a_liar_cannot_use_the_reader(seed: int, tmp_path: Path) -> None:
     folder = saved(layout, tmp_path / "data", world.random.choice(["csv", "jsonl"]))
     for source in folder, in_python(layout):
         for keys in layout.keys, {}:
-            assert others_are_as_before(read(source, world.request(**keys)), world, liar)
+            assert others_are_as_before(world.read(source, **keys), world, liar)
 
 
 @seeds(2, 12)
@@ -274,8 +277,8 @@ def test_a_liar_cannot_stop_the_vote_with_its_file(seed: int, tmp_path: Path) ->
     ):
         path.write_bytes(lie)
         for keys in layout.keys, {}:
-            loaded = read(path.parent, world.request(**keys))
-            assert others_are_as_before(loaded, world, "resnet"), lie[:40]
+            vote = world.read(path.parent, **keys)
+            assert others_are_as_before(vote, world, "resnet"), lie[:40]
 
 
 SCORES = np.eye(3)[[0, 1, 2, 1, 0, 2]] * 0.7 + 0.1
@@ -305,11 +308,7 @@ WHOLE_LIES = (
 def test_whatever_one_model_returns_in_python_the_vote_goes_on(honest: object) -> None:
     expected = poqi.agree([honest] * 4).answers.tolist()
     for lie in WHOLE_LIES:
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore")
-            assert poqi.agree([lie, honest, honest, honest]).answers.tolist() == expected, repr(
-                lie
-            )[:80]
+        assert vote_on([lie, honest, honest, honest]).answers.tolist() == expected, repr(lie)[:80]
 
 
 def test_an_invalid_answer_abstains_with_a_warning() -> None:

@@ -5,11 +5,9 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from read_files import report_on, vote_on
 
 import poqi
-from poqi_runner.errors import DataError
-from poqi_runner.load import read
-from poqi_runner.reading.request import ReadRequest
 
 
 def test_too_many_scores_are_refused_but_the_first_samples_are_read(
@@ -19,9 +17,9 @@ def test_too_many_scores_are_refused_but_the_first_samples_are_read(
     scores = np.random.default_rng(0).dirichlet(np.ones(3), 5000)
     for name in "abcd":
         np.save(tmp_path / name, scores)
-    with pytest.raises(DataError, match="too large: 4 x 5,000 x 3 numbers"):
-        read(tmp_path)
-    assert read(tmp_path, ReadRequest(first=10)).samples == 10
+    with pytest.raises(ValueError, match="too large: 4 x 5,000 x 3 numbers"):
+        poqi.agree(tmp_path)
+    assert report_on(tmp_path, "--samples", 10)["samples"] == 10
 
 
 def test_one_model_with_too_many_scores_does_not_stop_the_vote(
@@ -29,13 +27,13 @@ def test_one_model_with_too_many_scores_does_not_stop_the_vote(
 ) -> None:
     monkeypatch.setattr("poqi_runner.arrays.MOST_NUMBERS", 1000)
     scores = np.eye(3)[[0, 1, 2]] * 0.7 + 0.1
-    answers = read([np.full((3, 500), 0.002), scores, scores, scores]).answers
-    assert answers.labels[1:].tolist() == [[0, 1, 2]] * 3
+    vote = vote_on([np.full((3, 500), 0.002), scores, scores, scores])
+    assert vote.predictions[1:].tolist() == [[0, 1, 2]] * 3
 
 
 @pytest.mark.parametrize("is_list", [True, False])
 def test_objects_with_too_many_different_keys_are_refused(is_list: bool, tmp_path: Path) -> None:
     records = {f"w{n}": {f"t{n}": "cat"} for n in range(4100)}
     (tmp_path / "a.json").write_text(json.dumps([*records.values()] if is_list else records))
-    with pytest.raises(DataError, match="too large for a table: 4,100 objects with 4,100 diff"):
+    with pytest.raises(ValueError, match="too large for a table: 4,100 objects with 4,100 diff"):
         poqi.agree(tmp_path / "a.json")

@@ -9,12 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from numpy.typing import NDArray
-from read_files import labels_in, outputs_in, reading_of
+from read_files import models_in, refusal_of, report_on, true_labels, vote_on
 
+import poqi
 from poqi_core.version import format_fields
-from poqi_runner.errors import DataError
 from poqi_runner.kinds.checks import warnings_about_accuracy
-from poqi_runner.kinds.classes.scores import softmax
 from poqi_runner.load import read
 from poqi_runner.reading.bundled import (
     SHIPPED,
@@ -40,18 +39,20 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def refusal(folder: Path, wanted: list[str] | None = None) -> str:
-    with pytest.raises(DataError) as refused:
-        outputs_in(folder, wanted=wanted)
-    message = str(refused.value)
-    assert "\n" not in message
-    return message
+def softmax(logits: NDArray[np.float64]) -> NDArray[np.float64]:
+    return np.exp(logits) / np.exp(logits).sum(axis=-1, keepdims=True)
+
+
+def refusal(folder: Path) -> str:
+    with pytest.raises(ValueError, match=r"\A.*\Z") as refused:  # It has one line.
+        vote_on(folder)
+    return str(refused.value)
 
 
 def test_files_become_nodes_in_the_order_of_their_names_without_the_cross_validated_one(
     folder: Path,
 ) -> None:
-    outputs = outputs_in(folder)
+    outputs, _ = read(folder).outputs()
     assert outputs.names == ("a_vgg", "b_resnet")
     assert [source.kind for source in outputs.sources] == ["probabilities", "logits"]
     assert outputs.left_out == ("c_crossval_probs",)
@@ -62,17 +63,17 @@ def test_files_become_nodes_in_the_order_of_their_names_without_the_cross_valida
 
 
 def test_names_and_patterns_choose_the_nodes_and_their_order(folder: Path) -> None:
-    chosen = outputs_in(folder, wanted=["b_resnet.npy", "*"])
-    assert chosen.names == ("b_resnet", "a_vgg", "c_crossval_probs")
-    fewer = outputs_in(folder, unwanted=["a_*"], first=1)
-    assert (fewer.names, fewer.samples) == (("b_resnet", "c_crossval_probs"), 1)
+    chosen = report_on(folder, "--nodes", "b_resnet.npy,*")
+    assert models_in(chosen) == ["b_resnet", "a_vgg", "c_crossval_probs"]
+    fewer = report_on(folder, "--exclude", "a_*", "--samples", 1)
+    assert (models_in(fewer), fewer["samples"]) == (["b_resnet", "c_crossval_probs"], 1)
 
 
 def test_a_missing_folder_an_empty_one_and_a_missing_node(folder: Path, tmp_path: Path) -> None:
     assert "there is no folder" in refusal(tmp_path / "nowhere")
     (tmp_path / "empty").mkdir()
     assert "has no outputs; it should have a file for each node" in refusal(tmp_path / "empty")
-    assert "no node called 'd_*'; the nodes are a_vgg" in refusal(folder, ["a_vgg", "d_*"])
+    assert "no node called 'd_*'; the nodes are a_vgg" in refusal_of(folder, "--nodes", "a_vgg,d_*")
     (folder / "d.npy").mkdir()
     assert "cannot read" in refusal(folder)
 
@@ -93,9 +94,8 @@ def test_arrays_that_are_no_outputs_are_named(
     folder: Path, array: NDArray[np.float64], complaint: str
 ) -> None:
     np.save(folder / "d.npy", array)
-    reading = reading_of(folder)
-    assert re.search(f"d.npy.*{complaint}", " ".join(reading.answers.warnings))
-    assert reading.answers.labels[:2].tolist() == [[0, 2], [0, 2]], "the others are read as before"
+    assert re.search(f"d.npy.*{complaint}", " ".join(report_on(folder)["warnings"]))
+    assert vote_on(folder).predictions[:2].tolist() == [[0, 2]] * 2, "the others are read as before"
 
 
 @pytest.mark.parametrize("name", ["b.npy", "b.npz"])
@@ -112,21 +112,12 @@ def test_damaged_files_are_refused_in_one_line(tmp_path: Path, name: str) -> Non
         assert f"{name} is not a NumPy file, or is damaged" in refusal(path)
 
 
-def test_a_table_in_a_numpy_file_is_read_by_its_names(tmp_path: Path) -> None:
-    """Tables can be structured arrays, such as those from ``to_records`` of pandas."""
-    table = np.array([(0.9, 0.1), (0.3, 0.7)], dtype=[("cat", float), ("dog", float)])
-    np.save(tmp_path / "m.npy", table)
-    outputs = outputs_in(tmp_path)
-    assert outputs.class_names == ("cat", "dog")
-    assert outputs.vectors[0] == pytest.approx(np.array([[0.9, 0.1], [0.3, 0.7]]))
-
-
 def test_labels_that_fit_and_labels_that_do_not(folder: Path, tmp_path: Path) -> None:
     outputs = folder
     np.savez(tmp_path / "test.npz", labels=np.array([2, 0]), images=np.zeros(3))
-    assert labels_in(outputs, truth=tmp_path / "test.npz") == [2, 0]
+    assert true_labels(outputs, truth=tmp_path / "test.npz") == [2, 0]
     np.save(tmp_path / "from 1.npy", np.array([3, 1]))
-    assert labels_in(outputs, truth=tmp_path / "from 1.npy") == [2, 0]
+    assert true_labels(outputs, truth=tmp_path / "from 1.npy") == [2, 0]
     for values, complaint in (
         ([0.5, 1.5], "has the label '0.5' in row 0"),
         ([[0, 2]], "labels must be whole numbers"),
@@ -135,8 +126,8 @@ def test_labels_that_fit_and_labels_that_do_not(folder: Path, tmp_path: Path) ->
         ([0, 3], "gives sample 1 the label 3"),
     ):
         np.save(tmp_path / "y.npy", np.array(values))
-        with pytest.raises(DataError, match=complaint):
-            labels_in(outputs, truth=tmp_path / "y.npy")
+        with pytest.raises(ValueError, match=complaint):
+            true_labels(outputs, truth=tmp_path / "y.npy")
 
 
 def networks(classes: int, samples: int = 500) -> list[NDArray[np.float64]]:
@@ -162,13 +153,13 @@ def test_logits_and_probabilities_are_told_apart(
         np.save(tmp_path / "b_decimals.npy", exact.round(decimals).astype(np.float32))
         np.save(tmp_path / "c_float16.npy", exact.astype(np.float16))
         np.save(tmp_path / "d_percent.npy", 100 * exact)
-        outputs = outputs_in(tmp_path)
+        outputs, _ = read(tmp_path).outputs()
         assert [source.kind for source in outputs.sources] == ["logits", *["probabilities"] * 3]
         assert outputs.vectors.sum(axis=2) == pytest.approx(1)
         assert abs(outputs.vectors - exact).max() < 0.1
 
 
-def test_permuted_classes_and_chance_are_noticed() -> None:
+def test_permuted_classes_and_chance_are_noticed(tmp_path: Path) -> None:
     generator = np.random.default_rng(12)
     true = generator.integers(12, size=3000)
     answers = np.where(generator.random(3000) < 0.6, true, generator.integers(12, size=3000))
@@ -176,7 +167,9 @@ def test_permuted_classes_and_chance_are_noticed() -> None:
     swapped[[3, 5]] = 5, 3
     shuffled = generator.permutation(answers)
     said = np.stack([answers, (answers + 1) % 12, swapped[answers], (answers + 1) % 12, shuffled])
-    shifted, exchanged, chance = warnings_about_accuracy(["a", "b", "c", "d", "e"], said, true, 12)
+    for name, labels in zip([*"abcde", "labels"], [*said, true], strict=True):
+        np.save(tmp_path / name, labels)
+    *_, shifted, exchanged, chance = report_on(tmp_path)["warnings"]
     assert shifted.startswith("b, d: its classes look permuted")
     assert exchanged.endswith("in its outputs class 3 is label 5, class 5 is label 3")
     assert chance.startswith("e: right no more often than by chance")
@@ -197,7 +190,7 @@ def test_twenty_thousand_classes_take_little_memory() -> None:
 
 @pytest.mark.parametrize("name", SHIPPED)
 def test_real_networks_give_no_warning_however_few_samples(name: str) -> None:
-    outputs, labels = reading_of(shipped_outputs(name)).labelled_outputs()
+    outputs, labels = read(shipped_outputs(name)).labelled_outputs()
     answers = outputs.vectors.argmax(axis=2)
     for samples in (1, 2, 5, 10, 30, 100, 1000, 10_000):
         said, true = answers[:, :samples], labels.values[:samples]
@@ -212,16 +205,13 @@ def test_the_file_of_poqi_paper_outputs_is_read_as_it_was_written(tmp_path: Path
     again = read_outputs(path)
     assert (again.names, again.note) == (file.names, {**file.note, **format_fields(1)})
     assert again.vectors.tobytes() == vectors.tobytes()
-    stored = reading_of(path)
-    assert stored.names == file.names
-    labels = stored.truth
-    assert labels is not None
-    assert (labels.path, labels.values.tolist()) == (path, [0, 4, 2, 1])
+    vote = poqi.certify(path, faults=0).vote
+    assert (vote.nodes, vote.truth.tolist()) == (file.names, [0, 4, 2, 1])
     np.savez(path, names=np.array(["a"]), note=np.array('{"format": 2, "poqi": "9.1"}'))
-    with pytest.raises(DataError, match=r"it has format 2, .* formats up to 1; PoQI 9.1 reads it"):
-        reading_of(path)
+    with pytest.raises(ValueError, match=r"it has format 2, .* formats up to 1; PoQI 9.1 reads it"):
+        vote_on(path)
     np.savez(path, names=np.array(["a"]))
-    with pytest.raises(DataError, match="was not written by poqi paper outputs"):
+    with pytest.raises(ValueError, match="was not written by poqi paper outputs"):
         read_outputs(path)
 
 

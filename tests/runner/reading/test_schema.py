@@ -9,10 +9,8 @@ import pytest
 
 import poqi
 from poqi.main import main
-from poqi_runner.errors import DataError
 from poqi_runner.formats.registry import read_tables
 from poqi_runner.formats.table import TableOptions
-from poqi_runner.load import read
 from poqi_runner.reading.containers import answers_of
 
 MODELS = ("ann", "bob", "eve", "joe")
@@ -114,7 +112,7 @@ def test_a_guess_is_shown_with_what_it_leaves_out(
 )
 def test_a_wrong_schema_is_refused(schema: dict[str, str], error: str, tmp_path: Path) -> None:
     (tmp_path / "a.csv").write_text(WIDE)
-    with pytest.raises(DataError, match=error):
+    with pytest.raises(ValueError, match=error):
         poqi.agree(tmp_path / "a.csv", schema=schema)
 
 
@@ -131,9 +129,9 @@ def test_a_long_table_of_whole_numbers_stays_sparse() -> None:
         {"task": tasks, "worker": workers, "label": numbers.integers(3, size=18_000)}
     )
     for part, shape in (table, (200, 6000)), (table[:300], (150, 100)):
-        votes = read(part).answers.votes
+        votes = poqi.agree(part).votes
         assert votes.shape == shape
-    assert not isinstance(read(table).answers.votes, np.ndarray)
+    assert not isinstance(poqi.agree(table).votes, np.ndarray)
 
 
 PIPELINE = [[{"label": "cat", "score": a}, {"label": "dog", "score": b}] for a, b in SCORES]
@@ -178,6 +176,6 @@ def test_a_long_file_is_read_like_a_short_one(
 def test_a_column_of_models_does_not_name_the_samples(tmp_path: Path) -> None:
     rows = (f"s{n},{model},{7 * n + 0.25 * len({*model})}" for n in range(30) for model in MODELS)
     (tmp_path / "a.csv").write_text(lines("sample,model,label", *rows))
-    with pytest.raises(DataError, match="kind='numbers'"):
+    with pytest.raises(ValueError, match="kind='numbers'"):
         poqi.agree(tmp_path / "a.csv")
     assert len(poqi.agree(tmp_path / "a.csv", kind="numbers").answers) == 30

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from read_files import reading_of
+from read_files import vote_on
 
 from poqi_runner.paper.datasets import data_set
 from poqi_runner.paper.published import NETWORKS
@@ -17,15 +17,15 @@ DOCUMENTED = re.compile(r"^\| (\S+) \| (\S+) \| (\d+) \| ([0-9.]+) \| [0-9.]+ \|
 @pytest.mark.parametrize("name", SHIPPED)
 def test_the_shipped_outputs_are_what_their_note_says(name: str) -> None:
     path = shipped_outputs(name)
-    file, (outputs, labels) = read_outputs(path), reading_of(path).labelled_outputs()
-    assert np.bincount(labels.values).tolist() == [1000] * 10, "balanced, as published"
+    file, vote = read_outputs(path), vote_on(path, truth="labels")
+    assert np.bincount(vote.truth).tolist() == [1000] * 10, "balanced, as published"
     assert list(file.names) == [known for known in NETWORKS if known in file.names], "Table I"
     nodes = file.note["nodes"]
     assert isinstance(nodes, list)
-    for node, vectors, held in zip(nodes, outputs.vectors, file.names, strict=True):
+    for node, answers, held in zip(nodes, vote.predictions, file.names, strict=True):
         assert isinstance(node, dict)
         assert node["name"] == node["network"] == held
-        assert node["accuracy"] == np.mean(vectors.argmax(axis=1) == labels.values)
+        assert node["accuracy"] == np.mean(answers == vote.truth)
         training = node["training"]
         assert isinstance(training, dict), "no outputs of other people's weights are shipped"
         assert (training["data_set"], training["network"]) == (name, held)

@@ -7,10 +7,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 from numpy.typing import NDArray
-from read_files import labels_in, outputs_in, reading_of
+from read_files import models_in, report_on, true_labels
 
 import poqi
 from poqi.main import main
+from poqi_runner.load import read
 
 TRUTH = np.arange(60) % 4
 
@@ -41,7 +42,7 @@ def test_a_balanced_binary_test_set_in_order_keeps_its_samples(
     truth = np.arange(200) // 100 if in_blocks else np.arange(200) % 2
     scores = probabilities(truth, lead, 4)
     write_tables(tmp_path, f"{column},score", [*map(str, truth)], scores[..., 1:])
-    stored = reading_of(tmp_path)
+    stored = read(tmp_path)
     assert np.allclose(stored.answers.vectors, scores, atol=1e-4)
     assert stored.columns["score"] == "class"
     if column == "y_true":
@@ -58,20 +59,20 @@ def test_a_sorted_test_set_with_a_column_for_each_class_keeps_its_samples(
     scores = probabilities(truth, lead, 4)
     header = ",".join(["y_true", *(f"p{number}" for number in range(classes))])
     write_tables(tmp_path, header, [*map(str, truth)], scores)
-    assert np.allclose(outputs_in(tmp_path).vectors, scores, atol=1e-4)
+    assert np.allclose(read(tmp_path).answers.vectors, scores, atol=1e-4)
 
 
 def test_two_melted_classes_without_sample_names_stay_classes(tmp_path: Path) -> None:
     scores = probabilities(np.random.default_rng(1).integers(2, size=40), 2, 4)
     melted = scores.transpose(0, 2, 1).reshape(4, 80, 1)
     write_tables(tmp_path, "label,score", ["cat"] * 40 + ["dog"] * 40, melted)
-    assert np.allclose(outputs_in(tmp_path).vectors, scores, atol=1e-4)
+    assert np.allclose(read(tmp_path).answers.vectors, scores, atol=1e-4)
 
 
 def test_columns_without_a_header_are_reported_as_classes(tmp_path: Path) -> None:
     for model, scores in enumerate(probabilities(TRUTH % 2)):
         np.savetxt(tmp_path / f"net{model}.txt", scores)
-    assert reading_of(tmp_path).columns == {"column 0": "class", "column 1": "class"}
+    assert report_on(tmp_path)["columns"] == {"column 0": "class", "column 1": "class"}
 
 
 @pytest.mark.parametrize("shape", [(8, 8, 3), (3, 8, 8), (8, 8), (60, 60), (64,)])
@@ -87,7 +88,7 @@ def test_true_labels_are_found_beside_the_inputs(tmp_path: Path, shape: tuple[in
         y_test=TRUTH[:, np.newaxis],
     )
     for name in "test", "both":
-        assert labels_in(tmp_path / "all.npy", truth=tmp_path / f"{name}.npz") == TRUTH.tolist()
+        assert true_labels(tmp_path / "all.npy", truth=tmp_path / f"{name}.npz") == TRUTH.tolist()
 
 
 def test_models_in_an_array_are_selected_by_number_or_by_the_name_of_the_array(
@@ -96,8 +97,12 @@ def test_models_in_an_array_are_selected_by_number_or_by_the_name_of_the_array(
     np.save(tmp_path / "all.npy", probabilities(TRUTH))
     np.savez(tmp_path / "run.npz", probabilities=probabilities(TRUTH), labels=TRUTH)
     for unwanted in "1", "probabilities_1":
-        stored = reading_of(tmp_path / "run.npz", unwanted=[unwanted])
-        assert [one.name for one in stored.sources] == ["0", "2", "3", "4"]
+        assert models_in(report_on(tmp_path / "run.npz", "--exclude", unwanted)) == [
+            "0",
+            "2",
+            "3",
+            "4",
+        ]
     command = ["evaluate", "--outputs", str(tmp_path / "all.npy"), "--json", "--faulty-nodes"]
     reports = []
     for liar in "3", "all_3":

@@ -4,9 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from made_up_outputs import expected_without_faults, simulate
-from read_files import outputs_in
 
 from poqi_core.node.step_outputs import DecisionRule
+from poqi_runner.load import read
 from poqi_runner.reading.bundled import shipped_outputs
 
 SIZES = [(4, 1), (5, 1), (6, 2), (7, 2)]
@@ -115,7 +115,7 @@ def test_a_conflict_on_the_last_sample_stays_undecided_without_intervention() ->
 
 @pytest.mark.parametrize("network", ["rounds", "asynchronous"])
 def test_the_first_samples_of_real_networks_end_as_counting_heads_says(network: str) -> None:
-    columns = outputs_in(shipped_outputs("cifar10"), first=150).vectors.argmax(axis=-1).T.tolist()
+    columns = read(shipped_outputs("cifar10")).answers.labels[:, :150].T.tolist()
     expected, rewards = expected_without_faults(columns, 2)
     run = simulate(_by_node(columns), 2, network=network)
     most = [max(map(labels.count, labels)) for labels in columns]

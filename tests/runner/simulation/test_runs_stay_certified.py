@@ -6,11 +6,11 @@ from itertools import combinations
 
 import numpy as np
 import pytest
-from read_files import outputs_in
 
 from poqi_checker.poqi_protocol.worst_case import PublishedProtocol, RepairedProtocol
 from poqi_core import Config
 from poqi_core.readings import HARDENED, PAPER, Readings
+from poqi_runner.load import read
 from poqi_runner.reading.bundled import shipped_outputs
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.simulation.network import NETWORKS
@@ -24,7 +24,7 @@ def disputed(count: int) -> Iterator[int]:
 
     Attacks can change only the decisions about these images.
     """
-    labels = outputs_in(shipped_outputs("cifar10")).vectors.argmax(axis=-1)
+    labels = read(shipped_outputs("cifar10")).answers.labels
     yield from np.flatnonzero((labels != labels[0]).any(axis=0))[:count].tolist()
 
 
@@ -41,7 +41,7 @@ def attacked(
     Returns:
         The number of decisions that were checked.
     """
-    outputs = outputs_in(shipped_outputs("cifar10"))
+    outputs, _ = read(shipped_outputs("cifar10")).outputs()
     samples = list(disputed(count))
     vectors = outputs.vectors[:, samples]
     labels = vectors.argmax(axis=-1)
