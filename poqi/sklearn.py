@@ -18,7 +18,7 @@ from sklearn.utils.validation import check_is_fitted
 
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.agreement.result import Agreement
-from poqi_runner.agreement.vote import vote
+from poqi_runner.agreement.vote import vote_on
 from poqi_runner.arrays import AnyArray
 from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.rules import Rules
@@ -123,7 +123,7 @@ class RobustVotingClassifier(VotingClassifier):
 
     def _vote(self, answers: NodeAnswers, faults: int | None) -> Agreement:
         weights = getattr(self, "weights_", None)
-        return vote(answers, Rules(faults=faults, independent=True, weights=weights))
+        return vote_on(answers, Rules(faults=faults, independent=True, weights=weights))
 
     def _labels(self, answers: NodeAnswers) -> Integers:
         labels = self._vote(answers, self.faults).labels

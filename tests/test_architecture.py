@@ -11,6 +11,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from functools import cache
+from importlib import import_module
 from pathlib import Path
 from typing import NamedTuple
 
@@ -296,6 +297,14 @@ def test_reading_by_a_schema_reaches_nothing_of_the_guess() -> None:
     reached = networkx.descendants(import_graph(), "poqi_runner.kinds.assembly")
     assert "poqi_runner.reading.fields" in reached
     assert [module for module in reached if module.startswith("poqi_runner.guessing")] == []
+
+
+def test_each_kind_of_answers_is_a_folder_with_the_same_functions() -> None:
+    kinds = sorted(path.parent.name for path in folder("poqi_runner").glob("kinds/*/__init__.py"))
+    assert kinds == ["boxes", "classes", "masks", "numbers", "tags", "texts"]
+    for kind in kinds:
+        module = import_module(f"poqi_runner.kinds.{kind}.kind")
+        assert {"read", "vote", "compare", "write"} <= {*vars(module)}
 
 
 @pytest.mark.parametrize("public", ["poqi", "poqi.client", "poqi.sklearn"])

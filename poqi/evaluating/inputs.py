@@ -241,5 +241,5 @@ def classes_of(arguments: argparse.Namespace) -> LoadedAnswers:
 
 def how_it_was_read(arguments: argparse.Namespace, reading: LoadedAnswers) -> str:
     """Return the end of a report, which shows how the user's own files were understood."""
-    is_plain = arguments.asked or reading.boxes or reading.masks
+    is_plain = arguments.asked or reading.is_by_picture
     return "" if arguments.outputs is None or is_plain else f"\n\n{understood(reading)}"

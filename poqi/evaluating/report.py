@@ -10,7 +10,7 @@ from poqi_common.progress import TaskProgress
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.export import PAGES, Results, check_save_labels, save_labels
 from poqi_runner.agreement.result import Agreement
-from poqi_runner.agreement.vote import vote
+from poqi_runner.kinds.classes.kind import vote
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.bundled import CLASS_NAMES, SHIPPED
 from poqi_runner.report.page import Report
@@ -49,20 +49,12 @@ def write_html(path: Path | None, report: Callable[[], Report], warnings: Sequen
         save_labels(path, Results(report=lambda: content._replace(notes=notes)))
 
 
-def with_truth(
-    agreement: Agreement, reading: LoadedAnswers, previews: Mapping[str, str | bytes] | None
-) -> Agreement:
-    """Add to a vote on classes what its report shows: true labels, inputs and versions."""
-    truth = None if reading.truth is None else reading.truth.values
-    return replace(agreement, truth=truth, previews=previews, versions=reading.versions)
-
-
 def honest_vote(
     reading: LoadedAnswers, previews: Mapping[str, str | bytes] | None, faults: int
 ) -> Agreement:
     """Return the vote in which nobody lies, for the report of an analysis with this f."""
     rules = Rules(faults=min(faults, most_faults(len(reading.sources))))
-    return with_truth(vote(reading.answers, rules), reading, previews)
+    return vote(replace(reading, previews=previews), rules)
 
 
 def with_class_names(agreement: Agreement, arguments: argparse.Namespace) -> Agreement:

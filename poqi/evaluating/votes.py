@@ -1,15 +1,12 @@
-"""Warnings about missing and odd votes, about the chosen samples, and about too many liars."""
+"""Warnings about missing and odd votes, and about the chosen samples."""
 
 from collections.abc import Iterator
 
 import numpy as np
 
 from poqi_core.readings import Readings
-from poqi_runner.kinds.checks import warnings_about_accuracy
+from poqi_runner.kinds.classes.kind import warnings_about_models
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.votes import SparseVotes
-from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.table import about_unread
 
 
 def warnings_about_missing_votes(reading: LoadedAnswers, readings: Readings) -> Iterator[str]:
@@ -27,18 +24,7 @@ def warnings_about_missing_votes(reading: LoadedAnswers, readings: Readings) -> 
 
 def all_warnings(reading: LoadedAnswers) -> tuple[str, ...]:
     """Return the reader's warnings, and those about models that seem to swap classes or guess."""
-    answers, truth = reading.answers, reading.truth
-    found = answers.warnings
-    if answers.unreadable:
-        found += (about_unread(answers.unreadable),)
-    if truth is None or isinstance(answers.votes, SparseVotes):
-        return found
-    # A model that answers few samples is not worse than chance for that.
-    active = np.flatnonzero((answers.votes >= 0).mean(axis=1) > 0.5)
-    names, votes = [reading.names[model] for model in active], np.maximum(answers.votes[active], 0)
-    return found + warnings_about_accuracy(
-        names, votes, truth.values, reading.classes, answers.classes
-    )
+    return (*reading.answers.warnings, *warnings_about_models(reading))
 
 
 def warnings_about_first(first: int | None, reading: LoadedAnswers) -> Iterator[str]:
@@ -51,13 +37,4 @@ def warnings_about_first(first: int | None, reading: LoadedAnswers) -> Iterator[
         yield (
             f"the true labels of the first {first:,} samples have only {present:,}{of_all}, and "
             "the figures say nothing about others; for all samples, leave out --samples"
-        )
-
-
-def warnings_about_faults(rules: Rules, nodes: int) -> Iterator[str]:
-    """Yield a warning if more nodes lie than the protocol is configured to tolerate."""
-    if len(rules.faulty) > (faults := rules.config(nodes).faults):
-        yield (
-            f"{len(rules.faulty)} nodes lie, but the quorum tolerates only {faults}; honest nodes "
-            "may decide wrong labels, or none"
         )

@@ -10,14 +10,13 @@ import numpy as np
 
 from poqi_common.deprecation import renamed
 from poqi_runner.agreement.result import Agreement
-from poqi_runner.agreement.vote import vote
-from poqi_runner.kinds.boxes.kind import AgreedBoxes
+from poqi_runner.kinds.boxes.result import AgreedBoxes
 from poqi_runner.kinds.boxes.tables import not_for_boxes
 from poqi_runner.kinds.classes.known import KnownAnswers, known_labels
 from poqi_runner.kinds.classes.numbering import GivenClasses
-from poqi_runner.kinds.masks.kind import AgreedMasks
-from poqi_runner.kinds.numbers.kind import AgreedNumbers
-from poqi_runner.kinds.registry import kind_of
+from poqi_runner.kinds.masks.result import AgreedMasks
+from poqi_runner.kinds.numbers.result import AgreedNumbers
+from poqi_runner.kinds.registry import ANSWER_KINDS
 from poqi_runner.kinds.texts.options import match_option
 from poqi_runner.kinds.texts.statements import TextType
 from poqi_runner.load import Networks, paths_in, python_request, read
@@ -185,7 +184,7 @@ def agree(
     request = python_request(schema, {**keys, **column, "kind": kind}, classes)._replace(
         samples=()
         if column
-        else [one.item() if isinstance(one, np.generic) else one for one in samples],
+        else [name.item() if isinstance(name, np.generic) else name for name in samples],
         options=options if isinstance(options, Mapping) else [*options],
         match=match,
         text_type=text_type,
@@ -210,7 +209,7 @@ def agree(
     if known is not None and request.kind in ("boxes", "masks", "numbers"):
         raise ValueError(f"known= needs one class for each sample, not {request.kind}")
     reading = read(answers, request._replace(faults=faults))
-    if reading.boxes is not None and request.kind != "boxes":
+    if reading.kind == "boxes" and request.kind != "boxes":
         raise not_for_boxes(paths[0])
     for warning in reading.answers.warnings:
         warn(warning, stacklevel=3)
@@ -219,15 +218,10 @@ def agree(
         known=None if known is None else known_labels(known, reading.answers),
     )
     previews = answers.inputs if isinstance(answers, AskedModels) else None
-    if not reading.has_classes:
-        return cast(
-            "Agreement", kind_of(reading).agree_on(replace(reading, previews=previews), rules)
-        )
-    result = replace(vote(reading.answers, rules), previews=previews, versions=reading.versions)
-    if reading.truth is not None:
-        truth = reading.truth.values
-        result = replace(result, truth=result.known.hidden_in(truth) if result.known else truth)
-    return result
+    result = ANSWER_KINDS[reading.kind].vote(replace(reading, previews=previews), rules)
+    for warning in rules.warnings(len(reading.sources)):
+        warn(warning, stacklevel=3)
+    return cast("Agreement", result)
 
 
 def _faulty_numbers(faulty: Iterable[int | str], names: Sequence[str]) -> tuple[int, ...]:
@@ -236,15 +230,15 @@ def _faulty_numbers(faulty: Iterable[int | str], names: Sequence[str]) -> tuple[
     Raises:
         ValueError: ``faulty`` names a model that does not exist.
     """
-    found: set[int] = set()
+    numbers: set[int] = set()
     for node in [faulty] if isinstance(faulty, str) else faulty:
         if isinstance(node, str):
-            found |= {names.index(name) for name in matching(node, names)}
+            numbers |= {names.index(name) for name in matching(node, names)}
             continue
         try:
-            found.add(index(node))
+            numbers.add(index(node))
         except TypeError:
             raise ValueError(
                 "faulty takes the numbers of models from 0, such as faulty=[2]"
             ) from None
-    return tuple(sorted(found))
+    return tuple(sorted(numbers))

@@ -7,6 +7,7 @@ proposes, selects each model's answers; these are aligned by name, and encoded a
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from os import PathLike
 from pathlib import Path
 from typing import TypeAlias, cast
@@ -19,11 +20,11 @@ from poqi_runner.guessing.attempts import guessed
 from poqi_runner.guessing.parts import pattern_of, with_ignored
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.boxes.tables import has_boxes
-from poqi_runner.kinds.by_picture import loaded_boxes, loaded_masks
 from poqi_runner.kinds.checks import check_size_of_tables
 from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
-from poqi_runner.kinds.masks.pixels import without_ignored
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.pictures import GivenPictures
+from poqi_runner.kinds.registry import ANSWER_KINDS
 from poqi_runner.models.result import AskedModels
 from poqi_runner.models.tables import described, files_of
 from poqi_runner.reading.containers import by_model, table_of_all, tables_of_models
@@ -99,16 +100,15 @@ def read(
         request = request._replace(schemas=schemas_of(beside))
     if paths and len(names := request.parts[0].classes) == 1 and not request.classes:
         request = request._replace(classes=tuple(lines_in(root_of(paths) / names[0])))
-    if request.kind == "boxes":
-        return loaded_boxes(source, paths, request, progress)
-    if request.kind == "masks" and (masks := loaded_masks(source, paths, request)):
-        return masks
-    reading = (
-        _read_files(source, paths, request, progress) if paths else _read_objects(source, request)
+    by_schema = (
+        partial(_read_files, source, paths, request, progress)
+        if paths
+        else partial(_read_objects, source, request)
     )
-    if request.kind == "masks":
-        return replace(reading, answers=without_ignored(reading.answers))
-    return reading
+    if request.kind in ("boxes", "masks"):
+        given = GivenPictures(source, paths, request, progress, by_schema)
+        return ANSWER_KINDS[request.kind].read(given)
+    return by_schema()
 
 
 def _read_files(
@@ -120,8 +120,9 @@ def _read_files(
     else:
         files = files_in(paths, request, progress)
     tables = [table for table in files.tables if table.columns]
-    if tables and not request.parts[0].role and 2 * sum(map(has_boxes, tables)) >= len(tables):
-        return loaded_boxes(source, paths, request, progress)
+    may_be_boxes = tables and not request.parts[0].role and request.kind != "masks"
+    if may_be_boxes and 2 * sum(map(has_boxes, tables)) >= len(tables):
+        return ANSWER_KINDS["boxes"].read(GivenPictures(source, paths, request, progress))
     request, versions = described(files, request, source)
     columns = {tuple(column.name for column in table.columns) for table in files.tables}
     own = _OWN_TABLES.get(columns.pop()) if len(columns) == 1 else None

@@ -12,7 +12,7 @@ import pytest
 import poqi
 from poqi_core import HARDENED, Config
 from poqi_core.protocols.plurality import plurality
-from poqi_runner.agreement.vote import vote
+from poqi_runner.agreement.vote import vote_on as vote
 from poqi_runner.simulation.attacks import NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from PIL import Image
 
 import poqi
-from poqi_runner.agreement.vote import vote
+from poqi_runner.agreement.vote import vote_on as vote
 from poqi_runner.votes import NodeAnswers, SparseVotes
 from poqi_runner.voting.rules import Rules
 

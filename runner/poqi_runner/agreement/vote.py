@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
-from warnings import warn
 
 import numpy as np
 
@@ -44,7 +43,7 @@ class _Histories(Mapping[int, tuple[Entry, ...]]):
         return repr(dict(self))
 
 
-def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
+def vote_on(answers: NodeAnswers, rules: Rules) -> Agreement:
     """Let models vote on an answer for each sample.
 
     If the models gave scores and messages are simulated (:attr:`Rules.exchanges_messages`),
@@ -54,9 +53,8 @@ def vote(answers: NodeAnswers, rules: Rules) -> Agreement:
         ValueError: the rules contradict each other, or need more models.
     """
     nodes = answers.votes.shape[0]
-    faults = rules.tolerated_faults(nodes)
+    rules.tolerated_faults(nodes)
     rules.check(nodes)
-    _warn_about_faults(len(rules.faulty), faults, nodes)
     if rules.known is not None:
         return _with_known(answers, rules, rules.known)
     if rules.exchanges_messages:
@@ -196,13 +194,3 @@ def simulate(
         disagreements=undecided[[decided_by[sample] == "disagreement" for sample in undecided]],
         run=run,
     )
-
-
-def _warn_about_faults(faulty: int, faults: int, nodes: int) -> None:
-    """Warn if more models lie than the protocol tolerates."""
-    if faulty > faults:
-        warn(
-            f"{faulty} of {nodes} models are faulty, but the protocol tolerates only {faults}: "
-            "honest ones may decide wrong or different labels; add honest models",
-            stacklevel=5,
-        )

@@ -7,6 +7,7 @@ import numpy as np
 from poqi_common.errors import IN_COMMAND
 from poqi_common.terminal import printable, table
 from poqi_runner.formats.coded import text_of
+from poqi_runner.kinds.numbers.kind import LoadedNumbers
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.schema import SCHEMA_FILE, Schema, as_keys, as_toml
 from poqi_runner.reading.spelling import without_common_parts
@@ -99,8 +100,8 @@ def shortened(text: str) -> str:
 def _first_answers(reading: LoadedAnswers, count: int) -> Iterator[tuple[str, list[str]]]:
     """Yield the names of some models that answer the first samples, with these answers."""
     votes, names = reading.answers.votes, [one.name for one in reading.sources]
-    if reading.numbers is not None:
-        for name, own in [*reading.numbers.nodes.items()][:_MODELS]:
+    if isinstance(reading, LoadedNumbers):
+        for name, own in zip(names[:_MODELS], reading.numbers, strict=False):
             yield (
                 name,
                 [
@@ -127,6 +128,6 @@ def _named(
     classes: Sequence[Hashable] = reading.answers.classes
     if tags := reading.answers.labels_of_sets:
         return "{" + ", ".join(str(tags[n]) for n in np.flatnonzero(label == 1)) + "}"
-    if np.ndim(label) or reading.numbers is not None:
+    if np.ndim(label) or reading.kind == "numbers":
         return f"shape {np.shape(label)}" if np.ndim(label) else text_of(label)
     return "" if label < 0 else text_of(classes[int(label)] if classes else label)

@@ -1,1 +1,4 @@
-"""The kinds of answers: votes, scores, texts, tags, masks and boxes, as the input of a vote."""
+"""The kinds of answers: a folder for each, whose ``kind.py`` reads, votes, compares and writes.
+
+The modules beside these folders have what several kinds share; ``registry.py`` lists the kinds.
+"""

@@ -1,34 +1,34 @@
-"""Bring the selected answers of all models together: choose, align, encode, and find the truth."""
+"""Bring the selected answers of all models together: choose and align them for their kind."""
 
 import re
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import NamedTuple, cast
+from typing import NamedTuple
 
 import numpy as np
 
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import as_text
-from poqi_runner.formats.coded import Coded, Indices, text_of
+from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import LEAST_ROWS_READ, Table, TableOptions
-from poqi_runner.kinds.checks import agreeing_by_chance, warnings_about_copies
-from poqi_runner.kinds.encoding import Encoding, encoded, matched, turned
-from poqi_runner.kinds.outputs import LoadedAnswers, Source
-from poqi_runner.kinds.texts.kind import read_texts
-from poqi_runner.kinds.truth import Known, TrueLabels, TruthFinder, TruthSearch, true_labels
+from poqi_runner.kinds.aligned import AlignedAnswers
+from poqi_runner.kinds.classes.encoding import turned
+from poqi_runner.kinds.encoding import Encoding, usual_role
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.registry import ANSWER_KINDS
+from poqi_runner.kinds.truth import TruthFinder, TruthSearch
 from poqi_runner.reading.align import SampleAxis, align, column_beside
 from poqi_runner.reading.answers import Complaints, ModelAnswers, most
-from poqi_runner.reading.fields import select
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.models import choose_nodes
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.request import ReadRequest
-from poqi_runner.reading.schema import Paths, Schema
-from poqi_runner.votes import NodeAnswers, SparseVotes, check_table
+from poqi_runner.reading.schema import Schema
+from poqi_runner.votes import check_table
 
 
 class Found(NamedTuple):
@@ -90,7 +90,7 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
         complaints.usable(models)[0].role
     )
     # A few samples would not show how the true labels are meant.
-    size = min(max(count, LEAST_ROWS_READ), axis.size)
+    size = count if kind == "numbers" else min(max(count, LEAST_ROWS_READ), axis.size)
     job = Encoding(
         models,
         axis._replace(size=size),
@@ -105,13 +105,9 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
     search = TruthSearch(
         files, request, schema, found.find_truth, complaints.usable(models), axis, total, found.used
     )
-    if kind == "numbers":
-        reading = _of_numbers(job._replace(axis=axis._replace(size=count)), search)
-    else:
-        reading = (
-            _of_texts(job, search, request) if kind == "texts" else _of_classes(job, search, found)
-        )
-        reading = _first(reading, count)
+    name = "tags" if usual_role(job) == "tags" else "classes"
+    reader = ANSWER_KINDS[kind if kind in ("numbers", "texts") else name]
+    reading = _first(reader.read(AlignedAnswers(job, search, bool(found.schemas))), count)
     used, schemas, truth = {**found.used}, found.schemas, reading.truth
     if truth is not None and found.is_files:
         is_beside = any(truth.path == one.path for one in models)
@@ -161,7 +157,6 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
     return replace(
         reading,
         answers=answers,
-        numbers=reading.numbers and reading.numbers._replace(may_be_crowd=may_be_crowd),
         schemas=schemas,
         used=used,
         left_out=tuple(left_out),
@@ -268,172 +263,6 @@ def _names_in_file(path: Path, options: TableOptions, samples: int) -> list[str]
             "a name for each, in the order of the outputs"
         )
     return names
-
-
-def _sources(
-    models: Sequence[ModelAnswers], kinds: Mapping[str, str], default: str
-) -> tuple[Source, ...]:
-    return tuple(
-        Source(one.name, one.path or Path(one.name), kinds.get(one.name, default), one.alias)
-        for one in models
-    )
-
-
-def _of_classes(job: Encoding, search: TruthSearch, found: Found) -> LoadedAnswers:
-    """Encode votes, scores or tags, and the true ones."""
-    answers, kinds, count, ordered = encoded(job)
-    default = next(iter(kinds.values()), "votes")
-    sources = _sources(
-        job.models, {one.name: "votes" for one in search.models} | {**kinds}, default
-    )
-    votes = answers.votes
-    if len(votes.shape) > 2:
-        truth = _truth_like_a_model(job, search, answers)
-        if truth is not None and truth.never_predicted:
-            # A model that answers a sample votes against the true tags that no model gives.
-            against = np.minimum(answers.labels.max(axis=2, keepdims=True), 0)
-            answers = answers._replace(
-                votes=np.dstack([answers.labels, against.repeat(len(truth.never_predicted), 2)]),
-                labels_of_sets=(*answers.labels_of_sets, *truth.never_predicted),
-            )
-        return LoadedAnswers(answers, sources, count, truth)
-    if found.schemas and not isinstance(votes, SparseVotes):
-        job.complaints.warn(*warnings_about_copies(answers))
-        odd = agreeing_by_chance(job.models, votes)
-        if (
-            odd
-            and kinds
-            and odd == [one for one in job.complaints.usable(job.models) if one.classes]
-        ):
-            # Their names must not be put on the columns of the other models.
-            for one in odd:
-                job.complaints.fault(
-                    one,
-                    "names its classes, but in another order than the models without names have; "
-                    "name the classes in all files",
-                )
-            answers, kinds, count, ordered = encoded(job)
-        elif odd:
-            job.complaints.warn(
-                f"{', '.join(one.name for one in odd)}: agrees with the others only by chance; are "
-                "its samples and classes in the same order?"
-            )
-    count = count or max(
-        2, 1 + int((votes.label if isinstance(votes, SparseVotes) else votes).max(initial=0))
-    )
-    truth = true_labels(search, Known.of(answers, count, ordered, are_votes=not kinds))
-    if truth is not None and truth.never_predicted:
-        answers = answers._replace(
-            classes=(*(answers.classes or range(count)), *truth.never_predicted)
-        )
-    if truth is not None:
-        count = max(count + len(truth.never_predicted), int(truth.values.max()) + 1)
-    return LoadedAnswers(answers, sources, count, truth)
-
-
-def _of_texts(job: Encoding, search: TruthSearch, request: ReadRequest) -> LoadedAnswers:
-    """Read the answers that free texts state, and the true ones."""
-    texts = matched(job)
-    truth = true_labels(search, Known(are_votes=True, are_texts=True))
-    values = np.empty(0, np.int64) if truth is None else truth.values[: job.axis.size].copy()
-    is_known = values != ABSTAINS
-    true = [None if n < 0 else truth.never_predicted[n] for n in values.tolist()] if truth else []
-    true += [None] * (job.axis.size - len(true))
-    options = request.options or [*map(text_of, job.classes)]
-    try:
-        answers, stated = read_texts(texts, options, request.match, request.text_type, true)
-    except ValueError as error:
-        raise DataError(str(error)) from None
-    classes = tuple(dict.fromkeys([*answers.classes, *filter(None, stated)]))
-    if truth is not None:
-        numbers = {name: number for number, name in enumerate(classes)}
-        values[is_known] = [numbers[name] for name in filter(None, stated)]
-        truth = truth._replace(values=values, never_predicted=())
-    return LoadedAnswers(
-        answers._replace(classes=classes), _sources(job.models, {}, "votes"), len(classes), truth
-    )
-
-
-def _of_numbers(job: Encoding, search: TruthSearch) -> LoadedAnswers:
-    numbers = matched(job)
-    answers = NodeAnswers(
-        np.empty((len(job.models), job.axis.size, 0), np.int64),
-        (*numbers.nodes,),
-        (),
-        numbers.samples,
-    )
-    truth = _truth_like_a_model(job, search, answers)
-    return LoadedAnswers(answers, _sources(job.models, {}, "numbers"), truth=truth, numbers=numbers)
-
-
-def _truth_like_a_model(
-    job: Encoding, search: TruthSearch, answers: NodeAnswers
-) -> TrueLabels | None:
-    """Read true numbers, tags or masks, which are written like the answers of a model.
-
-    Raises:
-        DataError: they do not fit the models' answers.
-    """
-    table, schema, first = search.files.truth, search.schema, search.models[0]
-    if search.request.truth is False:
-        return None
-    if table is None:
-        name = search.named_column()
-        cells = (
-            column_beside(search.models, search.axis, name)
-            if name and job.kind == "numbers"
-            else None
-        )
-        if name is None or cells is None:
-            return None
-        values = np.array([*map(_number_or_nan, cells[0].values)])[cells[0].codes]
-        return TrueLabels(first.path or Path(), values[: job.axis.size], name)
-    role = {"numbers": "number", "multilabel": "tags"}.get(job.kind or "", "answer")
-    sample = tuple(path for path in schema.sample if path in map(path_of, table.scalars))
-    paths: Paths = (schema.truth or path_of(table.columns[-1].name),)
-    if role == "tags" and not schema.truth and len(table.columns[-1].shape) == 1 and first.classes:
-        paths = tuple(map(text_of, first.classes))
-    own = Schema(sample=sample, split=schema.split if role == "tags" else None, name="the truth")
-    (true,) = select(
-        [own.with_values(role, paths)],
-        [table],
-    ).models
-    names = job.axis.names or range(search.axis.size)
-    leader = ModelAnswers(
-        "the answers", role, np.empty(len(names)), samples=Coded(names, np.arange(len(names)))
-    )
-    complaints = Complaints([true])
-    at = align([leader, replace(leader, name="again"), true], complaints).positions[true.name]
-    alone = Encoding(
-        [true],
-        job.axis._replace(positions={true.name: at}),
-        complaints,
-        job.kind,
-        is_described=True,
-    )
-    if role == "number":
-        return TrueLabels(table.path, cast("Indices", matched(alone).nodes[true.name]))
-    if role == "answer":
-        return TrueLabels(table.path, cast("Indices", table.columns[-1].cells[: job.axis.size]))
-    read = encoded(alone._replace(classes=answers.labels_of_sets)).answers
-    columns = {text_of(tag): index for index, tag in enumerate(read.labels_of_sets)}
-    marks, known = read.labels[0], [*map(text_of, answers.labels_of_sets)]
-    if not known:
-        return TrueLabels(table.path, marks)
-    unknown = columns.keys() - known
-    missed = tuple(tag for tag in columns if tag in unknown and marks[:, columns[tag]].max() > 0)
-    marks = np.hstack([marks, np.minimum(marks[:, :1], 0)])
-    return TrueLabels(
-        table.path, marks[:, [columns.get(tag, -1) for tag in (*known, *missed)]], "", missed
-    )
-
-
-def _number_or_nan(text: Hashable) -> float:
-    """Parse a number; return NaN for anything else."""
-    try:
-        return float(text_of(text))
-    except ValueError:
-        return np.nan
 
 
 def _first(reading: LoadedAnswers, count: int) -> LoadedAnswers:

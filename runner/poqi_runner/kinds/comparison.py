@@ -1,7 +1,7 @@
 """Figures that compare the agreed answers, and those of each model, with the true ones."""
 
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Generic, NamedTuple, TypeAlias, TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -10,11 +10,22 @@ from poqi_common.words import percent
 from poqi_runner.arrays import AnyArray
 from poqi_runner.voting.findings import VoteFindings
 
+_Result = TypeVar("_Result", covariant=True)
 
-class TruthComparison(NamedTuple):
-    """A table with a header, a row for the agreed answers and one for each model; or no rows."""
+Rows: TypeAlias = Sequence[Sequence[str]]
 
-    rows: Sequence[Sequence[str]] = ()
+
+class TruthComparison(NamedTuple, Generic[_Result]):
+    """A vote, and how it compares with the true answers.
+
+    Attributes:
+        result: the result of the vote.
+        rows: a header, a row for the agreed answers and one for each model; or no rows.
+        warnings: what the comparison suggests may have been misread.
+    """
+
+    result: _Result
+    rows: Rows = ()
     warnings: Sequence[str] = ()
 
 
@@ -36,15 +47,15 @@ def on_samples(is_known: NDArray[np.bool_]) -> str:
     return "" if is_known.all() else f" on the {known:,} samples with a true answer"
 
 
-def compared(header: str, names: Sequence[str], figures: Sequence[str]) -> TruthComparison:
+def figure_rows(header: str, names: Sequence[str], figures: Sequence[str]) -> Rows:
     """Return a table with one figure for the agreed answers, and then for each model."""
-    return TruthComparison([["", header], *zip(["agreed", *names], figures, strict=True)])
+    return [["", header], *zip(["agreed", *names], figures, strict=True)]
 
 
-def accuracies(vote: VoteFindings, scope: str) -> TruthComparison:
+def accuracies(vote: VoteFindings, scope: str) -> Rows:
     """Return the shares of right places in a vote with true answers; ``scope`` says of which."""
     assert vote.truth is not None
     right = ((own == vote.truth)[vote.truth >= 0] for own in (vote.labels, *vote.predictions))
-    return compared(
+    return figure_rows(
         f"right in %{scope}", vote.node_names, [percent(own.mean(), 2) for own in right]
     )

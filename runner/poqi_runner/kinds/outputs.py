@@ -11,11 +11,8 @@ from numpy.typing import NDArray
 from poqi_common.errors import IN_COMMAND
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import DataError, setting
-from poqi_runner.kinds.boxes.detections import BoxAnswers
 from poqi_runner.kinds.boxes.tables import not_for_boxes
-from poqi_runner.kinds.masks.pixels import MaskAnswers
 from poqi_runner.kinds.truth import TrueLabels
-from poqi_runner.reading.answers import MatchedAnswers
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.schema import Schema
@@ -108,15 +105,14 @@ class LoadedAnswers:
         sources: the origin of each model.
         classes: the number of classes.
         truth: the true answers, encoded like those of a model; None if they are unknown.
-        numbers: each model's numbers, with NaN where it has none; None for other answers.
+        kind: the name of the kind of answers in :data:`.ANSWER_KINDS`.
         schemas: the schemas by which tables were read; empty for plain lists and arrays.
         used: name of each column -> the key of the schema that uses it; "" if none does.
         left_out: the names of files and models that are not used.
         other_files: the names of files without data, such as ``README.md``.
         layouts: how the tables seem to be arranged; empty if the user has said it.
         is_guess: True if the schemas were inferred.
-        boxes: each model's boxes; None for other answers.
-        masks: the pictures of masks that come one by one; None for other answers.
+        is_by_picture: True if the answers came picture by picture, and not through a schema.
         previews: name of a sample -> its input, for the report; None if they are unknown.
         versions: name of each model that PoQI has asked -> which model that was.
     """
@@ -125,15 +121,14 @@ class LoadedAnswers:
     sources: tuple[Source, ...]
     classes: int = 0
     truth: TrueLabels | None = None
-    numbers: MatchedAnswers | None = None
+    kind: str = "classes"
     schemas: tuple[Schema, ...] = ()
     used: Mapping[str, str] = field(default_factory=dict)
     left_out: tuple[str, ...] = ()
     other_files: tuple[str, ...] = ()
     layouts: tuple[str, ...] = ()
     is_guess: bool = False
-    boxes: BoxAnswers | None = None
-    masks: MaskAnswers | None = None
+    is_by_picture: bool = False
     previews: Mapping[str, str | bytes] | None = None
     versions: Mapping[str, str] = field(default_factory=dict)
 
@@ -155,7 +150,7 @@ class LoadedAnswers:
     @property
     def has_classes(self) -> bool:
         """True if each answer is one class, and not tags, a number, a mask or boxes."""
-        return len(self.answers.votes.shape) == 2
+        return self.kind in ("classes", "texts")
 
     @property
     def unused(self) -> list[str]:
@@ -166,16 +161,18 @@ class LoadedAnswers:
     def columns(self) -> dict[str, ColumnRole]:
         """Name of each class, and of each column without votes -> what reports call it."""
         has_scores = any(source.kind != "votes" for source in self.sources)
-        found = dict.fromkeys(
+        roles = dict.fromkeys(
             map(str, self.answers.classes if has_scores else ()), ColumnRole.CLASS
         )
-        is_wide = all(len(one.scores) > 1 or "/" not in "".join(one.scores) for one in self.schemas)
+        is_wide = all(
+            len(schema.scores) > 1 or "/" not in "".join(schema.scores) for schema in self.schemas
+        )
         for name, key in self.used.items():
             if key in _ROLES:
-                found[name] = _ROLES[key]
-            elif key == "scores" and name and is_wide and not (found and self.answers.classes):
-                found[name] = ColumnRole.CLASS
-        return found
+                roles[name] = _ROLES[key]
+            elif key == "scores" and name and is_wide and not (roles and self.answers.classes):
+                roles[name] = ColumnRole.CLASS
+        return roles
 
     def with_warning(self, warning: str) -> "LoadedAnswers":
         """Return these answers with one more warning."""
@@ -201,8 +198,8 @@ class LoadedAnswers:
         names = answers.samples or (() if is_start else range(self.samples))
         answers = answers._replace(
             votes=votes,
-            samples=tuple(names[one] for one in kept.tolist()) if names else (),
-            scores=scores and (lambda some: scores(places[some])),
+            samples=tuple(names[sample] for sample in kept.tolist()) if names else (),
+            scores=scores and (lambda rows: scores(places[rows])),
         )
         if truth is not None:
             truth = truth._replace(values=truth.values[kept[kept < len(truth.values)]])
@@ -265,7 +262,7 @@ class LoadedAnswers:
         Raises:
             DataError: there are none, or the answers are tags, numbers or masks.
         """
-        if self.boxes is not None:
+        if self.kind == "boxes":
             raise not_for_boxes(self.sources[0].path)
         if not self.has_classes:
             raise DataError(

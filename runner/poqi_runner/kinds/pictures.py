@@ -1,22 +1,76 @@
 """Align answers that come picture by picture, such as masks and boxes, without looking inside."""
 
 from collections import Counter
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from itertools import pairwise
-from typing import cast
+from pathlib import Path
+from typing import NamedTuple, cast
 
+from poqi_core.protocols.rules import most_faults
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import objects_of, text_of
+from poqi_runner.kinds.outputs import LoadedAnswers, Source
 from poqi_runner.reading.answers import MatchedAnswers, check_names
 from poqi_runner.reading.containers import by_model
 from poqi_runner.reading.names import names_samples
+from poqi_runner.reading.request import ReadProgress, ReadRequest
 
 
-def matched_pictures(
+class GivenPictures(NamedTuple):
+    """Masks or boxes as the user gives them.
+
+    Attributes:
+        source: the argument of :func:`poqi_runner.load.read`.
+        paths: the files or folders that it names; none if it has the answers itself.
+        by_schema: reads the source as tables instead; None if it is known to have pictures.
+    """
+
+    source: object
+    paths: Sequence[Path]
+    request: ReadRequest
+    progress: ReadProgress
+    by_schema: Callable[[], LoadedAnswers] | None = None
+
+    def by_model(self) -> tuple[Mapping[str, object], Sequence[Hashable], bool]:
+        """Split objects in Python by model; a data frame has a column for each.
+
+        Returns:
+            ``(models, names of the pictures, whether the user has named the models)``.
+        """
+        if not hasattr(self.source, "columns"):
+            models, are_named = by_model(self.source)
+            return models, (), are_named
+        frame = cast("Mapping[str, Iterable[Hashable]]", self.source)
+        names = [*getattr(self.source, "column_names", self.source.columns)]
+        likely = (name for name in names if names_samples(str(name)))
+        key = next(iter(self.request.settings.sample), None) or next(likely, None)
+        if key is not None and key not in names:
+            raise DataError(f"there is no column {key!r} that could name the pictures")
+        models = {
+            str(name): frame[name] if key is None else [*frame[name]]
+            for name in names
+            if name != key
+        }
+        return models, () if key is None else [*frame[key]], True
+
+    def matched(self, models: Mapping[str, object], samples: Sequence[Hashable]) -> MatchedAnswers:
+        """Align the pictures of ``models``; ``samples`` has their names, if the source has any."""
+        request = self.request
+        faults = most_faults(len(models)) if request.faults is None else request.faults
+        named = () if isinstance(request.samples, Path) else request.samples
+        return _matched_pictures(models, faults, samples or named, request.first)
+
+    def sources(self, names: Iterable[str], kind: str) -> tuple[Source, ...]:
+        """Return the origin of each model."""
+        paths = self.paths
+        return tuple(Source(name, paths[0] if paths else Path(name), kind) for name in names)
+
+
+def _matched_pictures(
     models: Mapping[str, object],
     faults: int,
-    samples: Sequence[Hashable] = (),
-    first: int | None = None,
+    samples: Sequence[Hashable],
+    first: int | None,
 ) -> MatchedAnswers:
     """Return an array for each model with its answer for each picture, or None if it has none.
 
@@ -32,32 +86,34 @@ def matched_pictures(
     Raises:
         DataError: the models have no pictures in common, or ``first`` is out of range.
     """
-    given = {name: _by_picture(answers) for name, answers in models.items()}
-    named = [own for own in given.values() if isinstance(own, dict)]
-    lengths = [len(own) for own in given.values() if isinstance(own, list)]
+    pictures = {name: _by_picture(answers) for name, answers in models.items()}
+    named = [own for own in pictures.values() if isinstance(own, dict)]
+    lengths = [len(own) for own in pictures.values() if isinstance(own, list)]
     columns: dict[str, list[object]]
     if len(named) > len(lengths):
         kept = _common_pictures(named, max(faults + 1, 2) if len(named) > 2 else 1)
         samples, count = [*kept.values()], len(kept)
         columns = {
-            name: [*map({text_of(one): cell for one, cell in own.items()}.get, kept)]
-            for name, own in given.items()
+            name: [*map({text_of(key): cell for key, cell in own.items()}.get, kept)]
+            for name, own in pictures.items()
             if isinstance(own, dict)
         }
     else:
         count = max(lengths, key=lengths.count)
         check_names(samples, count)
         columns = {
-            name: own for name, own in given.items() if isinstance(own, list) and len(own) == count
+            name: own
+            for name, own in pictures.items()
+            if isinstance(own, list) and len(own) == count
         }
-    if not count or 2 * len(columns) <= len(given):
+    if not count or 2 * len(columns) <= len(pictures):
         raise DataError(
             "the models have no pictures in common; give each the same pictures, in the same order "
             "or with the same names"
         )
     if first is not None and not 1 <= first <= count:
         raise DataError(f"--samples must be from 1 to {count}, not {first}")
-    nodes = {name: objects_of(columns.get(name, [None] * count)[:first]) for name in given}
+    nodes = {name: objects_of(columns.get(name, [None] * count)[:first]) for name in pictures}
     return MatchedAnswers(nodes, tuple(samples[:first]))
 
 
@@ -84,27 +140,3 @@ def _by_picture(answers: object) -> dict[Hashable, object] | list[object]:
         return [*named.values()] if [*named] == [*range(len(named))] else named
     is_single = not isinstance(answers, Iterable) or getattr(answers, "ndim", 1) == 0
     return [answers] if is_single else [*cast("Iterable[object]", answers)]
-
-
-def pictures_by_model(
-    given: object, samples: str | None = None
-) -> tuple[Mapping[str, object], Sequence[Hashable], bool]:
-    """Split boxes or masks by model; a data frame has a column for each.
-
-    ``samples`` is the column with the names of the pictures, if the user has named one.
-
-    Returns:
-        ``(models, names of the pictures, whether the user has named the models)``.
-    """
-    if not hasattr(given, "columns"):
-        models, are_named = by_model(given)
-        return models, (), are_named
-    frame = cast("Mapping[str, Iterable[Hashable]]", given)
-    names = [*getattr(given, "column_names", given.columns)]
-    key = samples or next((name for name in names if names_samples(str(name))), None)
-    if key is not None and key not in names:
-        raise DataError(f"there is no column {key!r} that could name the pictures")
-    models = {
-        str(name): frame[name] if key is None else [*frame[name]] for name in names if name != key
-    }
-    return models, () if key is None else [*frame[key]], True

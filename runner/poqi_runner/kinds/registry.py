@@ -1,46 +1,54 @@
-"""The kinds of answers other than one class for each sample: tags, numbers, masks and boxes.
+"""The kinds of answers by name, and the four functions that each of them has."""
 
-Each is read by the one reader, and has a module with the three functions of :class:`Kind`.
-"""
-
+from collections.abc import Mapping
 from typing import Protocol, TypeVar, cast
 
 from poqi_runner.agreement.export import Results
 from poqi_runner.kinds.boxes import kind as boxes
+from poqi_runner.kinds.classes import kind as classes
 from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.masks import kind as masks
 from poqi_runner.kinds.numbers import kind as numbers
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.tags import kind as tags
+from poqi_runner.kinds.texts import kind as texts
 from poqi_runner.voting.rules import Rules
 
+_Given = TypeVar("_Given", contravariant=True)
+_Reading = TypeVar("_Reading", bound=LoadedAnswers)
 _Result = TypeVar("_Result")
 
 
-class Kind(Protocol[_Result]):
-    """What is done with a kind of answers after they are read."""
+class Kind(Protocol[_Given, _Reading, _Result]):
+    """A module that handles one kind of answers, from the models' answers to the written files."""
 
-    def agree_on(self, reading: LoadedAnswers, rules: Rules) -> _Result:
-        """Let the models vote; ``repr`` of the result is the answer for the terminal."""
+    def read(self, given: _Given, /) -> _Reading:
+        """Read the answers, and the true ones.
 
-    def compare(self, result: _Result, reading: LoadedAnswers) -> TruthComparison:
-        """Compare the agreed answers, and those of each model, with the true ones."""
+        Masks and boxes get :class:`.GivenPictures`, and the other kinds :class:`.AlignedAnswers`.
+        """
 
-    def write(
-        self, result: _Result, reading: LoadedAnswers, comparison: TruthComparison
-    ) -> Results:
-        """Return the files that a command can write."""
+    def vote(self, reading: _Reading, rules: Rules) -> _Result:
+        """Let the models vote, and return the result of :func:`poqi.agree`."""
 
+    def compare(self, reading: _Reading, rules: Rules) -> TruthComparison[_Result]:
+        """Vote, and compare the agreed answers and those of each model with the true ones."""
 
-def kind_of(reading: LoadedAnswers) -> Kind[object]:
-    """Return the module for answers that are not one class for each sample."""
-    if reading.boxes is not None:
-        return _checked(boxes)
-    if reading.numbers is not None:
-        return _checked(numbers)
-    return _checked(tags) if reading.answers.labels_of_sets else _checked(masks)
+    def write(self, comparison: TruthComparison[_Result], reading: _Reading) -> Results:
+        """Return the files that ``poqi evaluate`` can write."""
 
 
-def _checked(kind: Kind[_Result]) -> Kind[object]:
-    """Let the type checker compare a module with :class:`Kind`; callers only pass its result on."""
-    return cast("Kind[object]", kind)
+def _checked(kind: Kind[_Given, _Reading, _Result]) -> Kind[object, LoadedAnswers, object]:
+    """Let the type checker compare a module with :class:`Kind`; callers only pass its values on."""
+    return cast("Kind[object, LoadedAnswers, object]", kind)
+
+
+ANSWER_KINDS: Mapping[str, Kind[object, LoadedAnswers, object]] = {
+    "classes": _checked(classes),
+    "texts": _checked(texts),
+    "tags": _checked(tags),
+    "numbers": _checked(numbers),
+    "masks": _checked(masks),
+    "boxes": _checked(boxes),
+}
+""":attr:`.LoadedAnswers.kind` -> its module."""

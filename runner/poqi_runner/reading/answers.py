@@ -170,13 +170,11 @@ def most(truths: Iterable[object]) -> bool:
 class MatchedAnswers(NamedTuple):
     """Answers of all models, as arrays that are aligned along the first (sample) axis.
 
-    ``samples`` lists the sample names, and is empty if the samples are unnamed.  ``may_be_crowd``
-    is False if every model was asked about every sample.
+    ``samples`` lists the sample names, and is empty if the samples are unnamed.
     """
 
     nodes: dict[str, AnyArray]
     samples: tuple[Hashable, ...]
-    may_be_crowd: bool = False
 
 
 def check_shapes(nodes: Mapping[str, AnyArray]) -> None:

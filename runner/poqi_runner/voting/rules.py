@@ -1,5 +1,6 @@
 """The rules of a vote as the user chose them, and what follows from them: f, gate and nodes."""
 
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -148,4 +149,14 @@ class Rules(NamedTuple):
             raise RulesError(
                 "agree_on=broadcast counts the rounds in which messages arrive, but the network "
                 f"{self.network} has none; use the network rounds"
+            )
+
+    def warnings(self, nodes: int) -> Iterator[str]:
+        """Yield a warning if more models lie than the protocol tolerates."""
+        faults = most_faults(nodes) if self.faults is None else self.faults
+        if len(self.faulty) > faults:
+            yield (
+                f"{len(self.faulty)} of {nodes} models are faulty, but the protocol tolerates only "
+                f"{faults}: honest ones may decide wrong or different labels, or none; add honest "
+                "models"
             )

@@ -2,7 +2,6 @@
 
 from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence
-from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
@@ -10,7 +9,7 @@ from numpy.typing import NDArray
 
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import occurrences, text_of
-from poqi_runner.kinds.boxes.tables import BoxColumns, as_corners
+from poqi_runner.kinds.boxes.tables import as_corners
 from poqi_runner.reading.answers import MatchedAnswers
 from poqi_runner.reading.containers import as_cells
 from poqi_runner.reading.schema import FORMS
@@ -54,17 +53,11 @@ class BoxAnswers(NamedTuple):
         models: model name -> its boxes in each picture.
         samples: the names of the pictures; empty if they have none.
         warnings: messages about answers that do not count, or that may have been misread.
-        columns: the columns and the format of the models' tables, if they gave any.
-        truth: the file with the true boxes; None if there is none.
-        is_part: True if these are only the first pictures.
     """
 
     models: dict[str, list[Detected]]
     samples: tuple[Hashable, ...]
     warnings: tuple[str, ...]
-    columns: BoxColumns = BoxColumns()
-    truth: Path | None = None
-    is_part: bool = False
 
 
 def read_boxes(matched: MatchedAnswers) -> BoxAnswers:

@@ -1,11 +1,12 @@
-"""Vote on bounding boxes from object detectors, with their classes and scores.
+"""Bounding boxes from object detectors, with their classes and scores.
 
 Overlapping boxes of different models are grouped, and the models vote on the class of each group.
 A model without a box in the group votes for "nothing".
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from pathlib import Path
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,14 +15,17 @@ from poqi_common.output import AGREEING_MODELS
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.agreement.export import Columns, Results
 from poqi_runner.agreement.result import Agreement
-from poqi_runner.agreement.vote import vote
+from poqi_runner.agreement.vote import vote_on
 from poqi_runner.errors import DataError
+from poqi_runner.kinds.boxes.detections import BoxAnswers, read_boxes
+from poqi_runner.kinds.boxes.files import boxes_in_files, boxes_in_rows
 from poqi_runner.kinds.boxes.overlaps import Boxes, are_firm, boxes_in, grouped_boxes
 from poqi_runner.kinds.boxes.result import AgreedBoxes, Detections
-from poqi_runner.kinds.boxes.tables import BoxColumns, from_corners
+from poqi_runner.kinds.boxes.tables import BoxColumns, BoxTables, from_corners
 from poqi_runner.kinds.boxes.truth import TrueBoxes
 from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.pictures import GivenPictures
 from poqi_runner.reading.names import words_of
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.page import Report, section
@@ -33,23 +37,73 @@ _PRECISIONS = ("mAP", "AP50")
 """Headers of the figures that compare boxes with the true ones."""
 
 
-def agree_on(reading: LoadedAnswers, rules: Rules) -> AgreedBoxes:
+@dataclass(frozen=True, eq=False, kw_only=True)
+class LoadedBoxes(LoadedAnswers):
+    """Boxes of all models.
+
+    Attributes:
+        box_columns: the columns and the format of the models' tables, if they gave any.
+        true_boxes: the file with the true boxes; None if there is none.
+        is_part: True if these are only the first pictures.
+    """
+
+    boxes: BoxAnswers
+    box_columns: BoxColumns
+    true_boxes: Path | None
+    is_part: bool
+
+
+def read(given: GivenPictures) -> LoadedBoxes:
+    """Read the boxes in files or in objects.
+
+    Raises:
+        DataError: half of the models are unusable.
+    """
+    tables: BoxTables | None
+    if given.paths:
+        (tables, truth), are_named = (
+            boxes_in_files(given.paths, given.request, given.progress),
+            True,
+        )
+        matched = given.matched(tables.models, ())
+    else:
+        models, samples, are_named = given.by_model()
+        tables, truth = boxes_in_rows(models, given.request), None
+        matched = given.matched(tables.models if tables else models, samples)
+    boxes = read_boxes(matched)
+    warnings = (tables.warnings if tables else ()) + boxes.warnings
+    no_votes = np.empty((len(matched.nodes), 0, 0), np.int64)
+    return LoadedBoxes(
+        NodeAnswers(no_votes, (*matched.nodes,) if are_named else (), (), (), warnings),
+        given.sources(matched.nodes, "boxes"),
+        kind="boxes",
+        is_by_picture=True,
+        boxes=boxes,
+        box_columns=tables.columns if tables else BoxColumns(),
+        true_boxes=truth,
+        is_part=given.request.first is not None,
+    )
+
+
+def vote(reading: LoadedBoxes, rules: Rules) -> AgreedBoxes:
     """Let models agree on the objects in each picture."""
-    read = reading.boxes
-    assert read is not None
-    given = [*zip(*read.models.values(), strict=True)]
-    pictures = [*map(boxes_in, given)]
+    by_picture = [*zip(*reading.boxes.models.values(), strict=True)]
+    pictures = [*map(boxes_in, by_picture)]
     groups = [*map(grouped_boxes, pictures)]
     classes = sorted({label for boxes in pictures for label in boxes.labels}, key=str)
     numbers = {label: number for number, label in enumerate(classes, 1)}
     objects = [(picture, group) for picture, own in enumerate(groups) for group in own]
-    without_box = np.where([[own.is_whole for own in answers] for answers in given], 0, ABSTAINS)
+    without_box = np.where(
+        [[own.is_whole for own in answers] for answers in by_picture], 0, ABSTAINS
+    )
     votes = np.ascontiguousarray(without_box.repeat([*map(len, groups)], axis=0).T)
     for item, (picture, group) in enumerate(objects):
         for box in group:
             votes[pictures[picture].nodes[box], item] = numbers[pictures[picture].labels[box]]
     names = tuple((picture, item) for item, (picture, _) in enumerate(objects))
-    decided = vote(NodeAnswers(votes, reading.answers.nodes, ("nothing", *classes), names), rules)
+    decided = vote_on(
+        NodeAnswers(votes, reading.answers.nodes, ("nothing", *classes), names), rules
+    )
     # For each picture: the number of each agreed object -> the boxes that have its class.
     supporters: list[dict[int, list[int]]] = [{} for _ in pictures]
     for item in np.flatnonzero(decided.labels > 0).tolist():
@@ -64,11 +118,13 @@ def agree_on(reading: LoadedAnswers, rules: Rules) -> AgreedBoxes:
         for boxes, items in zip(pictures, supporters, strict=True):
             most_liars[[*items]] = are_firm(boxes, [objects[item][1] for item in items])
         decided = replace(decided, evidence=decided.evidence._replace(most_liars=most_liars))
-    scores = [np.concatenate([boxes.scores for boxes in own]) for own in read.models.values()]
+    scores = [
+        np.concatenate([boxes.scores for boxes in own]) for own in reading.boxes.models.values()
+    ]
     scored = sum(bool(np.isfinite(own).any()) for own in scores)
     with_scores = scored >= sum(bool(np.isnan(own).any()) for own in scores)
     agreed = _detections(pictures, supporters, decided, with_scores)
-    return AgreedBoxes(tuple(agreed), decided, read.samples)
+    return AgreedBoxes(tuple(agreed), decided, reading.boxes.samples)
 
 
 def _detections(
@@ -110,39 +166,39 @@ def _score(scores: NDArray[np.float64], against: int) -> float:
     return ascending[len(ascending) // 2]
 
 
-def compare(result: AgreedBoxes, reading: LoadedAnswers) -> TruthComparison:
-    """Count the boxes and, given the true ones, compute their average precision.
+def compare(reading: LoadedBoxes, rules: Rules) -> TruthComparison[AgreedBoxes]:
+    """Vote, count the boxes and, given the true ones, compute their average precision.
 
     Raises:
         DataError: the true boxes are invalid, or lack a picture or class of the agreed ones.
     """
-    read = reading.boxes
-    assert read is not None
-    with_ids = "id" in words_of(read.columns.label).split()
-    truth = None if read.truth is None else TrueBoxes(read.truth, with_ids=with_ids)
+    result = vote(reading, rules)
+    with_ids = "id" in words_of(reading.box_columns.label).split()
+    truth = None if reading.true_boxes is None else TrueBoxes(reading.true_boxes, with_ids=with_ids)
     rows, warnings = [["", "boxes", "pictures", *(_PRECISIONS if truth else [])]], []
-    for name, pictures in (("agreed", result.detected), *read.models.items()):
+    for name, pictures in (("agreed", result.detected), *reading.boxes.models.items()):
         counts = [len(boxes.labels) for boxes in pictures]
         row = [name, f"{sum(counts):,}", f"{np.count_nonzero(counts):,}"]
         if truth is not None:
-            by_name = dict(zip(read.samples, pictures, strict=True))
+            by_name = dict(zip(reading.boxes.samples, pictures, strict=True))
             if unknown := truth.unknown_name(by_name):
                 if len(rows) == 1:
                     raise DataError(unknown)
                 warnings.append(f"some boxes of {name} are not compared: {unknown}")
-            row += [f"{100 * part:.1f}" for part in truth.precision(by_name, is_part=read.is_part)]
+            row += [
+                f"{100 * part:.1f}" for part in truth.precision(by_name, is_part=reading.is_part)
+            ]
         rows.append(row)
-    return TruthComparison(rows, warnings)
+    return TruthComparison(result, rows, warnings)
 
 
-def write(result: AgreedBoxes, reading: LoadedAnswers, comparison: TruthComparison) -> Results:
+def write(comparison: TruthComparison[AgreedBoxes], reading: LoadedBoxes) -> Results:
     """Return the report, and a table in the format of the input, so that the same tools read it."""
-    read = reading.boxes
-    assert read is not None
+    result = comparison.result
 
     def report() -> Report:
         page = result.report()
-        if read.truth is None:
+        if reading.true_boxes is None:
             return page
         rows = [
             (name, [float(cell) / 100 for cell in cells[-len(_PRECISIONS) :]])
@@ -153,7 +209,7 @@ def write(result: AgreedBoxes, reading: LoadedAnswers, comparison: TruthComparis
             page.lies, section("Accuracy", "COCO's average precision in %.", chart)
         )
 
-    return Results(table=lambda: _agreed_table(result, read.columns), report=report)
+    return Results(table=lambda: _agreed_table(result, reading.box_columns), report=report)
 
 
 def _agreed_table(result: AgreedBoxes, columns: BoxColumns) -> Columns:

@@ -8,7 +8,7 @@ import numpy as np
 
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.agreement.result import Agreement
-from poqi_runner.agreement.vote import simulate, vote
+from poqi_runner.agreement.vote import simulate, vote_on
 from poqi_runner.arrays import row_slices
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.simulation.attacks import ATTACKS
@@ -39,7 +39,7 @@ def evaluate_by_counting(reading: LoadedAnswers, rules: Rules) -> Agreement:
         ValueError: the rules do not fit the models.
     """
     began, answers = perf_counter(), reading.answers
-    agreement = vote(answers, rules)
+    agreement = vote_on(answers, rules)
     seconds = perf_counter() - began
     majority, wanted, of_models = _standards(reading)
     decided = np.tile(agreement.labels, (len(METHODS), 1, 1))

@@ -1,45 +1,120 @@
-"""Vote on the masks of pictures, pixel by pixel, even if the pictures differ in size."""
+"""Masks: the models vote pixel by pixel, even if the pictures differ in size."""
 
-from dataclasses import replace
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import cast
 
 import numpy as np
 
 from poqi_runner.agreement.export import Results, results_of
 from poqi_runner.agreement.result import Agreement
-from poqi_runner.agreement.vote import vote
+from poqi_runner.agreement.vote import vote_on
+from poqi_runner.formats.coded import Indices
+from poqi_runner.kinds.aligned import AlignedAnswers
 from poqi_runner.kinds.comparison import TruthComparison, accuracies, true_like
-from poqi_runner.kinds.masks.pixels import counted_pixels
+from poqi_runner.kinds.masks.pixels import (
+    MaskAnswers,
+    come_by_picture,
+    counted_pixels,
+    mask_files,
+    pictures_in,
+    read_masks,
+    true_masks,
+    without_ignored,
+)
 from poqi_runner.kinds.masks.result import AgreedMasks
-from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.outputs import LoadedAnswers, Source
+from poqi_runner.kinds.pictures import GivenPictures
+from poqi_runner.kinds.truth import TrueLabels
+from poqi_runner.reading.models import choose_nodes
+from poqi_runner.reading.names import true_columns
+from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.rules import Rules
 
 
-def agree_on(reading: LoadedAnswers, rules: Rules) -> Agreement | AgreedMasks:
+@dataclass(frozen=True, eq=False, kw_only=True)
+class LoadedMasks(LoadedAnswers):
+    """Masks that came picture by picture, with the name and the shape of each picture."""
+
+    masks: MaskAnswers
+
+
+def read(given: GivenPictures) -> LoadedAnswers:
+    """Read masks, and the true ones.
+
+    Raises:
+        DataError: half of the models are unusable, or the true masks do not fit.
+    """
+    paths, request = given.paths, given.request
+    true: Mapping[str, Path] | None = None
+    models: Mapping[str, object]
+    if paths:
+        files, samples, are_named = mask_files(paths), cast("Sequence[Hashable]", ()), True
+        for name in true_columns([*files]):
+            true = files.pop(name)
+        if isinstance(request.truth, Path):
+            true = pictures_in(request.truth)
+        names = [name for name in files if files[name] != true]
+        names = names and choose_nodes(names, request.wanted, request.unwanted, paths[0])
+        models = {name: files[name] for name in names}
+    else:
+        models, samples, are_named = given.by_model()
+    if given.by_schema and not come_by_picture(models):
+        reading = given.by_schema()
+        return replace(reading, answers=without_ignored(reading.answers), kind="masks")
+    masks = read_masks(given.matched(models, samples), request.classes)
+    answers, truth = masks.answers._replace(nodes=(*models,) if are_named else ()), None
+    if true is not None and request.truth is not False:
+        pixels, warnings = true_masks(true, masks)
+        answers = answers._replace(warnings=(*answers.warnings, *warnings))
+        truth = TrueLabels(paths[0], pixels.astype(np.int64, copy=False))
+    sources = given.sources(models, "masks")
+    return LoadedMasks(answers, sources, truth=truth, kind="masks", is_by_picture=True, masks=masks)
+
+
+def masks_of_arrays(
+    aligned: AlignedAnswers, answers: NodeAnswers, sources: tuple[Source, ...]
+) -> LoadedAnswers:
+    """Add the true masks to ``answers``, for which each model gave one array of all its masks.
+
+    Raises:
+        DataError: the true masks do not fit.
+    """
+    truth = None
+    if (table := aligned.true_table) is not None:
+        aligned.truth_as_model(table, "answer")
+        pixels = table.columns[-1].cells[: aligned.job.axis.size]
+        truth = TrueLabels(table.path, cast("Indices", pixels))
+    return LoadedAnswers(answers, sources, truth=truth, kind="masks")
+
+
+def vote(reading: LoadedAnswers, rules: Rules) -> Agreement | AgreedMasks:
     """Let models agree on the class of each pixel."""
-    result, masks = replace(vote(reading.answers, rules), previews=reading.previews), reading.masks
+    result = replace(vote_on(reading.answers, rules), previews=reading.previews)
     if reading.truth is not None:
         true = np.nan_to_num(true_like(result.labels, reading.truth.values), nan=-1)
         true, is_counted = counted_pixels(true, result.labels)
         result = replace(result, truth=np.where(is_counted, true, -1).astype(np.int64))
-    if masks is None or len({*masks.shapes}) == 1:
-        return result
-    return AgreedMasks(result, masks.pictures, masks.shapes)
+    if isinstance(reading, LoadedMasks) and len({*reading.masks.shapes}) > 1:
+        return AgreedMasks(result, reading.masks.pictures, reading.masks.shapes)
+    return result
 
 
-def compare(result: Agreement | AgreedMasks, reading: LoadedAnswers) -> TruthComparison:
-    """Compute the shares of right pixels."""
+def compare(reading: LoadedAnswers, rules: Rules) -> TruthComparison[Agreement | AgreedMasks]:
+    """Vote, and compute the shares of right pixels."""
+    result = vote(reading, rules)
     pixels = result.vote if isinstance(result, AgreedMasks) else result
     if pixels.truth is None:
-        return TruthComparison()
+        return TruthComparison(result)
     known = np.count_nonzero(pixels.truth >= 0)
     scope = f" of the {known:,} pixels with a true class" if known < pixels.truth.size else ""
-    return accuracies(pixels, scope)
+    return TruthComparison(result, accuracies(pixels, scope))
 
 
-def write(
-    result: Agreement | AgreedMasks, reading: LoadedAnswers, comparison: TruthComparison
-) -> Results:
+def write(comparison: TruthComparison[Agreement | AgreedMasks], reading: LoadedAnswers) -> Results:
     """Return the arrays and the report."""
+    result = comparison.result
     if isinstance(result, AgreedMasks):
         return Results(arrays=result.arrays, report=result.report)
     return results_of(result)

@@ -1,17 +1,71 @@
-"""Agree on the median of the models' numbers, and bound the effect of lies."""
+"""Numbers: the models agree on their median, and the effect of lies is bounded."""
+
+from collections.abc import Hashable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import cast
 
 import numpy as np
+from numpy.typing import NDArray
 
 from poqi_runner.agreement.export import Results
 from poqi_runner.errors import setting
-from poqi_runner.kinds.comparison import TruthComparison, compared, on_samples, true_like
+from poqi_runner.formats.coded import Indices, text_of
+from poqi_runner.kinds.aligned import AlignedAnswers
+from poqi_runner.kinds.comparison import TruthComparison, figure_rows, on_samples, true_like
+from poqi_runner.kinds.encoding import matched
 from poqi_runner.kinds.numbers.result import AgreedNumbers
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.truth import TrueLabels
+from poqi_runner.reading.align import column_beside
+from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.medians import medians_of
 from poqi_runner.voting.rules import Rules
 
 
-def agree_on(reading: LoadedAnswers, rules: Rules) -> AgreedNumbers:
+@dataclass(frozen=True, eq=False, kw_only=True)
+class LoadedNumbers(LoadedAnswers):
+    """Numbers of all models, with NaN where a model has none; shape (models, samples, ...)."""
+
+    numbers: NDArray[np.float64]
+
+
+def read(aligned: AlignedAnswers) -> LoadedNumbers:
+    """Read the numbers of the models, and the true ones."""
+    job, models = aligned.job, matched(aligned.job)
+    no_votes = np.empty((len(job.models), job.axis.size, 0), np.int64)
+    return LoadedNumbers(
+        NodeAnswers(no_votes, (*models.nodes,), (), models.samples),
+        aligned.sources("numbers"),
+        truth=_true_numbers(aligned),
+        kind="numbers",
+        numbers=np.stack([*models.nodes.values()]),
+    )
+
+
+def _true_numbers(aligned: AlignedAnswers) -> TrueLabels | None:
+    """Read the true numbers from their own table, or from a column beside the answers."""
+    search = aligned.search
+    if (table := aligned.true_table) is not None:
+        (numbers,) = matched(aligned.truth_as_model(table, "number")).nodes.values()
+        return TrueLabels(table.path, cast("Indices", numbers))
+    name = None if search.request.truth is False else search.named_column()
+    if not name or (beside := column_beside(search.models, search.axis, name)) is None:
+        return None
+    cells, _ = beside
+    column = np.array([*map(_number_or_nan, cells.values)])[cells.codes]
+    return TrueLabels(search.models[0].path or Path(), column[: aligned.job.axis.size], name)
+
+
+def _number_or_nan(text: Hashable) -> float:
+    """Parse a number; return NaN for anything else."""
+    try:
+        return float(text_of(text))
+    except ValueError:
+        return np.nan
+
+
+def vote(reading: LoadedNumbers, rules: Rules) -> AgreedNumbers:
     """Let models agree on the median of their numbers.
 
     ``rules`` supplies f and ``min_support``, the minimum number of answers per sample.
@@ -28,29 +82,29 @@ def agree_on(reading: LoadedAnswers, rules: Rules) -> AgreedNumbers:
     if rules.weights is not None or rules.known is not None:
         option = setting("weights" if rules.known is None else "known")
         raise ValueError(f"the median of numbers has no weights; leave out {option}")
-    matched = reading.numbers
-    assert matched is not None
-    numbers = np.stack([*matched.nodes.values()])
-    gate = rules.gate(np.where(np.isnan(numbers), -1, 0), may_be_crowd=matched.may_be_crowd)
+    numbers, answers = reading.numbers, reading.answers
+    gate = rules.gate(np.where(np.isnan(numbers), -1, 0), may_be_crowd=answers.may_be_crowd)
     return AgreedNumbers(
         *medians_of(numbers, gate.faults, gate.min_support),
         predictions=numbers,
         faults=rules.tolerated_faults(len(numbers)),
-        nodes=reading.answers.nodes,
-        samples=matched.samples,
+        nodes=answers.nodes,
+        samples=answers.samples,
         gate=gate,
     )
 
 
-def compare(result: AgreedNumbers, reading: LoadedAnswers) -> TruthComparison:
-    """Compute the mean absolute errors."""
+def compare(reading: LoadedNumbers, rules: Rules) -> TruthComparison[AgreedNumbers]:
+    """Vote, and compute the mean absolute errors."""
+    result = vote(reading, rules)
     if reading.truth is None:
-        return TruthComparison()
+        return TruthComparison(result)
     true = true_like(result.answers, reading.truth.values)
     errors = [f"{np.nanmean(abs(own - true)):g}" for own in (result.answers, *result.predictions)]
-    return compared(f"mean error{on_samples(~np.isnan(true))}", reading.names, errors)
+    header = f"mean error{on_samples(~np.isnan(true))}"
+    return TruthComparison(result, figure_rows(header, reading.names, errors))
 
 
-def write(result: AgreedNumbers, reading: LoadedAnswers, comparison: TruthComparison) -> Results:
+def write(comparison: TruthComparison[AgreedNumbers], reading: LoadedNumbers) -> Results:
     """Return the table of the agreed numbers and their ranges."""
-    return result.results(with_models=False)
+    return comparison.result.results(with_models=False)

@@ -1,33 +1,84 @@
-"""Vote on tags: yes or no on each tag of each sample."""
+"""Tags: the models vote yes or no on each tag of each sample."""
 
+from collections.abc import Hashable
 from dataclasses import replace
 
 import numpy as np
 
 from poqi_runner.agreement.export import Results, results_of
 from poqi_runner.agreement.result import Agreement
-from poqi_runner.agreement.vote import vote
+from poqi_runner.agreement.vote import vote_on
+from poqi_runner.formats.coded import text_of
+from poqi_runner.formats.table import Table
+from poqi_runner.kinds.aligned import AlignedAnswers
 from poqi_runner.kinds.comparison import TruthComparison, accuracies, on_samples, true_like
+from poqi_runner.kinds.encoding import Encoding, check_gaps, node_answers, stacked
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.tags.marks import tag_votes
+from poqi_runner.kinds.truth import TrueLabels
+from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.strays import without_strays
 
 
-def agree_on(reading: LoadedAnswers, rules: Rules) -> Agreement:
+def read(aligned: AlignedAnswers) -> LoadedAnswers:
+    """Encode the tags of the models, and the true ones."""
+    answers, table = _encoded(aligned.job), aligned.true_table
+    truth = None if table is None else _true_tags(aligned, table, answers.labels_of_sets)
+    if truth is not None and truth.never_predicted:
+        # A model that answers a sample votes against the true tags that no model gives.
+        against = np.minimum(answers.labels.max(axis=2, keepdims=True), 0)
+        answers = answers._replace(
+            votes=np.dstack([answers.labels, against.repeat(len(truth.never_predicted), 2)]),
+            labels_of_sets=(*answers.labels_of_sets, *truth.never_predicted),
+        )
+    kind = "tags" if answers.labels_of_sets else "masks"
+    return LoadedAnswers(answers, aligned.sources("votes"), 2, truth, kind)
+
+
+def _encoded(job: Encoding) -> NodeAnswers:
+    check_gaps(job)
+    marks, tags = tag_votes(job.complaints.usable(job.models), job.classes, job.complaints)
+    votes = stacked(job, marks)
+    # Arrays with more axes are masks, and their tags need no names.
+    tags = tags or tuple(range(votes.shape[2] if len(votes.shape) == 3 else 0))
+    return node_answers(job, votes, (False, True))._replace(labels_of_sets=tags)
+
+
+def _true_tags(aligned: AlignedAnswers, table: Table, tags: tuple[Hashable, ...]) -> TrueLabels:
+    """Read the true marks for the models' ``tags``, followed by those that no model gives."""
+    has_columns = not aligned.search.schema.truth and len(table.columns[-1].shape) == 1
+    paths = tuple(map(text_of, aligned.search.models[0].classes)) if has_columns else ()
+    true = _encoded(aligned.truth_as_model(table, "tags", paths)._replace(classes=tags))
+    columns = {text_of(tag): index for index, tag in enumerate(true.labels_of_sets)}
+    marks, known = true.labels[0], [*map(text_of, tags)]
+    if not known:
+        return TrueLabels(table.path, marks)
+    unknown = columns.keys() - known
+    missed = tuple(tag for tag in columns if tag in unknown and marks[:, columns[tag]].max() > 0)
+    marks = np.hstack([marks, np.minimum(marks[:, :1], 0)])
+    return TrueLabels(
+        table.path, marks[:, [columns.get(tag, -1) for tag in (*known, *missed)]], "", missed
+    )
+
+
+def vote(reading: LoadedAnswers, rules: Rules) -> Agreement:
     """Let models agree on the tags of each sample."""
-    result = replace(vote(reading.answers, rules), previews=reading.previews)
+    result = replace(vote_on(reading.answers, rules), previews=reading.previews)
     if reading.truth is None:
         return result
     return replace(result, truth=true_like(result.labels, reading.truth.values).astype(np.int64))
 
 
-def compare(result: Agreement, reading: LoadedAnswers) -> TruthComparison:
-    """Compute the shares of right votes on the tags, without the strays."""
+def compare(reading: LoadedAnswers, rules: Rules) -> TruthComparison[Agreement]:
+    """Vote, and compute the shares of right votes on the tags, without the strays."""
+    result = vote(reading, rules)
     if result.truth is None:
-        return TruthComparison()
-    return accuracies(without_strays(result)[0], on_samples(result.truth >= 0))
+        return TruthComparison(result)
+    scope = on_samples(result.truth >= 0)
+    return TruthComparison(result, accuracies(without_strays(result)[0], scope))
 
 
-def write(result: Agreement, reading: LoadedAnswers, comparison: TruthComparison) -> Results:
+def write(comparison: TruthComparison[Agreement], reading: LoadedAnswers) -> Results:
     """Return the table, with a column for each tag, and the other files of a vote."""
-    return results_of(result)
+    return results_of(comparison.result)

@@ -1,4 +1,4 @@
-"""Tags, of which a sample can have several: the models take a yes/no vote on each."""
+"""Turn sets of tags, marks of 0 and 1, and scores into a vote on each tag."""
 
 from collections import Counter
 from collections.abc import Hashable, Sequence

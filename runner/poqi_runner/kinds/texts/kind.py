@@ -1,4 +1,7 @@
-"""Turn the texts of language models into votes, with one class for each distinct answer."""
+"""Texts of language models, with one class for each distinct answer that they state.
+
+Once they are read, they are votes for classes.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
@@ -8,13 +11,20 @@ from typing import NamedTuple, TypeAlias, cast
 import numpy as np
 
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.errors import setting
+from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import text_of
+from poqi_runner.kinds.aligned import AlignedAnswers
+from poqi_runner.kinds.classes.kind import compare, vote, write
+from poqi_runner.kinds.encoding import matched
+from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.texts.options import match_option
 from poqi_runner.kinds.texts.statements import TEXT_TYPES, Statement, read_text
+from poqi_runner.kinds.truth import Known, true_labels
 from poqi_runner.reading.answers import MatchedAnswers, check_names, check_shapes
 from poqi_runner.reading.request import Match, Options
 from poqi_runner.votes import NodeAnswers
+
+__all__ = ["compare", "read", "vote", "write"]
 
 _Column: TypeAlias = list[str | None]
 """The answer for each question, or None."""
@@ -27,12 +37,35 @@ class TextVotes(NamedTuple):
     truth: _Column
 
 
-def read_texts(
+def read(aligned: AlignedAnswers) -> LoadedAnswers:
+    """Read the answers that the texts state, and the true ones."""
+    job, request = aligned.job, aligned.search.request
+    texts = matched(job)
+    truth = true_labels(aligned.search, Known(are_votes=True, are_texts=True))
+    values = np.empty(0, np.int64) if truth is None else truth.values[: job.axis.size].copy()
+    is_known = values != ABSTAINS
+    true = [None if n < 0 else truth.never_predicted[n] for n in values.tolist()] if truth else []
+    true += [None] * (job.axis.size - len(true))
+    options = request.options or [*map(text_of, job.classes)]
+    try:
+        answers, stated = _votes_of(texts, options, request.match, request.text_type, true)
+    except ValueError as error:
+        raise DataError(str(error)) from None
+    classes = tuple(dict.fromkeys([*answers.classes, *filter(None, stated)]))
+    if truth is not None:
+        numbers = {name: number for number, name in enumerate(classes)}
+        values[is_known] = [numbers[name] for name in filter(None, stated)]
+        truth = truth._replace(values=values, never_predicted=())
+    answers = answers._replace(classes=classes)
+    return LoadedAnswers(answers, aligned.sources("votes"), len(classes), truth, "texts")
+
+
+def _votes_of(
     matched: MatchedAnswers,
-    options: Options = (),
-    match: Match | None = None,
-    text_type: str | None = None,
-    truth: Iterable[Hashable] = (),
+    options: Options,
+    match: Match | None,
+    text_type: str | None,
+    truth: Iterable[Hashable],
 ) -> TextVotes:
     """Read the answer that each text states; a model abstains where that is in doubt.
 
@@ -54,12 +87,12 @@ def read_texts(
     nodes = {name: np.atleast_1d(node) for name, node in matched.nodes.items()}
     check_shapes(nodes)
     texts = [_as_texts(node.tolist()) for node in nodes.values()]
-    true = _as_texts(truth) or [None] * len(texts[0])
+    true = _as_texts(truth)
     check_names(matched.samples, len(texts[0]))
     if options:
         lists = _option_lists(options, matched.samples or range(len(texts[0])))
         chosen = cache(lambda text, among: text and (match or match_option)(text, [*among]))
-        *read, true_read = ([*map(chosen, column, lists)] for column in (*texts, true))
+        *stated, true_read = ([*map(chosen, column, lists)] for column in (*texts, true))
         classes = tuple(dict.fromkeys(option for among in lists for option in among))
     else:
         state = cache(partial(read_text, text_type=text_type))
@@ -67,26 +100,30 @@ def read_texts(
             _told_apart([None if text is None else state(text) for text in row])
             for row in zip(*texts, true, strict=True)
         )
-        *read, true_read = _spelled([*zip(*questions, strict=True)])
-        classes = tuple(sorted({one for column in read for one in column if one is not None}))
+        *stated, true_read = _spelled([*zip(*questions, strict=True)])
+        classes = tuple(
+            sorted({answer for column in stated for answer in column if answer is not None})
+        )
     numbers: dict[str | None, int] = {None: ABSTAINS}
     numbers |= {name: number for number, name in enumerate(classes)}
-    if unknown := {one for column in read for one in column} - {*numbers}:
+    if unknown := {answer for column in stated for answer in column} - {*numbers}:
         raise ValueError(f"match= has returned {unknown.pop()!r}, which is none of the options")
-    given = [len(column) - column.count(None) for column in texts]
-    unread = [one.count(None) - own.count(None) for one, own in zip(read, texts, strict=True)]
+    written = [len(column) - column.count(None) for column in texts]
+    unread = [
+        column.count(None) - own.count(None) for column, own in zip(stated, texts, strict=True)
+    ]
     warnings = tuple(
         f"{name} names none of the options in any of its answers"
         if options
         else f"no text of {name} states an answer; to compare whole texts, use "
         f"{setting('kind', 'votes')}"
-        for name, total, count in zip(nodes, given, unread, strict=True)
+        for name, total, count in zip(nodes, written, unread, strict=True)
         if count == total > 1  # Refusing a single question is not suspicious.
     )
-    votes = np.array([[numbers[one] for one in column] for column in read], dtype=np.int64)
+    votes = np.array([[numbers[answer] for answer in column] for column in stated], dtype=np.int64)
     return TextVotes(
         NodeAnswers(votes, (*nodes,), classes, matched.samples, warnings, unreadable=sum(unread)),
-        [one or text for one, text in zip(true_read, true, strict=True)],
+        [answer or text for answer, text in zip(true_read, true, strict=True)],
     )
 
 
@@ -120,15 +157,15 @@ def _told_apart(answers: Sequence[Statement | None]) -> Sequence[Statement | Non
     """
     if not any(answer and answer.details for answer in answers):
         return answers
-    given: defaultdict[str, Counter[tuple[str, ...]]] = defaultdict(Counter)
+    details_of: defaultdict[str, Counter[tuple[str, ...]]] = defaultdict(Counter)
     for answer in filter(None, answers[:-1]):
-        given[answer.key][answer.details] += 1
+        details_of[answer.key][answer.details] += 1
     usual = {
         key: min(
             (-sum(counts[details[:end]] for end in range(len(details) + 1)), details)
             for details in counts
         )[1]
-        for key, counts in given.items()
+        for key, counts in details_of.items()
     }
 
     def apart(answer: Statement) -> Statement:
@@ -145,11 +182,13 @@ def _spelled(stated: Sequence[Sequence[Statement | None]]) -> list[_Column]:
     """Spell each stated answer as most models spell it."""
     spellings: defaultdict[str, Counter[str]] = defaultdict(Counter)
     for column in stated:
-        for one in filter(None, dict.fromkeys(column)):
-            spellings[one.key][one.spelling] += 1
+        for answer in filter(None, dict.fromkeys(column)):
+            spellings[answer.key][answer.spelling] += 1
     # The order of the models must not choose among equally frequent spellings.
     usual = {
         key: min((-times, spelling.isupper(), spelling) for spelling, times in counts.items())[-1]
         for key, counts in spellings.items()
     }
-    return [[None if one is None else usual[one.key] for one in column] for column in stated]
+    return [
+        [None if answer is None else usual[answer.key] for answer in column] for column in stated
+    ]

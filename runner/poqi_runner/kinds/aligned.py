@@ -1,0 +1,72 @@
+"""Answers that a schema has selected, matched by sample: what a kind of answers reads."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+
+from poqi_runner.formats.coded import Coded
+from poqi_runner.formats.table import Table
+from poqi_runner.kinds.encoding import Encoding
+from poqi_runner.kinds.outputs import Source
+from poqi_runner.kinds.truth import TruthSearch
+from poqi_runner.reading.align import align
+from poqi_runner.reading.answers import Complaints, ModelAnswers
+from poqi_runner.reading.fields import select
+from poqi_runner.reading.paths import path_of
+from poqi_runner.reading.schema import Paths, Schema
+
+
+class AlignedAnswers(NamedTuple):
+    """Answers of all models before they are encoded, and the places of the true ones.
+
+    Attributes:
+        has_schema: False for plain lists and arrays.
+    """
+
+    job: Encoding
+    search: TruthSearch
+    has_schema: bool
+
+    @property
+    def true_table(self) -> Table | None:
+        """The table of true answers, if there is one and they are wanted."""
+        return None if self.search.request.truth is False else self.search.files.truth
+
+    def sources(self, usual: str, kinds: Mapping[str, str] | None = None) -> tuple[Source, ...]:
+        """Return the origin of each model, whose values are ``usual`` unless ``kinds`` has it."""
+        return tuple(
+            Source(
+                model.name,
+                model.path or Path(model.name),
+                (kinds or {}).get(model.name, usual),
+                model.alias,
+            )
+            for model in self.job.models
+        )
+
+    def truth_as_model(self, table: Table, role: str, paths: Paths = ()) -> Encoding:
+        """Select true answers that are written like those of a model, and align them.
+
+        They are at ``paths``, or else in the column that the user names, or in the last.
+
+        Raises:
+            DataError: they do not fit the models' answers.
+        """
+        job, schema = self.job, self.search.schema
+        sample = tuple(path for path in schema.sample if path in map(path_of, table.scalars))
+        own = Schema(
+            sample=sample, split=schema.split if role == "tags" else None, name="the truth"
+        )
+        paths = paths or (schema.truth or path_of(table.columns[-1].name),)
+        (true,) = select([own.with_values(role, paths)], [table]).models
+        names = job.axis.names or range(self.search.axis.size)
+        leader = ModelAnswers(
+            "the answers", role, np.empty(len(names)), samples=Coded(names, np.arange(len(names)))
+        )
+        complaints = Complaints([true])
+        at = align([leader, replace(leader, name="again"), true], complaints).positions[true.name]
+        axis = job.axis._replace(positions={true.name: at})
+        return Encoding([true], axis, complaints, job.kind, is_described=True)

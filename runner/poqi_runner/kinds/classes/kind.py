@@ -1,0 +1,126 @@
+"""One class for each sample, from votes or scores."""
+
+from collections.abc import Callable
+from dataclasses import replace
+
+import numpy as np
+
+from poqi_runner.agreement.export import Results, results_of
+from poqi_runner.agreement.result import Agreement
+from poqi_runner.agreement.vote import vote_on
+from poqi_runner.formats.coded import Indices
+from poqi_runner.kinds.aligned import AlignedAnswers
+from poqi_runner.kinds.checks import (
+    agreeing_by_chance,
+    warnings_about_accuracy,
+    warnings_about_copies,
+)
+from poqi_runner.kinds.classes.encoding import Encoded, encoded
+from poqi_runner.kinds.classes.evaluation import (
+    evaluate_by_counting,
+    evaluate_by_simulation,
+    needs_no_messages,
+)
+from poqi_runner.kinds.comparison import TruthComparison
+from poqi_runner.kinds.encoding import Encoding
+from poqi_runner.kinds.masks.kind import masks_of_arrays
+from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.truth import Known, true_labels
+from poqi_runner.votes import SparseVotes
+from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.table import about_unread
+
+
+def read(aligned: AlignedAnswers) -> LoadedAnswers:
+    """Encode votes and scores, and the true labels."""
+    job, search = aligned.job, aligned.search
+    encoding = encoded(job)
+    usual = next(iter(encoding.kinds.values()), "votes")
+    voters = {model.name: "votes" for model in search.models}
+    sources = aligned.sources(usual, voters | {**encoding.kinds})
+    votes = encoding.answers.votes
+    if len(votes.shape) > 2:  # Each answer has turned out to be a whole picture.
+        return masks_of_arrays(aligned, encoding.answers, sources)
+    if aligned.has_schema and not isinstance(votes, SparseVotes):
+        encoding = _without_other_orders(job, encoding, votes)
+    answers, kinds, count, ordered = encoding
+    count = count or max(
+        2, 1 + int((votes.label if isinstance(votes, SparseVotes) else votes).max(initial=0))
+    )
+    truth = true_labels(search, Known.of(answers, count, ordered, are_votes=not kinds))
+    if truth is not None and truth.never_predicted:
+        answers = answers._replace(
+            classes=(*(answers.classes or range(count)), *truth.never_predicted)
+        )
+    if truth is not None:
+        count = max(count + len(truth.never_predicted), int(truth.values.max()) + 1)
+    return LoadedAnswers(answers, sources, count, truth)
+
+
+def _without_other_orders(job: Encoding, encoding: Encoded, votes: Indices) -> Encoded:
+    """Warn of copies and of models that agree only by chance; leave out those that misname."""
+    job.complaints.warn(*warnings_about_copies(encoding.answers))
+    odd = agreeing_by_chance(job.models, votes)
+    if not odd:
+        return encoding
+    naming = [model for model in job.complaints.usable(job.models) if model.classes]
+    if not encoding.kinds or odd != naming:
+        job.complaints.warn(
+            f"{', '.join(model.name for model in odd)}: agrees with the others only by chance; are "
+            "its samples and classes in the same order?"
+        )
+        return encoding
+    # Their names must not be put on the columns of the other models.
+    for model in odd:
+        job.complaints.fault(
+            model,
+            "names its classes, but in another order than the models without names have; "
+            "name the classes in all files",
+        )
+    return encoded(job)
+
+
+def vote(reading: LoadedAnswers, rules: Rules) -> Agreement:
+    """Let the models agree on a class for each sample."""
+    return _for_report(vote_on(reading.answers, rules), reading)
+
+
+def compare(
+    reading: LoadedAnswers, rules: Rules, progress: Callable[[int], object] = lambda done: None
+) -> TruthComparison[Agreement]:
+    """Vote, and put the figures into the result's ``accuracy``, with those of simpler rules.
+
+    If messages are simulated, ``progress`` gets the number of finished samples.
+    """
+    if needs_no_messages(rules, len(reading.sources)):
+        result = evaluate_by_counting(reading, rules)
+    else:
+        result = evaluate_by_simulation(reading, rules, progress)
+    return TruthComparison(_for_report(result, reading), warnings=warnings_about_models(reading))
+
+
+def write(comparison: TruthComparison[Agreement], reading: LoadedAnswers) -> Results:
+    """Return the files of a vote; its table can be joined with the user's own."""
+    return results_of(comparison.result, reading.columns)
+
+
+def warnings_about_models(reading: LoadedAnswers) -> tuple[str, ...]:
+    """Return warnings about unclear texts, and about models that seem to swap classes or guess."""
+    answers, truth = reading.answers, reading.truth
+    unread = (about_unread(answers.unreadable),) if answers.unreadable else ()
+    if truth is None or isinstance(answers.votes, SparseVotes):
+        return unread
+    # A model that answers few samples is not worse than chance for that.
+    active = np.flatnonzero((answers.votes >= 0).mean(axis=1) > 0.5)
+    names, votes = [reading.names[model] for model in active], np.maximum(answers.votes[active], 0)
+    return unread + warnings_about_accuracy(
+        names, votes, truth.values, reading.classes, answers.classes
+    )
+
+
+def _for_report(result: Agreement, reading: LoadedAnswers) -> Agreement:
+    """Add what the report shows: the true labels that were not known, inputs and versions."""
+    truth = None if reading.truth is None else reading.truth.values
+    if truth is not None and result.known:
+        truth = result.known.hidden_in(truth)
+    return replace(result, truth=truth, previews=reading.previews, versions=reading.versions)
