@@ -19,22 +19,10 @@ The offset keeps labels non-negative: ``ZERO - 5`` encodes -5."""
 
 
 class Softmax(NamedTuple):
-    """A softmax vector with its label."""
+    """A softmax vector with its label: the argmax, and on a tie the lowest class (eq. 2, 3)."""
 
     label: Label
     vector: tuple[float, ...]
-
-    @classmethod
-    def of(cls, vector: Sequence[float]) -> "Softmax":
-        """Return ``vector`` with its argmax as the label; on a tie, the lowest class (eq. 2, 3).
-
-        Raises:
-            ValueError: the vector is empty.
-        """
-        values = tuple(vector)
-        if not values:
-            raise ValueError("a softmax vector needs at least one class")
-        return cls(values.index(max(values)), values)
 
 
 Prediction: TypeAlias = Label | Softmax
@@ -103,5 +91,5 @@ def combine(predictions: Sequence[Prediction]) -> Prediction:
         return own
     vectors = [prediction.vector for prediction in predictions if isinstance(prediction, Softmax)]
     average = tuple(sum(column) / len(vectors) for column in zip(*vectors, strict=True))
-    # ``Softmax.of`` could return another label here, if rounding makes two classes equal.
+    # The argmax of the average could be another label, if rounding makes two classes equal.
     return Softmax(own.label, average)

@@ -74,7 +74,9 @@ def test_a_comparison_that_is_cut_short_is_undetermined() -> None:
 
 
 def test_a_protocol_that_does_not_keep_to_the_relation_is_refuted() -> None:
-    answer = comparison("AB", 0, 3, replace(HARDENED, lock="none")).answer(SECONDS)
+    lemma = comparison("AB", 0, 3)
+    without_locks = replace(lemma.question, readings=replace(HARDENED, lock="none"))
+    answer = replace(lemma, question=without_locks).answer(SECONDS)
     assert answer.verdict is ProofVerdict.REFUTED
     assert answer.reason is not None
     assert answer.reason.startswith("no action of the relation signs EvidencePrepare")

@@ -10,6 +10,7 @@ average inherits the label of the vectors, regardless of its own argmax.
 """
 
 import math
+from collections.abc import Sequence
 from random import Random
 
 import pytest
@@ -87,6 +88,11 @@ def test_law_labels_before_a_step_or_after_it(config: Config, seed: int, length:
         assert tuple(map(abstract_output, outputs)) == labelled_outputs
 
 
+def softmax_of(vector: Sequence[float]) -> Softmax:
+    """Return ``vector`` with its argmax as the label; on a tie, the lowest class."""
+    return Softmax(vector.index(max(vector)), tuple(vector))
+
+
 @given(
     st.integers(0, 3),
     st.lists(st.lists(st.integers(0, 50), min_size=4, max_size=4), min_size=1, max_size=6),
@@ -97,16 +103,16 @@ def test_the_average_has_its_maximum_where_all_vectors_have_it(
     """All values are multiples of the number of vectors, so the average has no rounding error."""
     for vector in vectors:
         vector[common] = 51
-    exact = [Softmax.of([float(entry * len(vectors)) for entry in vector]) for vector in vectors]
+    exact = [softmax_of([float(entry * len(vectors)) for entry in vector]) for vector in vectors]
     combined = combine(exact)
     assert isinstance(combined, Softmax)
     assert combined.vector == tuple(map(sum, zip(*vectors, strict=True)))
-    assert Softmax.of(combined.vector).label == combined.label == common
+    assert softmax_of(combined.vector).label == combined.label == common
 
 
 def _neighbours(values: list[float]) -> list[Softmax]:
     """Return a two-class vector for each of ``values``: the value, and the next larger float."""
-    return [Softmax.of((value, math.nextafter(value, 1))) for value in values]
+    return [softmax_of((value, math.nextafter(value, 1))) for value in values]
 
 
 def test_in_floating_point_neighbouring_values_can_tie_and_the_label_stays() -> None:
@@ -115,22 +121,12 @@ def test_in_floating_point_neighbouring_values_can_tie_and_the_label_stays() -> 
     combined = combine(predictions)
     assert isinstance(combined, Softmax)
     assert combined.vector[0] == combined.vector[1]
-    assert Softmax.of(combined.vector).label == 0
+    assert softmax_of(combined.vector).label == 0
     assert combined.label == 1
 
 
-def test_a_softmax_vector_stands_for_its_argmax_and_the_lowest_class_on_a_tie() -> None:
-    assert Softmax.of([0.1, 0.7, 0.2]) == Softmax(1, (0.1, 0.7, 0.2))
-    assert Softmax.of([0.4, 0.2, 0.4]).label == 0
-
-
-def test_an_empty_vector_stands_for_nothing() -> None:
-    with pytest.raises(ValueError, match="at least one class"):
-        Softmax.of([])
-
-
 def test_the_average_of_three_vectors() -> None:
-    predictions = [Softmax.of(v) for v in ([0.5, 0.25, 0.25], [1.0, 0.0, 0.0], [0.75, 0.0, 0.25])]
+    predictions = [softmax_of(v) for v in ([0.5, 0.25, 0.25], [1.0, 0.0, 0.0], [0.75, 0.0, 0.25])]
     assert combine(predictions) == Softmax(0, (0.75, 0.25 / 3, 0.5 / 3))
 
 

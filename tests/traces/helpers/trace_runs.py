@@ -117,7 +117,7 @@ def softmax_run() -> Run:
     The faulty node 0 tells node 1 to decide A, and node 2 to decide B.
     """
     run = two_words()
-    vectors = (Softmax.of([0.7, 0.1 + 0.2, 1e-300]), Softmax.of([1 / 3, 1 / 3, 1 / 3]))
+    vectors = (Softmax(0, (0.7, 0.1 + 0.2, 1e-300)), Softmax(0, (1 / 3, 1 / 3, 1 / 3)))
     prepare = Prepare(0, 0, vectors[1], 0, Fraction(1, 8))
     deliveries = (
         Delivery(1, Sample(0, vectors[0])),

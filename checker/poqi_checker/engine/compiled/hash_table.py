@@ -168,17 +168,6 @@ class Visited:
             found.append(states.reshape(-1, self.packing.words)[fits].reshape(-1))
         return np.concatenate(found)
 
-    def vectors(self) -> list[tuple[int, ...]]:
-        """Return every state as a tuple with the local state of each process."""
-        return [
-            vector
-            for level in self.levels
-            for states in level
-            for vector in zip(
-                *(locals_.tolist() for locals_ in self.packing.unpack(states)), strict=True
-            )
-        ]
-
 
 def _zeros(words: int) -> Words:
     """Return a zeroed array whose memory is released to the operating system when it is deleted."""

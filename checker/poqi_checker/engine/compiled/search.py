@@ -98,11 +98,6 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         self._on_violation: Callable[[ViolatingRun[Event]], object] = lambda found: None
         self._occurs: Flags = np.zeros(0, np.uint8)
 
-    def vectors(self) -> Iterator[Vector]:
-        """Yield every state that was reached, as a vector with the local state of each process."""
-        for vectors in self._store.each(Visited.vectors):
-            yield from vectors
-
     def edges(self) -> list[list[Sequence[Edge]]]:
         """Return the known edges from each local state of each process."""
         return [
@@ -114,16 +109,6 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
     def sent(self) -> int:
         """The bit mask of all messages that were sent in some state of the search."""
         return self._steps.sent
-
-    @property
-    def words(self) -> int:
-        """The size of a packed global state, in 64-bit words."""
-        return self._steps.packing.words
-
-    @property
-    def masks(self) -> int:
-        """The size of a bit mask of messages, in 64-bit words."""
-        return self._steps.masks
 
     @property
     def state_bytes(self) -> int:

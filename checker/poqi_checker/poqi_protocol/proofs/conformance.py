@@ -34,7 +34,7 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.valid_evidence import is_valid_evidence
 from poqi_core.node.state import NodeState
-from poqi_core.readings import HARDENED, Readings
+from poqi_core.readings import HARDENED
 
 Signed = frozenset[Message]
 """Messages that honest nodes have signed."""
@@ -360,9 +360,7 @@ class Comparison:
         )
 
 
-def comparison(
-    patterns: str, faults: int, ballots: int, readings: Readings = HARDENED
-) -> Comparison:
+def comparison(patterns: str, faults: int, ballots: int) -> Comparison:
     """Return the lemma that the code conforms to the proved model on one small instance.
 
     ``patterns`` gives each node's prediction, such as ``?A`` for one faulty and one honest node,
@@ -372,7 +370,7 @@ def comparison(
     question = Question(
         nodes=len(predictions[0]),
         faults=faults,
-        readings=readings,
+        readings=HARDENED,
         predictions=predictions,
         samples=len(predictions),
         ballots=ballots,
