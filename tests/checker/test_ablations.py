@@ -8,9 +8,8 @@ from ablations import ABLATIONS, FOLDER, Ablation
 
 import poqi_traces
 from poqi_checker.answer import answer
-from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED
-from poqi_traces.trace import Trace
+from poqi_traces import Trace
 
 PAGE = (FOLDER.parent / "design" / "hardened.md").read_text(encoding="utf-8")
 FILES = sorted(FOLDER.glob("*.itf.json"))
@@ -57,4 +56,4 @@ def test_the_search_finds_the_violation_only_without_the_part(ablation: Ablation
     assert broken.run is not None
     recorded = poqi_traces.read(FOLDER / ablation.file_name)
     assert len(broken.run.deliveries) == len(recorded.run.deliveries)
-    assert whole.verdict is Verdict.HOLDS
+    assert whole.verdict.value == "holds"

@@ -13,7 +13,7 @@ from typing import NamedTuple, Protocol
 import pytest
 from plain_explorer import PlainExplorer
 
-from poqi_checker.budget import Budget, Resource
+from poqi_checker.budget import Budget
 from poqi_checker.examples import paxos, pbft, reliable_broadcast, two_phase_commit
 from poqi_checker.examples.paxos import Paxos
 from poqi_checker.examples.pbft import Pbft
@@ -21,7 +21,6 @@ from poqi_checker.examples.reliable_broadcast import ReliableBroadcast
 from poqi_checker.examples.two_phase_commit import TwoPhaseCommit
 from poqi_checker.model import ENGINES, EngineError, Findings, Model
 from poqi_checker.system import Event, Message, Outcome, Shown, State, System
-from poqi_checker.verdict import Verdict
 
 GOLDEN = Path(__file__).parent / "golden"
 
@@ -88,7 +87,7 @@ PUBLISHED = {
 )
 def test_every_engine_finds_that_it_holds(model: Callable[[], Checkable]) -> None:
     found = {engine: model().check(engine) for engine in ENGINES}
-    assert {one.verdict for one in found.values()} == {Verdict.HOLDS}
+    assert {one.verdict.value for one in found.values()} == {"holds"}
     assert (found["fast"].states, found["fast"].transitions, found["fast"].depth) == (
         found["full"].states,
         found["full"].transitions,
@@ -128,7 +127,7 @@ def test_a_plain_search_without_tables_agrees_about_paxos_and_pbft() -> None:
 @pytest.mark.parametrize("name", MISTAKES)
 def test_the_shortest_run_to_a_mistake_is_told_as_written(name: str) -> None:
     found = MISTAKES[name]().check("full")
-    assert found.verdict is Verdict.VIOLATED
+    assert found.verdict.value == "violated"
     text = f"{found}\n"
     assert all(len(line) <= 110 for line in text.splitlines())
     path = GOLDEN / f"{name}.txt"
@@ -156,14 +155,14 @@ def test_every_engine_finds_the_mistake_by_a_run_of_the_same_length(name: str) -
 @pytest.mark.long
 def test_every_engine_finds_that_pbft_agrees_in_two_views() -> None:
     found = [pbft.model().check(engine) for engine in ENGINES]
-    assert [(one.verdict, one.states) for one in found] == [(Verdict.HOLDS, 35_588)] * 3
+    assert [(one.verdict.value, one.states) for one in found] == [("holds", 35_588)] * 3
 
 
 @pytest.mark.parametrize("name", PUBLISHED)
 def test_the_states_are_as_many_as_others_have_published(name: str) -> None:
     model, states, copies = PUBLISHED[name]
     found = model().check("fast")
-    assert found.verdict is Verdict.HOLDS
+    assert found.verdict.value == "holds"
     assert found.states * copies == states
 
 
@@ -189,13 +188,13 @@ def test_the_levels_and_transitions_are_those_that_tlc_reports() -> None:
 
 @pytest.mark.parametrize("faulty", [0, 1])
 def test_fewer_than_3f_plus_1_replicas_are_not_enough_where_one_lies(faulty: int) -> None:
-    expected = Verdict.VIOLATED if faulty else Verdict.HOLDS
-    assert pbft.model(3, 1, faulty, views=1).check("full").verdict is expected
+    expected = "violated" if faulty else "holds"
+    assert pbft.model(3, 1, faulty, views=1).check("full").verdict.value == expected
 
 
 def test_more_faulty_processes_than_are_tolerated_break_what_is_promised() -> None:
     found = reliable_broadcast.model(4, 1, 2, "nobody").check("full")
-    assert found.verdict is Verdict.VIOLATED
+    assert found.verdict.value == "violated"
 
 
 def assert_keeps_the_laws(system: System[State, Event, Message, Shown]) -> None:
@@ -237,8 +236,8 @@ def test_the_examples_keep_the_laws_of_the_interface() -> None:
 def test_a_budget_that_runs_out_leaves_the_verdict_open() -> None:
     for engine in ENGINES:
         found = paxos.model(ballots=3).check(engine, Budget(states=500))
-        assert found.verdict is Verdict.UNDETERMINED
-        assert found.exhausted is Resource.STATES
+        assert found.verdict.value == "undetermined"
+        assert found.exhausted.value == "states"
         assert 0 < found.covered <= found.depth
         assert str(found).endswith("; ran out of states")
 

@@ -12,7 +12,6 @@ from translation import constants
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.config import Config
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, LITERAL, PAPER, REGISTER, Readings
@@ -141,4 +140,4 @@ def test_the_checker_says_what_tlc_finds(asked: Asked) -> None:
         properties=(property_named("termination"),),
     )
     holds = promised(file) is None
-    assert answer(question).results[0].verdict is (Verdict.HOLDS if holds else Verdict.VIOLATED)
+    assert answer(question).results[0].verdict.value == ("holds" if holds else "violated")

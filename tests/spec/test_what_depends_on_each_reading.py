@@ -14,7 +14,6 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.readings import PROFILES, REGISTER, Reading, Readings, with_changes
 
 SECTION = (
@@ -77,7 +76,7 @@ def answers(column: str, readings: Readings, views: int) -> Answers:
         for result in answer(question, Limits(states=MOST_STATES, workers=1)).results:
             if result.steps is not None:  # Of several violations, the shortest counts.
                 fewest[result.name] = min(result.steps, fewest.get(result.name, result.steps))
-            if result.verdict is not Verdict.HOLDS or result.name not in said:
+            if result.verdict.value != "holds" or result.name not in said:
                 said[result.name] = result.verdict.value
     return said | {name: f"violated in {steps}" for name, steps in fewest.items()}
 

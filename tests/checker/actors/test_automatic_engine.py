@@ -12,8 +12,7 @@ import pytest
 from poqi import Process, Protocol, timer
 from poqi_checker import budget
 from poqi_checker.actors import scheduler
-from poqi_checker.budget import Budget, Resource
-from poqi_checker.verdict import Verdict
+from poqi_checker.budget import Budget
 
 
 @pytest.fixture(params=["with numba", "without numba"])
@@ -85,7 +84,7 @@ def test_the_engine_reduced_answers_if_it_saves_many_states() -> None:
     # The clocks can be reduced away: they send no messages, and the property does not read them.
     protocol = Protocol([Link] * 2 + [Clock] * 4, never={"late": lambda all: all[0].count > 999})
     found = protocol.check()
-    assert found.verdict is Verdict.HOLDS
+    assert found.verdict.value == "holds"
     assert found.states == protocol.check("reduced").states
 
 
@@ -96,15 +95,15 @@ def test_every_interleaving_is_explored_where_macro_steps_save_little() -> None:
 
     protocol = Protocol([Item] + [Client] * 4, never={"two have it": are_two})
     found = protocol.check()
-    assert found.verdict is Verdict.HOLDS
+    assert found.verdict.value == "holds"
     assert found.states == protocol.check("full").states
 
 
 @pytest.mark.usefixtures("numba")
 def test_a_budget_of_states_suffices_if_it_does_for_macro_steps() -> None:
     protocol = Protocol([Link] * 2 + [Clock], never={"late": lambda all: all[0].count > 999})
-    assert protocol.check("full", Budget(states=500)).exhausted is Resource.STATES
-    assert protocol.check("auto", Budget(states=500)).verdict is Verdict.HOLDS
+    assert protocol.check("full", Budget(states=500)).exhausted.value == "states"
+    assert protocol.check("auto", Budget(states=500)).verdict.value == "holds"
 
 
 @pytest.mark.parametrize("looks", range(2, 20, 3))

@@ -4,7 +4,6 @@ import pytest
 
 from poqi import Process, Protocol, timer
 from poqi_checker.actors import explore
-from poqi_checker.verdict import Verdict
 
 
 @pytest.fixture(autouse=True)
@@ -66,7 +65,7 @@ def court(judge: type[Judge], network: str) -> Protocol:
 @pytest.mark.parametrize("network", ["repeats", "once", "fifo"])
 def test_messages_without_a_future_are_dropped(network: str) -> None:
     reduced, whole = (court(Judge, network).check(engine) for engine in ("fast", "full"))
-    assert reduced.verdict is whole.verdict is Verdict.HOLDS
+    assert reduced.verdict.value == whole.verdict.value == "holds"
     # Before the verdict each witness is silent or has one of two words on the way; after it, all
     # that is left of a witness is whether it has spoken, which one has.
     assert reduced.states == 3**3 + 2 * (2**3 - 1) < whole.states

@@ -14,7 +14,6 @@ import pytest
 from poqi import Process, Protocol, timer
 from poqi_checker.actors import scheduler
 from poqi_checker.model import Findings, ModelError
-from poqi_checker.verdict import Verdict
 
 
 def verdicts(found: Findings) -> dict[str, str]:
@@ -78,7 +77,7 @@ def test_a_server_must_keep_its_vote_over_a_restart(kind: type[Server]) -> None:
     )
     (result,) = election.check().results
     if kind is Server:
-        assert result.verdict is Verdict.HOLDS
+        assert result.verdict.value == "holds"
     else:
         assert result.length == 7
         assert "3* forgetful 0 crashes and restarts\n       vote = None" in str(result.run)
@@ -184,7 +183,7 @@ def test_a_liar_says_to_each_what_it_likes_of_what_some_process_says() -> None:
         return any("no" in one.heard for one in processes if isinstance(one, Listener))
 
     honest = Protocol([Speaker, Listener, Speaker], never={"told no": told_no})
-    assert honest.check().verdict is Verdict.HOLDS
+    assert honest.check().verdict.value == "holds"
     lying = Protocol([Speaker, Listener, Speaker], never={"told both": told_both}, liars=1)
     (result,) = lying.check().results
     assert result.run is not None
@@ -217,7 +216,7 @@ class Collector(Process):
 
 def test_processes_do_not_share_what_is_written_in_their_class() -> None:
     shared = {"shared": lambda all: any(len(one.heard) > 1 for one in all)}
-    assert Protocol([Collector] * 2, never=shared).check().verdict is Verdict.HOLDS
+    assert Protocol([Collector] * 2, never=shared).check().verdict.value == "holds"
     assert not Collector.heard
 
 
@@ -515,7 +514,7 @@ def test_a_liar_says_what_only_its_own_role_says() -> None:
             self.send(self.others, ("value", self.value))
 
     processes = [Careful, Backup, Backup]
-    assert Protocol(processes, never=differ).check().verdict is Verdict.HOLDS
+    assert Protocol(processes, never=differ).check().verdict.value == "holds"
     (result,) = Protocol(processes, never=differ, liars=1).check().results
     assert result.length == 2
 

@@ -7,9 +7,8 @@ import pytest
 from poqi import Process, Protocol, timer
 from poqi_checker.actors import turns
 from poqi_checker.actors.network import byzantine
-from poqi_checker.budget import Budget, Resource
+from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError
-from poqi_checker.verdict import Verdict
 
 BROADCAST = """
 from poqi import Process, Protocol, timer
@@ -145,7 +144,7 @@ def test_a_liar_breaks_a_protocol_that_lacks_one_check(name: str) -> None:
     assert source.count(check) == 1
     source = source.replace(check, rest)
     (result,) = protocol_in(source).check(budget=Budget(first=True)).results
-    assert result.verdict is Verdict.VIOLATED
+    assert result.verdict.value == "violated"
     assert any(step.liars for step in result.run.steps)
     protocol_in(source).replay(result.run, result.name)
 
@@ -153,7 +152,7 @@ def test_a_liar_breaks_a_protocol_that_lacks_one_check(name: str) -> None:
 @pytest.mark.parametrize("name", cases(["broadcast", "notaries", "hotstuff"]))
 def test_the_protocol_with_all_checks_holds(name: str) -> None:
     found = protocol_in(MISTAKES[f"{name}-value"][0]).check()
-    assert [(it.verdict, it.reason) for it in found.results] == [(Verdict.HOLDS, None)]
+    assert [(it.verdict.value, it.reason) for it in found.results] == [("holds", None)]
     assert "one part or certificate replaced" in found.scope
 
 
@@ -161,7 +160,7 @@ def test_the_scope_says_if_liars_only_repeat_whole_messages() -> None:
     source = NOTARIES.replace(*MISTAKES["notaries-distinct"][1:]).replace("< 2", "== 0")
     source = source.replace("liars=1", "liars=1, lies='whole'").replace(">= 2", ">= 3")
     found = protocol_in(source).check()
-    assert found.verdict is Verdict.HOLDS
+    assert found.verdict.value == "holds"
     assert "only whole messages" in found.scope
     with pytest.raises(ModelError, match="no lies 'all'; choose auto"):
         Protocol([Relay], lies="all")
@@ -217,13 +216,13 @@ def test_a_search_without_end_does_not_keep_the_last_liar_from_its_turn(monkeypa
         liars=1,
         never={"it": lambda all: len(all) == 1 and all[0].me == 0 and all[0].has_spoken},
     )
-    assert protocol.check("full", Budget(first=True)).verdict is Verdict.VIOLATED
+    assert protocol.check("full", Budget(first=True)).verdict.value == "violated"
 
 
 def test_the_answer_says_that_lies_grow() -> None:
     protocol = Protocol([Relay] * 2, liars=1, never={"it": lambda all: False}, lies="whole")
     found = protocol.check("full", Budget(states=60))
-    assert (found.verdict, found.exhausted) == (Verdict.UNDETERMINED, Resource.STATES)
+    assert (found.verdict.value, found.exhausted.value) == ("undetermined", "states")
     assert any("messages of liars seem to grow" in it and "signer=" in it for it in found.notes)
 
 
@@ -268,7 +267,7 @@ def test_lies_without_end_leave_the_verdict_for_whole_messages(limit, monkeypatc
     monkeypatch.setattr(*limit)
     monkeypatch.setattr(turns, "_PATIENCE", 1)
     found = Protocol([Adder] * 2, liars=1, never={"it": lambda all: False}).check("full")
-    assert found.verdict is Verdict.HOLDS
+    assert found.verdict.value == "holds"
     assert "only whole messages" in found.scope
     assert "did not end" in found.notes[0]
 
@@ -277,4 +276,4 @@ def test_assembled_lies_without_end_leave_no_verdict_if_they_were_asked_for(monk
     monkeypatch.setattr(byzantine, "_MOST_LIES", 20)
     protocol = Protocol([Adder] * 2, liars=1, never={"it": lambda all: False}, lies="assembled")
     (result,) = protocol.check("full").results
-    assert (result.verdict, result.reason) == (Verdict.UNDETERMINED, turns.TOO_MANY_LIES)
+    assert (result.verdict.value, result.reason) == ("undetermined", turns.TOO_MANY_LIES)

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from poqi import KeyValueStore, Process, Protocol, Queue, Register, linearizable, timer
-from poqi_checker.budget import Budget, Resource
+from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError
 
 OPERATIONS = {
@@ -128,5 +128,5 @@ class Impatient(Process):
 def test_the_time_limit_holds_while_the_orders_are_tried() -> None:
     protocol = Protocol([Impatient] * 14, network="once", history={"a queue": linearizable(Queue)})
     found = protocol.check(budget=Budget(seconds=0.3))
-    assert (found.verdict.value, found.exhausted) == ("undetermined", Resource.SECONDS)
+    assert (found.verdict.value, found.exhausted.value) == ("undetermined", "time")
     assert protocol.simulate(1, seconds=0.3) == (None, 0)

@@ -19,7 +19,7 @@ from types import SimpleNamespace
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.budget import Budget, Resource
+from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError
 
 
@@ -203,7 +203,7 @@ def test_a_budget_of_memory_alone_ends_a_search() -> None:
     found = Protocol([Counter] * 6, in_the_end={"never": lambda all: False}).check(
         "full", Budget(kibibytes=1)
     )
-    assert found.exhausted is Resource.MEMORY
+    assert found.exhausted.value == "memory"
     assert found.results[0].verdict.value == "undetermined"
 
 
@@ -401,7 +401,7 @@ def test_a_process_that_grows_for_ever_ends_the_budget_of_states() -> None:
             self.count += 1
 
     protocol = Protocol([Growing], never={"old": lambda all: all[0].is_old})
-    assert protocol.check(budget=Budget(states=1_000, seconds=60)).exhausted is Resource.STATES
+    assert protocol.check(budget=Budget(states=1_000, seconds=60)).exhausted.value == "states"
 
 
 class Orderly(Process):

@@ -8,7 +8,6 @@ import pytest
 
 from poqi import Process, Protocol, linearizable, timer
 from poqi_checker.model import ModelError
-from poqi_checker.verdict import Verdict
 
 CALLS = count()
 
@@ -56,18 +55,18 @@ def test_a_handler_sees_every_order_of_arrival(look, container) -> None:
 
 def test_an_order_that_is_neither_the_sorted_nor_the_reversed_one_is_seen() -> None:
     protocol = party(lambda guests: [*guests][1] == 3, never={"3": lambda all: all[0].seen})
-    assert protocol.check().verdict is Verdict.VIOLATED
+    assert protocol.check().verdict.value == "violated"
 
 
 def test_a_property_and_a_bound_see_the_order() -> None:
     never = {"2, 1": lambda all: [*all[0].guests] == [2, 1]}
-    assert party(len, never=never).check().verdict is Verdict.VIOLATED
+    assert party(len, never=never).check().verdict.value == "violated"
 
     def is_sorted(one):
         return isinstance(one, Guest) or [*one.guests] == sorted(one.guests)
 
     never = {"3, 1, 2": lambda all: all[0].seen == [3, 1, 2]}
-    assert party(list, never=never, within=is_sorted).check().verdict is Verdict.HOLDS
+    assert party(list, never=never, within=is_sorted).check().verdict.value == "holds"
 
 
 @pytest.mark.parametrize("look", [len, sorted, lambda guests: sum(guests.values())])
@@ -116,7 +115,7 @@ def test_messages_objects_and_histories_keep_the_order() -> None:
         def record(self, process, message, names):
             assert [*self.known, *message, *names] == ["z", "y", "b", "a", "right", "left"]
 
-    assert Protocol([Speaker], history={"as made": Rule}).check().verdict is Verdict.HOLDS
+    assert Protocol([Speaker], history={"as made": Rule}).check().verdict.value == "holds"
 
 
 def test_a_result_is_compared_as_python_compares_dictionaries() -> None:
@@ -130,7 +129,7 @@ def test_a_result_is_compared_as_python_compares_dictionaries() -> None:
             self.record("call", "read")
             self.record("return", {"b": 2, "a": 1})
 
-    assert Protocol([Reader], history={"one": linearizable(Table)}).check().verdict is Verdict.HOLDS
+    assert Protocol([Reader], history={"one": linearizable(Table)}).check().verdict.value == "holds"
 
 
 def test_an_abstract_process_that_sees_the_order_needs_it_from_the_mapping() -> None:
@@ -150,8 +149,8 @@ def test_an_abstract_process_that_sees_the_order_needs_it_from_the_mapping() -> 
                 del self.waiting[min(self.waiting)]
 
     refines = Line, lambda all: {"waiting": all[0].waiting}
-    assert Protocol([Line], refines=refines).check().verdict is Verdict.HOLDS
-    assert Protocol([ByName], refines=refines).check().verdict is Verdict.VIOLATED
+    assert Protocol([Line], refines=refines).check().verdict.value == "holds"
+    assert Protocol([ByName], refines=refines).check().verdict.value == "violated"
 
 
 @pytest.mark.parametrize("pick", [lambda names: next(iter(names)), lambda names: next(CALLS)])
@@ -229,7 +228,7 @@ def test_a_frozenset_whose_order_nothing_uses_stays_what_it_is() -> None:
         "changed": lambda all: all[0].kept not in (None, (Certificate(NAMES), "a", {NAMES: 1}))
     }
     found = Protocol([Keeper], never=never).check("full")
-    assert (found.verdict, found.states) == (Verdict.HOLDS, 3)
+    assert (found.verdict.value, found.states) == ("holds", 3)
 
 
 def test_a_history_rule_must_not_depend_on_the_order_of_a_set() -> None:

@@ -9,7 +9,6 @@ from poqi import Process, Protocol, timer
 from poqi_checker.actors import turns
 from poqi_checker.actors.network import delivery
 from poqi_checker.model import ModelError
-from poqi_checker.verdict import Verdict
 
 
 @pytest.fixture(autouse=True)
@@ -110,7 +109,7 @@ class Keeper(Process):
 def test_certificates_that_differ_only_in_their_signers_are_all_tried(signers: list[int]) -> None:
     never = {"it": lambda all: all[-1].me == 4 and all[-1].signers == signers}
     found = Protocol([Signer] * 3 + [Collector, Keeper], liars=1, never=never).check()
-    assert found.verdict is (Verdict.VIOLATED if len(signers) == 2 else Verdict.HOLDS)
+    assert found.verdict.value == ("violated" if len(signers) == 2 else "holds")
     assert len(signers) == 2 or "proved" in found.notes[0]
 
 

@@ -7,7 +7,6 @@ import pytest
 
 from poqi import Process, Protocol, timer
 from poqi_checker.model import ModelError
-from poqi_checker.verdict import Verdict
 
 
 class Agreement(Process):
@@ -59,7 +58,7 @@ def test_each_step_is_one_of_the_abstract_process_or_none(network: str, steps: i
         Protocol([kind, kind, kind, Proposer], refines=(Agreement, chosen), **surroundings)
         for kind in (Acceptor, Fickle)
     )
-    assert good.check().verdict is Verdict.HOLDS
+    assert good.check().verdict.value == "holds"
 
     (result,) = bad.check().results
     assert result.name == "refines Agreement"

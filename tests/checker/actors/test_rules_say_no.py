@@ -4,8 +4,7 @@ import pytest
 
 from poqi import KeyValueStore, Process, Protocol, Register, linearizable, timer
 from poqi_checker.model import ModelError
-from poqi_checker.verdict import Verdict
-from poqi_traces.custom.trace import OwnTrace, own_from_text, write_own
+from poqi_traces import OwnTrace, own_from_text, write_own
 
 
 class Script(Process):
@@ -56,7 +55,7 @@ def returns_only_true(events):
 
 @pytest.mark.parametrize("rule", [Returns, Asserts, asserts, returns_only_false, returns_only_true])
 def test_every_form_of_rule_says_no_at_the_same_event(rule) -> None:
-    assert judged(rule, [(1,), (2,)]).verdict is Verdict.HOLDS
+    assert judged(rule, [(1,), (2,)]).verdict.value == "holds"
     run = judged(rule, [(1,), (2,), (3,)]).run
     assert len(run.steps) == 3
     stored = own_from_text(write_own(OwnTrace(run, "rule", "a.py", "")))
@@ -77,7 +76,7 @@ class Lock:
 
 def test_an_assert_of_the_specification_rejects_one_order() -> None:
     acquires = [("call", "acquire"), ("return",)]
-    assert judged(linearizable(Lock), acquires, acquires[:1]).verdict is Verdict.HOLDS
+    assert judged(linearizable(Lock), acquires, acquires[:1]).verdict.value == "holds"
     assert "the lock is held" in judged(linearizable(Lock), acquires, acquires).run.reason
 
 
@@ -87,18 +86,18 @@ TWO_OPEN = [("call", "put", "x", 1), ("return",), ("call", "get", "x"), ("call",
 @pytest.mark.parametrize(
     ("returns", "verdict", "has_reason"),
     [
-        ([(1, "get", "x"), (None, "get", "y")], Verdict.HOLDS, False),
-        ([(None, "get", "x"), (1, "get", "y")], Verdict.VIOLATED, False),
-        ([(1,), (None,)], Verdict.HOLDS, True),
-        ([(1,), (1,)], Verdict.VIOLATED, False),
-        ([(None,)], Verdict.HOLDS, False),
-        ([(1,)], Verdict.UNDETERMINED, True),
+        ([(1, "get", "x"), (None, "get", "y")], "holds", False),
+        ([(None, "get", "x"), (1, "get", "y")], "violated", False),
+        ([(1,), (None,)], "holds", True),
+        ([(1,), (1,)], "violated", False),
+        ([(None,)], "holds", False),
+        ([(1,)], "undetermined", True),
     ],
 )
 def test_a_client_may_have_two_calls_open(returns, verdict, has_reason) -> None:
     events = [*TWO_OPEN, *(("return", *one) for one in returns)]
     result = judged(linearizable(KeyValueStore), events)
-    assert (result.verdict, "name the call" in (result.reason or "")) == (verdict, has_reason)
+    assert (result.verdict.value, "name the call" in (result.reason or "")) == (verdict, has_reason)
 
 
 def test_a_return_that_names_no_open_call_is_refused() -> None:

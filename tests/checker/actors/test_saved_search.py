@@ -14,7 +14,7 @@ import pytest
 from poqi import Process, Protocol, timer
 from poqi.main import main
 from poqi_checker.actors import explore
-from poqi_checker.budget import Budget, Resource
+from poqi_checker.budget import Budget
 from poqi_checker.engine import hybrid
 from poqi_checker.engine.compiled import machine_code, search
 from poqi_checker.model import EngineError, Findings, ModelError
@@ -77,7 +77,7 @@ def in_parts(
         budget = Budget(states=states)
         found = protocol.check(engine, budget, folder)
         assert not any("anew" in note for note in found.notes)
-        if budget.exhausted is not Resource.STATES:
+        if budget.exhausted is None or budget.exhausted.value != "states":
             return found, part
     raise AssertionError("the search never ends")
 

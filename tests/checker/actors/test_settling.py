@@ -3,7 +3,6 @@
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.verdict import Verdict
 
 
 class Light(Process):
@@ -38,13 +37,13 @@ def is_on(lights: list[Light]) -> bool:
 
 @pytest.mark.parametrize("engine", ["full", "fast"])
 def test_a_condition_settles_if_it_is_true_for_ever_from_some_time_on(engine: str) -> None:
-    assert Protocol([Light], settles={"it stays on": is_on}).check(engine).verdict is Verdict.HOLDS
+    assert Protocol([Light], settles={"it stays on": is_on}).check(engine).verdict.value == "holds"
 
     protocol = Protocol(
         [NeglectedLight], settles={"it stays on": is_on}, in_the_end={"it is on": is_on}
     )
     happened, settled = protocol.check(engine).results
-    assert happened.verdict is Verdict.HOLDS
+    assert happened.verdict.value == "holds"
     assert settled.run is not None
     assert [step.event for step in settled.run.for_ever] == ["goes on", "goes out"]
     assert protocol.shrink(settled.run, "it stays on").for_ever == settled.run.for_ever

@@ -5,7 +5,6 @@ from dataclasses import dataclass
 import pytest
 
 from poqi import Process, Protocol, Signed, timer
-from poqi_checker.verdict import Verdict
 
 
 @dataclass(frozen=True)
@@ -58,7 +57,7 @@ def test_a_liar_signs_only_with_its_own_name(network: str) -> None:
         Protocol([Payer, Courier, shop], liars=1, never={"unpaid": unpaid}, network=network)
         for shop in (Shop, CarelessShop)
     )
-    assert careful.check().verdict is Verdict.HOLDS
+    assert careful.check().verdict.value == "holds"
     assert careful.simulate(50)[0] is None
     found = careless.check()
     (step,) = found.results[0].run.steps
@@ -93,5 +92,5 @@ def test_a_counterexample_without_signatures_says_that_liars_forge() -> None:
             self.send(2, message)
 
     found = Protocol([Unsigned, Relay, CarelessShop], liars=1, never={"unpaid": unpaid}).check()
-    assert found.verdict is Verdict.VIOLATED
+    assert found.verdict.value == "violated"
     assert any("self.sign(value)" in note for note in found.notes)

@@ -13,7 +13,6 @@ from poqi_checker.actors import explore
 from poqi_checker.engine import hybrid
 from poqi_checker.engine.compiled import machine_code, search
 from poqi_checker.engine.compiled.symmetry import SymmetricStore
-from poqi_checker.verdict import Verdict
 
 
 class Voter(Process):
@@ -96,7 +95,7 @@ def test_the_answer_is_that_of_a_search_without_symmetry(
     never = {"a winner": has_won, "four votes": too_many}
     protocol = Protocol([*[voter] * 3, Candidate], never=never, **more)
     found, expected = protocol.check("fast"), protocol.check("full")
-    assert [one.verdict for one in found.results[:2]] == [Verdict.VIOLATED, Verdict.HOLDS]
+    assert [one.verdict.value for one in found.results[:2]] == ["violated", "holds"]
     assert [one.length for one in found.results] == [one.length for one in expected.results]
     assert (found.states, found.transitions) == (expected.states, expected.transitions)
     # The reduction pays off even for spoilers, which are symmetric until process 0 counts to 3.

@@ -13,7 +13,6 @@ from random_system import LETTERS, RandomSystem
 
 from poqi_checker.model import ENGINES, EngineError, Model, ModelError
 from poqi_checker.system import EverShown, Outcome, System
-from poqi_checker.verdict import Verdict
 
 SEEDS = range(40)
 MANY_SEEDS = range(1_000, 3_000)
@@ -90,14 +89,14 @@ def test_verdicts_and_lengths_are_those_of_a_plain_search(engine: str, seeds: ra
         found = Model(system, observer).check(engine)
         for result in found.results:
             if result.name in shortest:
-                assert result.verdict is Verdict.VIOLATED
+                assert result.verdict.value == "violated"
                 assert result.run is not None
                 assert len(result.run.steps) == shortest[result.name]
                 for_ever += bool(result.run.for_ever)
             elif result.name.startswith("end") and beyond:
-                assert result.verdict is Verdict.UNDETERMINED
+                assert result.verdict.value == "undetermined"
             else:
-                assert result.verdict is Verdict.HOLDS
+                assert result.verdict.value == "holds"
     assert has_seen_enough()
 
 
@@ -190,7 +189,7 @@ NEVER = EverShown[object]({"never": lambda seen: not any(seen)})
 def test_equal_values_of_different_kinds_are_different(
     engine: str, step: Callable[[object, object], Made]
 ) -> None:
-    assert Model(Told(step), NEVER).check(engine).verdict is Verdict.VIOLATED
+    assert Model(Told(step), NEVER).check(engine).verdict.value == "violated"
 
 
 def sends(message: object) -> Callable[[object, object], object]:

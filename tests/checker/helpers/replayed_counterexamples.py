@@ -1,7 +1,6 @@
 """Validate the counterexamples of ``poqi check`` by replaying them."""
 
 from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult
-from poqi_checker.verdict import Verdict
 from poqi_core.properties import property_named
 from poqi_core.runs.possible_events import Execution
 
@@ -14,7 +13,7 @@ def assert_replays(answered: QuestionResult) -> None:
     honest node can take another step.
     """
     for result in answered.results:
-        assert (result.run is not None) == (result.verdict is Verdict.VIOLATED)
+        assert (result.run is not None) == (result.verdict.value == "violated")
         if result.run is None:
             continue
         entry = property_named(result.name)

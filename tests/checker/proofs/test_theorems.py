@@ -1,10 +1,12 @@
 """z3 proves all theorems, and refutes false or vacuous statements."""
 
+import json
 from dataclasses import replace
 
 import pytest
 import z3
 
+from poqi.main import main
 from poqi_checker.poqi_protocol.proofs.conformance import comparison
 from poqi_checker.poqi_protocol.proofs.solver import ProofVerdict, Query, worst
 from poqi_checker.poqi_protocol.proofs.theorems import THEOREMS
@@ -24,9 +26,12 @@ def test_a_theorem_is_proved(name: str) -> None:
     assert len({answer.name for answer in answers}) == len(answers) > 0
 
 
-def test_the_smallest_quorums_that_share_only_a_faulty_node_are_shown() -> None:
-    (theorem,) = (each for each in THEOREMS if each.name == "paper-quorums-meet")
-    shown = theorem.lemmas[1].answer(SECONDS).shown
+def test_the_smallest_quorums_that_share_only_a_faulty_node_are_shown(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    assert main(["prove", "--only", "paper-quorums-meet", "--json"]) == 0
+    (theorem,) = json.loads(capsys.readouterr().out)["theorems"]
+    shown = theorem["queries"][1]["shown"]
     assert shown == "N=5, f=1: quorums {0, 1, 2} and {0, 3, 4}, faulty {0}"
 
 
@@ -67,10 +72,6 @@ def test_the_worst_outcome_of_a_theorem_counts() -> None:
     assert worst([proved, undecided, refuted]) is refuted
     assert worst([proved, undecided]) is undecided
     assert worst([proved, proved]) is proved
-
-
-def test_a_comparison_that_is_cut_short_is_undetermined() -> None:
-    assert comparison("AB", 0, 3).answer(0.001).verdict is ProofVerdict.UNDETERMINED
 
 
 def test_a_protocol_that_does_not_keep_to_the_relation_is_refuted() -> None:

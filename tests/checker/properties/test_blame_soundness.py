@@ -15,7 +15,6 @@ from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.monolithic.observers import SignedObserver
 from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.config import Config
 from poqi_core.misbehaviour import MISBEHAVIOURS, SignedMessages, convictions
 from poqi_core.properties import BLAME_SOUNDNESS, Property, Violation
@@ -56,7 +55,7 @@ def question(
 )
 def test_no_honest_node_is_convicted_in_any_run(asked: Question) -> None:
     (result,) = answer(asked, Limits(workers=1)).results
-    assert result.verdict is Verdict.HOLDS
+    assert result.verdict.value == "holds"
 
 
 def careless(name: str) -> Property:

@@ -4,20 +4,20 @@ In this profile, nodes broadcast their predictions in lock-step rounds.
 """
 
 from dataclasses import replace
+from io import BytesIO
 
 import pytest
+from check_command import refusal
 
 import poqi_traces
 from poqi_checker.answer import answer
-from poqi_checker.instance import QuestionError, parse_patterns
+from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.evidence import agreement_is_proved
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.messages.message_types import Evidence
 from poqi_core.properties import Predicted, Records, property_named
 from poqi_core.readings import SYNCHRONOUS
-from poqi_traces.itf.file import from_text
 
 
 def broken(question: Question) -> dict[str, int | None]:
@@ -25,12 +25,13 @@ def broken(question: Question) -> dict[str, int | None]:
     found = answer(question)
     assert found.exhausted is None
     for result in found.results:
-        assert result.verdict in (Verdict.HOLDS, Verdict.VIOLATED)
+        assert result.verdict.value in ("holds", "violated")
         if result.run is not None:
             trace = poqi_traces.record(result.run, result.name, profile="synchronous")
-            assert poqi_traces.replay(from_text(poqi_traces.write(trace)))
+            file = BytesIO(poqi_traces.write(trace).encode())
+            assert poqi_traces.replay(poqi_traces.read_stream(file, "trace"))
     return {
-        result.name: result.steps for result in found.results if result.verdict is Verdict.VIOLATED
+        result.name: result.steps for result in found.results if result.verdict.value == "violated"
     }
 
 
@@ -44,7 +45,7 @@ def test_three_nodes_of_which_one_is_faulty_keep_every_promise() -> None:
         *("acceptance", "view-consistency", "reward-consistency", "evidence-agreement"),
         "termination",
     }
-    assert {result.verdict for result in found.results} == {Verdict.HOLDS}
+    assert {result.verdict.value for result in found.results} == {"holds"}
     vacuous = {result.name for result in found.results if result.vacuous}
     assert vacuous == {"integrity", "total-order", "total-order-strict"}, "they need two samples"
     assert found.exhausted is None
@@ -56,8 +57,8 @@ def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:
     assert not agreement_is_proved(replace(question, faults=2, byzantine=(0, 1, 3)))
     assert not agreement_is_proved(replace(question, network="lossy"))
     found = answer(question)
-    assert {(result.verdict, result.engine) for result in found.results} == {
-        (Verdict.HOLDS, "proof")
+    assert {(result.verdict.value, result.engine) for result in found.results} == {
+        ("holds", "proof")
     }
 
 
@@ -81,7 +82,7 @@ def test_nodes_settle_on_exactly_the_evidence_that_the_checker_lists(pattern: st
         predictions=parse_patterns(pattern),
         properties=(agreement, watching),
     )
-    assert answer(question).results[0].verdict is Verdict.HOLDS
+    assert answer(question).results[0].verdict.value == "holds"
     (instance,) = question.instances()
     assert settled == set(EvidenceAdversary(instance).evidence(0))
 
@@ -131,5 +132,4 @@ def test_two_faulty_nodes_break_agreement_if_the_rounds_are_for_one() -> None:
 
 
 def test_a_broadcast_is_refused_in_an_asynchronous_network() -> None:
-    with pytest.raises(QuestionError, match="needs lock-step rounds"):
-        Question(3, 1, SYNCHRONOUS)
+    assert "needs lock-step rounds" in refusal("-n 3 -f 1 --profile synchronous")

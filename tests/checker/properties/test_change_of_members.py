@@ -15,7 +15,6 @@ from poqi_checker.poqi_protocol.membership import (
     check_changes,
     member_changes,
 )
-from poqi_checker.verdict import Verdict
 from poqi_core import initial
 
 LAST_REPLACED = (0, 1, 2, None)
@@ -24,7 +23,7 @@ LAST_REPLACED = (0, 1, 2, None)
 def broken(system, name):
     """Return a run that violates the property ``name``, as text."""
     (found,) = Model(system, PROPERTIES).only([name]).check("reduced").results
-    assert found.verdict is Verdict.VIOLATED
+    assert found.verdict.value == "violated"
     return str(found.run)
 
 
@@ -40,13 +39,13 @@ def test_a_replaced_liar_that_keeps_voting_breaks_nothing(capsys):
 def test_a_change_is_safe_whoever_lies():
     for stays in (LAST_REPLACED, (0, None, 2, 3)):
         found = check_changes(member_changes(4, 1, stays), (), "auto", Budget())
-        assert found.verdict is Verdict.HOLDS
+        assert found.verdict.value == "holds"
 
 
 @pytest.mark.long
 def test_a_change_of_members_is_safe_if_nodes_decide_it_in_different_ballots():
     found = check_changes(member_changes(3, 0, (0, 1, 2), ballots=2), (), "auto", Budget())
-    assert found.verdict is Verdict.HOLDS
+    assert found.verdict.value == "holds"
 
 
 @pytest.mark.long

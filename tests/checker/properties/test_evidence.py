@@ -12,7 +12,6 @@ from poqi_checker.poqi_protocol import evidence as evidence_engine
 from poqi_checker.poqi_protocol.evidence import agreement_is_proved, evidence_first_applies
 from poqi_checker.poqi_protocol.planner import engines
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence
 from poqi_core.node.step_outputs import Decided, DecisionRule
@@ -28,11 +27,13 @@ TAKEN_BACK = {
     "timeout": "none",
 }
 
-Verdicts = dict[str, tuple[Verdict, int | None]]
+Verdicts = dict[str, tuple[str, int | None]]
 
 
 def verdicts(question: Question) -> Verdicts:
-    return {result.name: (result.verdict, result.steps) for result in answer(question).results}
+    return {
+        result.name: (result.verdict.value, result.steps) for result in answer(question).results
+    }
 
 
 def small(changes: dict[str, str], pattern: str, ballots: int = 1) -> Question:
@@ -86,9 +87,7 @@ def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
         question = small(changes, pattern)
         if evidence_first_applies(question):
             found = compare_with_the_whole_search(question, monkeypatch)
-            violated |= {
-                name for name, (verdict, _) in found.items() if verdict is Verdict.VIOLATED
-            }
+            violated |= {name for name, (verdict, _) in found.items() if verdict == "violated"}
     assert {"decided-validity", "acceptance"} <= violated
 
 
@@ -104,8 +103,8 @@ def test_evidence_first_agrees_with_a_full_search_in_two_ballots(
 def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(nodes: int) -> None:
     question = Question(nodes, (nodes - 1) // 3, HARDENED, byzantine=(0,))
     found = answer(question)
-    assert {(result.verdict, result.engine) for result in found.results} == {
-        (Verdict.HOLDS, "proof")
+    assert {(result.verdict.value, result.engine) for result in found.results} == {
+        ("holds", "proof")
     }
     assert found.states == 0
 
@@ -113,8 +112,8 @@ def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(node
 @pytest.mark.parametrize("network", ["rounds", "lossy"])
 def test_the_proof_for_asynchronous_messages_also_covers_rounds(network: str) -> None:
     found = answer(Question(4, 1, HARDENED, network=network, losses=int(network == "lossy")))
-    assert {(result.verdict, result.engine) for result in found.results} == {
-        (Verdict.HOLDS, "proof")
+    assert {(result.verdict.value, result.engine) for result in found.results} == {
+        ("holds", "proof")
     }
     assert "termination" not in {result.name for result in found.results}
 
@@ -153,7 +152,7 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
     for user in (evidence_engine, outcome_from_evidence):
         monkeypatch.setattr(user, "compute_outcome", wrong)
     (result,) = answer(question).results
-    assert result.verdict is Verdict.VIOLATED
+    assert result.verdict.value == "violated"
     assert result.engine == "reduced"
 
 
@@ -162,7 +161,7 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
 )
 def test_hardened_keeps_every_promise_in_one_ballot_whoever_is_faulty(placement: int) -> None:
     found = answer(Question(4, 1, HARDENED, byzantine=(placement,), ballots=1, labels=3))
-    assert {result.verdict for result in found.results} == {Verdict.HOLDS}
+    assert {result.verdict.value for result in found.results} == {"holds"}
     assert found.instances == found.finished == 3**3
 
 
@@ -183,7 +182,7 @@ def test_in_rounds_f_plus_one_ballots_are_enough(pattern: str, ballots: int) -> 
         adversary_evidence=1,
     )
     broken = {
-        result.name for result in answer(question).results if result.verdict is Verdict.VIOLATED
+        result.name for result in answer(question).results if result.verdict.value == "violated"
     }
     assert broken == ({"termination"} if ballots == 1 else set())
 
@@ -193,4 +192,4 @@ def test_hardened_keeps_every_promise_through_a_change_of_ballot() -> None:
     """The liar leads the first ballot, and has one set of predictions to propose."""
     question = Question(4, 1, HARDENED, predictions=parse_patterns("?AAB"), ballots=2)
     found = answer(replace(question, adversary_labels=1, adversary_evidence=1))
-    assert {result.verdict for result in found.results} == {Verdict.HOLDS}
+    assert {result.verdict.value for result in found.results} == {"holds"}

@@ -16,7 +16,6 @@ from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.model import Model
 from poqi_checker.poqi_protocol.membership import PROPERTIES, member_changes
-from poqi_checker.verdict import Verdict
 from poqi_core import ledger
 
 needs_tlc = pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())
@@ -25,20 +24,18 @@ RECORD_OF, TAKEN = ledger.record_of, ledger.taken
 
 def same_leaves(change):
     model = Model(RecordingMembers(change), PROPERTIES).only(["evidence-agreement"])
-    return model.check("reduced").verdict
+    return model.check("reduced").verdict.value
 
 
 def verdicts(recovers, *asked):
     system = Ledgers(recovers=recovers)
     found = Model(system, LedgerProperties(system, *asked)).check("reduced")
-    return {result.name: result.verdict for result in found.results}
+    return {result.name: result.verdict.value for result in found.results}
 
 
 @pytest.mark.parametrize("recovers", [pytest.param(False, marks=pytest.mark.long), True])
 def test_heads_extend_each_other_and_every_gap_is_filled(recovers):
-    assert verdicts(recovers) == dict.fromkeys(
-        ("append-only", "complete", "available"), Verdict.HOLDS
-    )
+    assert verdicts(recovers) == dict.fromkeys(("append-only", "complete", "available"), "holds")
 
 
 @pytest.mark.long
@@ -51,7 +48,7 @@ def test_heads_extend_each_other_and_every_gap_is_filled(recovers):
     ids=["two ballots", "a liar"],
 )
 def test_nodes_make_the_same_leaves_across_ballots_and_a_membership_change(changes):
-    assert same_leaves(*changes) is Verdict.HOLDS
+    assert same_leaves(*changes) == "holds"
 
 
 @pytest.mark.parametrize(
@@ -63,7 +60,7 @@ def test_leaves_would_differ_with_the_signers_or_the_ballot_of_the_commits(
     monkeypatch.setattr(
         ledger, "record_of", lambda config, proof: (RECORD_OF(config, proof), getattr(proof, part))
     )
-    assert same_leaves(*member_changes(3, 0, (0, 1, None), ballots=ballots)) is Verdict.VIOLATED
+    assert same_leaves(*member_changes(3, 0, (0, 1, None), ballots=ballots)) == "violated"
 
 
 ABLATIONS = {
@@ -81,7 +78,7 @@ ABLATIONS = {
 def test_the_checker_finds_what_breaks_without_a_rule(monkeypatch, name):
     rule, replacement, broken = ABLATIONS[name]
     monkeypatch.setattr(ledger, rule, replacement)
-    assert verdicts(name == "origin", [broken]) == {broken: Verdict.VIOLATED}
+    assert verdicts(name == "origin", [broken]) == {broken: "violated"}
 
 
 def specification(recovers, ablation, *invariants, definitions=""):

@@ -9,11 +9,11 @@ from dataclasses import replace
 from itertools import combinations_with_replacement
 
 import pytest
+from check_command import refusal
 
 from poqi_checker.answer import answer
-from poqi_checker.instance import QuestionError, parse_patterns
+from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.properties import property_named
 from poqi_core.protocols.median import middle
 from poqi_core.readings import HARDENED, SYNCHRONOUS
@@ -22,9 +22,9 @@ NUMBERS = replace(HARDENED, outcome="median")
 RANGE = property_named("range-validity")
 
 
-def verdict(question: Question) -> tuple[Verdict, int | None]:
+def verdict(question: Question) -> tuple[str, int | None]:
     (result,) = answer(question).results
-    return result.verdict, result.steps
+    return result.verdict.value, result.steps
 
 
 def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says() -> None:
@@ -35,22 +35,21 @@ def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says() -> N
     """
     question = Question(4, 1, NUMBERS, properties=(RANGE,))
     assert question.instances_count == len([*question.instances()]) == 4 * 2**3
-    assert verdict(question) == (Verdict.HOLDS, None)
+    assert verdict(question) == ("holds", None)
     readings = replace(SYNCHRONOUS, outcome="median")
     in_rounds = Question(3, 1, readings, network="rounds", properties=(RANGE,))
-    assert verdict(in_rounds) == (Verdict.HOLDS, None)
+    assert verdict(in_rounds) == ("holds", None)
 
 
 def test_a_liar_decides_alone_if_one_number_is_enough() -> None:
     alone = replace(NUMBERS, support=1)
     question = Question(2, 1, alone, predictions=parse_patterns("?B"), properties=(RANGE,))
-    assert verdict(question) == (Verdict.VIOLATED, 4)
-    assert verdict(replace(question, readings=NUMBERS)) == (Verdict.HOLDS, None)
+    assert verdict(question) == ("violated", 4)
+    assert verdict(replace(question, readings=NUMBERS)) == ("holds", None)
 
 
 def test_classes_have_no_range() -> None:
-    with pytest.raises(QuestionError, match="outcome=median"):
-        Question(4, 1, HARDENED, properties=(RANGE,))
+    assert "outcome=median" in refusal("-n 4 -f 1 --profile hardened --property range-validity")
 
 
 def leaves_the_range(honest: tuple[int, ...], lies: Iterable[int], support: int) -> bool:

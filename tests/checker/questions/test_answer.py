@@ -3,10 +3,11 @@
 from dataclasses import replace
 
 import pytest
+from check_command import report
 
 from poqi_checker import budget
 from poqi_checker.answer import answer
-from poqi_checker.budget import Limits, Resource
+from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.evidence import EvidenceEngine
 from poqi_checker.poqi_protocol.planner.counterexamples import CheckerError
@@ -14,7 +15,6 @@ from poqi_checker.poqi_protocol.planner.engines import InstanceQuestion, answer_
 from poqi_checker.poqi_protocol.planner.verdicts import InstanceResult, QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.possible_events import execute
@@ -42,13 +42,13 @@ def test_one_worker_and_two_give_the_same_answer() -> None:
     one, two = (answer(SWEPT, Limits(workers=workers)) for workers in (1, 2))
     assert timeless(one) == timeless(two)
     assert one.finished == one.instances == 6
-    assert {result.verdict for result in one.results} == {Verdict.HOLDS, Verdict.VIOLATED}
+    assert {result.verdict.value for result in one.results} == {"holds", "violated"}
 
 
 def test_a_counterexample_runs_on_the_core_to_its_violation() -> None:
     (result,) = answer(FORGED).results
     assert result.run is not None
-    assert result.verdict is Verdict.VIOLATED
+    assert result.verdict.value == "violated"
     assert result.predictions == ("?AAB",)
     assert result.byzantine == (0,)
     records = {executed.delivery.node: executed.record for executed in execute(result.run)}
@@ -70,30 +70,25 @@ def test_the_counterexample_of_a_sweep_is_the_shortest_of_its_instances() -> Non
         assert result.steps == (min(known) if known else None)
 
 
-def test_a_budget_of_states_that_runs_out_leaves_a_property_undetermined() -> None:
-    question = Question(4, 1, predictions=parse_patterns("A?AB"))
-    for engine in "reduced", "full":
-        found = answer(replace(question, engine=engine), Limits(states=3))
-        assert found.exhausted is Resource.STATES
-        assert found.finished < found.instances
-        undetermined = [r.name for r in found.results if r.verdict is Verdict.UNDETERMINED]
-        assert "agreement" in undetermined
-        assert all(r.vacuous or r.verdict is not Verdict.HOLDS for r in found.results)
+@pytest.mark.parametrize("engine", ["reduced", "full"])
+def test_a_budget_of_states_that_runs_out_leaves_a_property_undetermined(engine: str) -> None:
+    fields = report(f"-n 4 -f 1 --predictions A?AB --engine {engine} --max-states 3")
+    assert fields["exhausted"] == "states"
+    assert fields["instances_finished"] < fields["instances"]
+    results = {result["property"]: result for result in fields["results"]}
+    assert results["agreement"]["verdict"] == "undetermined"
+    assert all(result["vacuous"] or result["verdict"] != "holds" for result in results.values())
 
 
-def test_a_budget_of_time_that_runs_out_leaves_a_property_undetermined() -> None:
-    question = Question(4, 1, properties=(property_named("agreement"),))
-    for workers in 1, 2:
-        found = answer(question, Limits(seconds=1e-6, workers=workers))
-        assert found.verdict is Verdict.UNDETERMINED
-        assert found.exhausted is Resource.SECONDS
+@pytest.mark.parametrize("workers", [1, 2])
+def test_a_budget_of_time_that_runs_out_leaves_a_property_undetermined(workers: int) -> None:
+    fields = report("-n 4 -f 1 --property agreement --max-seconds 1e-6", workers)
+    assert (fields["verdict"], fields["exhausted"]) == ("undetermined", "time")
 
 
 def test_a_budget_of_memory_that_runs_out_leaves_a_property_undetermined() -> None:
-    question = Question(4, 1, properties=(property_named("agreement"),))
-    found = answer(question, Limits(mebibytes=1))
-    assert found.verdict is Verdict.UNDETERMINED
-    assert found.exhausted is Resource.MEMORY
+    fields = report("-n 4 -f 1 --property agreement --max-memory 1")
+    assert (fields["verdict"], fields["exhausted"]) == ("undetermined", "memory")
 
 
 def test_a_budget_that_suffices_changes_nothing() -> None:
@@ -113,10 +108,10 @@ def test_ctrl_c_ends_the_search_and_keeps_its_results(monkeypatch: pytest.Monkey
 
     found = answer(SWEPT, Limits(), interrupted)
     assert settled == 2
-    assert found.exhausted is Resource.CTRL_C
+    assert found.exhausted.value == "patience"
     assert found.finished == 2
-    assert found.verdict in (Verdict.VIOLATED, Verdict.UNDETERMINED)
-    assert all(result.verdict is not Verdict.HOLDS for result in found.results)
+    assert found.verdict.value in ("violated", "undetermined")
+    assert all(result.verdict.value != "holds" for result in found.results)
 
 
 @pytest.mark.parametrize("engine", ["full", "reduced"])
@@ -125,11 +120,11 @@ def test_progress_tells_where_the_search_is(engine: str, monkeypatch: pytest.Mon
     small = replace(SWEPT, engine=engine, predictions=parse_patterns("?AB"))
     reports: list[Progress] = []
     found = answer(small, Limits(workers=1), reports.append)
-    assert max(report.states for report in reports) == reports[-1].states == found.states
+    assert max(progress.states for progress in reports) == reports[-1].states == found.states
     assert reports[-1].done == reports[-1].instances == found.instances
-    assert any(report.depth > 3 and report.frontier > 1 for report in reports)
-    assert all(report.frontier <= report.states for report in reports)
-    assert all(report.kibibytes > 1_000 for report in reports)
+    assert any(progress.depth > 3 and progress.frontier > 1 for progress in reports)
+    assert all(progress.frontier <= progress.states for progress in reports)
+    assert all(progress.kibibytes > 1_000 for progress in reports)
 
 
 def test_a_counterexample_that_does_not_replay_raises_an_internal_error(
@@ -180,6 +175,6 @@ ENDLESS = {
 @pytest.mark.parametrize("question", ENDLESS.values(), ids=ENDLESS)
 def test_a_budget_of_time_ends_every_search(question: Question) -> None:
     found = answer(question, Limits(seconds=0.5))
-    assert found.exhausted is Resource.SECONDS
+    assert found.exhausted.value == "time"
     assert found.finished == 0
     assert found.seconds < 10

@@ -8,12 +8,11 @@ from dataclasses import replace
 import pytest
 
 from poqi_checker.answer import answer
-from poqi_checker.budget import Limits, Resource
+from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.planner.counterexamples import violates
 from poqi_checker.poqi_protocol.planner.directed import DirectedSearch
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED
 
@@ -38,8 +37,8 @@ def test_a_violation_is_found_where_no_instance_can_be_finished(
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.directed._BEGINS", 0.0)
     found = answer(LIAR_DECIDES, Limits(seconds=600, shortest=0.0))
     (result,) = found.results
-    assert (result.verdict, result.engine, result.shortest) == (Verdict.VIOLATED, "directed", False)
-    assert (found.finished, found.exhausted) == (0, Resource.PROPERTIES)
+    assert (result.verdict.value, result.engine, result.shortest) == ("violated", "directed", False)
+    assert (found.finished, found.exhausted.value) == (0, "properties")
     assert result.run is not None
     assert violates(result.run, *LIAR_DECIDES.properties)
 
@@ -58,7 +57,7 @@ def test_the_exhaustive_search_answers_small_questions_alone(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     alone = answer(BOUNDED)
-    assert alone.results[0].verdict is Verdict.VIOLATED
+    assert alone.results[0].verdict.value == "violated"
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.directed._BEGINS", -1.0)
     beside = answer(BOUNDED, Limits(shortest=60.0))
     assert replace(beside, seconds=0) == replace(alone, seconds=0)

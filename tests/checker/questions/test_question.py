@@ -3,19 +3,19 @@
 An instance says which nodes are faulty, and which label each honest node predicts.
 """
 
+import re
 from dataclasses import replace
 from itertools import chain, combinations, islice, permutations, product
 from math import comb
-from typing import TypedDict
 
 import pytest
+from check_command import refusal
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from poqi_checker.instance import (
     MOST_LABELS,
     Pattern,
-    QuestionError,
     canonical_patterns,
     count_canonical_patterns,
     parse_patterns,
@@ -24,7 +24,7 @@ from poqi_checker.instance import (
 from poqi_checker.question import Question
 from poqi_core.config import ConfigError
 from poqi_core.readings import PAPER, PROFILES, with_changes
-from poqi_core.runs.faults_and_networks import CRASH, NONE, SILENCE
+from poqi_core.runs.faults_and_networks import NONE
 
 SMALL = st.integers(1, 4)
 
@@ -85,11 +85,11 @@ def test_labels_are_renamed_in_all_samples_together_where_messages_name_no_sampl
     published = Question(3, 0, samples=2, byzantine=())
     swept = {instance.predicted for instance in published.instances()}
     assert {((0, 0, 1), (0, 0, 0)), ((0, 0, 1), (1, 1, 1))} <= swept
-    assert len(swept) == published.instances_count == count_canonical_patterns(6, 2)
+    assert len(swept) == published.instances_count == 2**6 // 2
     by_views = replace(PROFILES["hardened"], outcome="vote")
     repaired = Question(3, 0, by_views, samples=2, byzantine=())
     assert ((0, 0, 1), (1, 1, 1)) not in {instance.predicted for instance in repaired.instances()}
-    assert repaired.instances_count == count_canonical_patterns(3, 2) ** 2
+    assert repaired.instances_count == (2**3 // 2) ** 2
 
 
 def test_the_order_of_labels_is_swept_if_the_lowest_wins_a_tie() -> None:
@@ -106,9 +106,9 @@ def test_four_nodes_one_faulty_two_labels_make_sixteen_instances() -> None:
     AAA comes last, because nodes that disagree are more likely to violate a property.
     """
     question = Question(4, 1)
-    texts = [pattern_text(instance.predicted[0]) for instance in question.instances()]
-    assert texts[:4] == ["?AAB", "?ABA", "?ABB", "?AAA"]
-    assert len(texts) == len(set(texts)) == comb(4, 1) * 4
+    patterns = tuple(instance.predicted[0] for instance in question.instances())
+    assert patterns[:4] == parse_patterns("?AAB,?ABA,?ABB,?AAA")
+    assert len(patterns) == len(set(patterns)) == comb(4, 1) * 4
 
 
 def test_the_primary_of_the_first_view_is_the_first_to_be_faulty() -> None:
@@ -137,53 +137,42 @@ def test_a_pattern_reads_as_it_is_written(rows: list[list[int | None]]) -> None:
     ("text", "place"), [("?AxB", 3), ("?aAB", 2), ("AAU", 3), ("A B", 2), ("AA,A1", 2)]
 )
 def test_an_invalid_character_is_reported_with_its_place(text: str, place: int) -> None:
-    with pytest.raises(QuestionError, match=f"at place {place} of pattern .* is not a label"):
-        parse_patterns(text)
-
-
-class Parts(TypedDict, total=False):
-    predictions: tuple[Pattern, ...]
-    byzantine: tuple[int, ...]
-    labels: int
-    samples: int
-    views: int
-    start_view: int
+    line = refusal(f"-n 4 -f 1 --predictions '{text}'")
+    assert re.search(f"at place {place} of pattern .* is not a label", line)
 
 
 @pytest.mark.parametrize(
-    ("parts", "message"),
+    ("options", "message"),
     [
-        (Parts(labels=0), "labels must be at least 1, not 0"),
-        (Parts(labels=21), "labels must be at most 20, not 21"),
-        (Parts(samples=0), "samples must be at least 1, not 0"),
-        (Parts(views=0), "views must be at least 1, not 0"),
-        (Parts(start_view=-1), "start view must be at least 0, not -1"),
-        (Parts(byzantine=(4,)), "Byzantine node 4 does not exist; the nodes are 0 to 3"),
-        (Parts(byzantine=(-1,)), "Byzantine node -1 does not exist; the nodes are 0 to 3"),
-        (Parts(byzantine=(1, 1)), "--byzantine names a node twice"),
-        (Parts(byzantine=(0, 1, 2, 3)), "every node is Byzantine, so there is nothing to check"),
-        (Parts(predictions=parse_patterns("?AA")), "pattern ?AA has 3 letters for 4 nodes"),
-        (Parts(predictions=parse_patterns("????")), "pattern ???? has no honest node"),
+        ("--labels 0", "labels must be at least 1, not 0"),
+        ("--labels 21", "labels must be at most 20, not 21"),
+        ("--samples 0", "samples must be at least 1, not 0"),
+        ("--views 0", "views must be at least 1, not 0"),
+        ("--byzantine 4", "Byzantine node 4 does not exist; the nodes are 0 to 3"),
+        ("--byzantine=-1", "Byzantine node -1 does not exist; the nodes are 0 to 3"),
+        ("--byzantine 1,1", "--byzantine names a node twice"),
+        ("--byzantine 0,1,2,3", "every node is Byzantine, so there is nothing to check"),
+        ("--predictions ?AA", "pattern ?AA has 3 letters for 4 nodes"),
+        ("--predictions ????", "pattern ???? has no honest node"),
+        ("--predictions ?AAB,?AAB --samples 1", "there are 2 patterns for 1 samples"),
+        ("--predictions ?AAB,A?AB", "patterns ?AAB and A?AB have ? for different nodes"),
         (
-            Parts(predictions=parse_patterns("?AAB,?AAB")),
-            "there are 2 patterns for 1 samples",
-        ),
-        (
-            Parts(predictions=parse_patterns("?AAB,A?AB"), samples=2),
-            "patterns ?AAB and A?AB have ? for different nodes",
-        ),
-        (
-            Parts(predictions=parse_patterns("?AAB"), byzantine=(1,)),
+            "--predictions ?AAB --byzantine 1",
             "pattern ?AAB marks [0] as faulty, but --byzantine names [1]",
         ),
-        (Parts(labels=3, samples=20), "more than 100,000 combinations of predictions"),
+        ("--labels 3 --samples 20", "more than 100,000 combinations of predictions"),
+        ("--fault crash", "--fault crash finds the same violations as --fault none"),
+        ("--fault none --byzantine 0", "no node is faulty"),
+        ("--fault silence --adversary-labels 2", "leave them out with --fault silence"),
     ],
 )
-def test_contradicting_parts_are_refused_with_a_remedy(parts: Parts, message: str) -> None:
-    with pytest.raises(QuestionError) as refused:
-        Question(4, 1, **parts)
-    assert message in str(refused.value)
-    assert "\n" not in str(refused.value)
+def test_contradicting_options_are_refused_with_a_remedy(options: str, message: str) -> None:
+    assert message in refusal(f"-n 4 -f 1 {options}")
+
+
+def test_no_view_comes_before_view_0() -> None:
+    with pytest.raises(ValueError, match=r"^start view must be at least 0, not -1$"):
+        Question(4, 1, start_view=-1)
 
 
 @pytest.mark.parametrize(("nodes", "faults"), [(0, 0), (4, 4), (4, -1)])
@@ -194,20 +183,10 @@ def test_nodes_and_faults_must_make_a_configuration(nodes: int, faults: int) -> 
 
 def test_a_question_that_spans_too_many_views_is_refused_before_it_fills_the_memory() -> None:
     many = with_changes(PAPER, {"conflict_after": "1000000"})
-    with pytest.raises(
-        QuestionError, match="spans 1000000 views, more than 1000; lower --views or --samples"
-    ):
-        Question(4, 1, readings=many)
+    line = refusal("-n 4 -f 1 --reading conflict_after=1000000")
+    assert "spans 1000000 views, more than 1000; lower --views or --samples" in line
     assert Question(4, 1, readings=many, views=3).views_a_sample == 3
 
 
-def test_faults_that_do_not_fit_the_network_or_each_other_are_refused() -> None:
-    with pytest.raises(
-        QuestionError, match="--fault crash finds the same violations as --fault none"
-    ):
-        Question(4, 1, fault=CRASH)
-    with pytest.raises(QuestionError, match="no node is faulty"):
-        Question(4, 1, fault=NONE, byzantine=(0,))
+def test_without_a_fault_no_node_is_faulty() -> None:
     assert Question(4, 1, fault=NONE).placements == ((),)
-    with pytest.raises(QuestionError, match="leave them out with --fault silence"):
-        Question(4, 1, fault=SILENCE, adversary_labels=2)

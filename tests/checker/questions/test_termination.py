@@ -26,7 +26,6 @@ from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
 from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult
 from poqi_checker.question import Question
 from poqi_checker.system import Event, Message, Seen, Shown, State
-from poqi_checker.verdict import Verdict
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, PAPER, Readings
 from poqi_core.runs.run import Run
@@ -61,7 +60,7 @@ def ask(
 
 
 def run_of(result: PropertyResult) -> Run:
-    assert result.verdict is Verdict.VIOLATED
+    assert result.verdict.value == "violated"
     assert result.run is not None
     return result.run
 
@@ -74,7 +73,7 @@ class TestStuckStates:
     @pytest.mark.parametrize("network", NETWORKS)
     @pytest.mark.parametrize("pattern", ["AAAA", "AAAB", "BAAA"])
     def test_three_of_four_that_agree_decide(self, network: str, pattern: str) -> None:
-        assert ask(pattern, network).verdict is Verdict.HOLDS
+        assert ask(pattern, network).verdict.value == "holds"
 
 
 class TestBounds:
@@ -88,7 +87,7 @@ class TestBounds:
         The second view is beyond the bounds of the question, so the verdict is undetermined.
         """
         result = ask("AABB", network, views=1, engine=engine)
-        assert (result.verdict, result.beyond) == (Verdict.UNDETERMINED, True)
+        assert (result.verdict.value, result.beyond) == ("undetermined", True)
 
     def test_the_compiled_engine_sees_the_bound_as_well(self) -> None:
         pytest.importorskip("numba")
@@ -104,10 +103,10 @@ class TestBounds:
         }
         assert {case for case, is_asked in asked.items() if is_asked} == {("rounds", 1)}
         result = ask("AAA", "asynchronous", HARDENED, faults=0)
-        assert (result.verdict, result.beyond) == (Verdict.UNDETERMINED, True)
+        assert (result.verdict.value, result.beyond) == ("undetermined", True)
 
     def test_a_bound_that_no_run_gets_to_matters_to_nobody(self) -> None:
-        assert ask("AAAA", "asynchronous", views=1).verdict is Verdict.HOLDS
+        assert ask("AAAA", "asynchronous", views=1).verdict.value == "holds"
 
 
 def stays_undecided(
@@ -171,16 +170,16 @@ def compare_with_the_oracle(first_seed: int, number: int) -> set[bool | None]:
         question = replace(random_question(Random(seed)), properties=(TERMINATION,))
         whole = replace(question, engine="full", properties=(TERMINATION, INTEGRITY))
         found_whole = answer(whole, Limits(states=250))
-        stopped_early = found_whole.results[1].verdict is not Verdict.HOLDS
+        stopped_early = found_whole.results[1].verdict.value != "holds"
         if found_whole.exhausted is not None or stopped_early:
             continue
         expected = undecided_for_ever(question)
         result = answer(question).results[0]
         if expected is None:
-            assert result.verdict is not Verdict.HOLDS, question
+            assert result.verdict.value != "holds", question
         else:
-            wanted = Verdict.VIOLATED if expected else Verdict.HOLDS
-            assert result.verdict is wanted, question
+            wanted = "violated" if expected else "holds"
+            assert result.verdict.value == wanted, question
         found.add(expected)
         compared += 1
     return found

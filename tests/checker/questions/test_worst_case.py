@@ -25,7 +25,6 @@ from poqi_checker.poqi_protocol.worst_case import (
     labels_after_conflict,
 )
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.config import Config
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import Commit, SignedPrediction
@@ -102,7 +101,7 @@ def test_in_a_conflict_the_core_decides_what_a_faulty_node_has_proposed() -> Non
         properties=(property_named("decided-validity"),),
     )
     result = answer(question).results[0]
-    assert result.verdict is Verdict.VIOLATED
+    assert result.verdict.value == "violated"
 
 
 def decided_after_conflict(

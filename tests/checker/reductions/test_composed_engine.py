@@ -5,21 +5,19 @@ from dataclasses import replace
 from itertools import islice
 
 import pytest
+from check_command import refusal
 from random_questions import questions_in_small_rounds
 from random_questions_for_views import composable_questions
 from replayed_counterexamples import assert_replays
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.instance import QuestionError, parse_patterns
+from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.compositional.conditions import composes, obstacle_to_composition
 from poqi_checker.poqi_protocol.planner.counterexamples import rank_of
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.properties import property_named
-from poqi_core.readings import PAPER
 
-TERMINATION = (property_named("termination"),)
 UNSAFE = {"view-consistency", "reward-consistency", "termination"}
 
 
@@ -47,7 +45,7 @@ def test_large_systems_are_exhausted_up_to_a_conflict(
     nodes: int, faults: int, pattern: str, broken: set[str], network: str
 ) -> None:
     answered = answer(replace(composed(nodes, faults, pattern), network=network))
-    assert {one.name for one in answered.results if one.verdict is Verdict.VIOLATED} == broken
+    assert {one.name for one in answered.results if one.verdict.value == "violated"} == broken
     assert_replays(answered)
     assert {one.run.network for one in answered.results if one.run is not None} <= {network}
 
@@ -65,9 +63,9 @@ def test_agreement_breaks(nodes: int, patterns: str) -> None:
     samples = len(predictions)
     question = Question(nodes, 1, engine="composed", predictions=predictions, samples=samples)
     answered = answer(question)
-    verdicts = {result.name: result.verdict for result in answered.results}
-    assert verdicts["agreement"] is Verdict.VIOLATED
-    assert verdicts["integrity"] is Verdict.HOLDS
+    verdicts = {result.name: result.verdict.value for result in answered.results}
+    assert verdicts["agreement"] == "violated"
+    assert verdicts["integrity"] == "holds"
     assert_replays(answered)
 
 
@@ -92,7 +90,7 @@ def test_shortest_runs_are_only_searched_in_instances_that_can_have_them() -> No
     assert result.shortest
     assert found.states < 1_000
     (early,) = answer(replace(question, nodes=5), Limits(states=100)).results
-    assert early.verdict is Verdict.VIOLATED, "a verdict does not wait for a shortest run"
+    assert early.verdict.value == "violated", "a verdict does not wait for a shortest run"
     assert (early.shortest, early.engine) == (False, "composed")
 
 
@@ -123,7 +121,7 @@ def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> No
     It answers ``undetermined`` if it finds a violation in the asynchronous network, but cannot
     replay the run in rounds.
     """
-    known: Counter[Verdict] = Counter()
+    known: Counter[str] = Counter()
     questions = (
         replace(question, samples=1, predictions=(question.predictions or ())[:1])
         for question in questions_in_small_rounds(0)
@@ -133,22 +131,26 @@ def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> No
         inside = replace(question, network="rounds", engine="composed", properties=())
         flat = answer(replace(inside, engine="reduced", properties=inside.properties))
         for mine, theirs in zip(answer(inside).results, flat.results, strict=True):
-            known[mine.verdict] += 1
-            if mine.verdict is not Verdict.UNDETERMINED:
-                assert mine.verdict is theirs.verdict, (mine.name, question)
-    assert known[Verdict.HOLDS] > known[Verdict.UNDETERMINED]
+            known[mine.verdict.value] += 1
+            if mine.verdict.value != "undetermined":
+                assert mine.verdict.value == theirs.verdict.value, (mine.name, question)
+    assert known["holds"] > known["undetermined"]
 
 
-def test_questions_that_composed_views_cannot_answer_are_refused() -> None:
-    with pytest.raises(QuestionError, match="cannot check termination"):
-        Question(4, 1, engine="composed", properties=TERMINATION, views=2)
-    with pytest.raises(QuestionError, match="cannot check termination"):
-        Question(4, 1, engine="composed", properties=TERMINATION, samples=2)
-    with pytest.raises(QuestionError, match="reward_when=not_rejected"):
-        Question(4, 1, replace(PAPER, reward_when="not_rejected"), engine="composed", samples=2)
-    with pytest.raises(QuestionError, match="leave out --views"):
-        Question(4, 1, engine="composed", samples=2, views=2)
-    readings = replace(PAPER, reward_when="not_rejected")
-    consistency = (property_named("reward-consistency"),)
-    with pytest.raises(QuestionError, match="cannot check reward-consistency"):
-        Question(4, 1, readings, engine="composed", properties=consistency)
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ("--property termination --views 2", "cannot check termination"),
+        ("--property termination --samples 2", "cannot check termination"),
+        ("--reading reward_when=not_rejected --samples 2", "reward_when=not_rejected"),
+        ("--samples 2 --views 2", "leave out --views"),
+        (
+            "--reading reward_when=not_rejected --property reward-consistency",
+            "cannot check reward-consistency",
+        ),
+    ],
+)
+def test_questions_that_composed_views_cannot_answer_are_refused(
+    options: str, message: str
+) -> None:
+    assert message in refusal(f"-n 4 -f 1 --engine composed {options}")

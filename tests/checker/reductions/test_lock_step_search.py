@@ -6,17 +6,16 @@ from itertools import chain
 
 import pytest
 from bounded_time import for_a_while
+from check_command import report
 from plain_rounds import OF_SIGNED, PlainRounds
 from random_questions import questions_about_faults, questions_in_small_rounds
 
 from poqi_checker.answer import answer
-from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.properties import VALIDITY, property_named
-from poqi_core.readings import HARDENED, PAPER, Readings
-from poqi_core.runs.faults_and_networks import CRASH, FAULTS, NONE, SILENCE, parse_partition
+from poqi_core.readings import PAPER, Readings
+from poqi_core.runs.faults_and_networks import CRASH, FAULTS, NONE, SILENCE
 from poqi_core.runs.possible_events import Execution
 
 
@@ -126,9 +125,9 @@ def test_without_faults_a_pattern_has_one_outcome(pattern: str, decided: bool) -
     After four rejected primaries the sample has no label.
     """
     question = Question(4, 1, network="rounds", predictions=parse_patterns(pattern))
-    verdicts = {result.name: result.verdict for result in answer(question).results}
-    assert (verdicts.pop("termination") is Verdict.HOLDS) == decided
-    assert set(verdicts.values()) == {Verdict.HOLDS}
+    verdicts = {result.name: result.verdict.value for result in answer(question).results}
+    assert (verdicts.pop("termination") == "holds") == decided
+    assert set(verdicts.values()) == {"holds"}
 
 
 @pytest.mark.parametrize(
@@ -139,7 +138,7 @@ def test_worse_faults_break_more(readings: Readings) -> None:
     broken: dict[str, set[str]] = {}
     for fault in FAULTS.values():
         results = answer(Question(3, 1, readings, network="rounds", views=1, fault=fault)).results
-        broken[fault.name] = {one.name for one in results if one.verdict is Verdict.VIOLATED}
+        broken[fault.name] = {one.name for one in results if one.verdict.value == "violated"}
     assert broken["none"] | broken["silence"] <= broken["crash"] <= broken["byzantine"]
     assert broken["byzantine"] > {"termination"} or readings == PAPER
 
@@ -150,16 +149,8 @@ def test_in_rounds_signers_of_a_lock_are_anonymous() -> None:
     A lock needs four signatures, and five nodes can sign, so there are five possible sets of
     signers.  Merging them keeps the search below 100 states.
     """
-    question = Question(
-        nodes=6,
-        faults=1,
-        readings=HARDENED,
-        network="lossy",
-        partition=parse_partition("0,1,2/3,4,5@rounds=2-5"),
-        fault=SILENCE,
-        predictions=parse_patterns("AAABB?"),
-        ballots=4,
-        properties=(property_named("termination"),),
+    fields = report(
+        "-n 6 -f 1 --profile hardened --network lossy --partition 0,1,2/3,4,5@rounds=2-5 "
+        "--fault silence --predictions AAABB? --ballots 4 --property termination --max-states 100"
     )
-    found = answer(question, Limits(states=100))
-    assert found.verdict is Verdict.HOLDS
+    assert fields["verdict"] == "holds"

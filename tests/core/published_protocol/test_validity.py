@@ -10,7 +10,6 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Commit, Message, NodePrediction, PrePrepare, ViewChange
 from poqi_core.properties import VALIDITY
@@ -48,9 +47,9 @@ def test_votes_that_overtake_the_proposal_break_validity() -> None:
     """
     asked = Question(4, 1, predictions=parse_patterns("AABB"), properties=(VALIDITY,))
     (result,) = answer(asked).results
-    assert (result.verdict, result.steps) == (Verdict.VIOLATED, 8)
+    assert (result.verdict.value, result.steps) == ("violated", 8)
 
 
 def test_validity_holds_where_all_nodes_agree() -> None:
     asked = Question(4, 1, predictions=parse_patterns("AAAA"), properties=(VALIDITY,))
-    assert answer(asked).results[0].verdict is Verdict.HOLDS
+    assert answer(asked).results[0].verdict.value == "holds"
