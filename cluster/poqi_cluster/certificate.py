@@ -16,7 +16,7 @@ from nacl.exceptions import BadSignatureError
 from nacl.signing import VerifyKey
 
 from poqi_cluster.config import ClusterDescription
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.inputs import Inputs, as_sent, inputs_of
 from poqi_cluster.inputs import request_of as request_of
 from poqi_cluster.network.wire import hashed
@@ -183,9 +183,8 @@ def read_certificate(path: Path) -> object:
         ClusterError: the file cannot be read, does not contain JSON, or has a later format.
     """
     try:
-        document = json.loads(path.read_text(encoding="utf-8"))
-    except OSError as error:
-        raise ClusterError(f"cannot read {path}: {error.strerror}") from None
+        with trying_to("read", path):
+            document = json.loads(path.read_text(encoding="utf-8"))
     except (ValueError, RecursionError):
         raise ClusterError(f"{path} is not a certificate") from None
     try:

@@ -1,4 +1,13 @@
-"""Cluster errors, such as a node that has left, is already running, or is not yet accepted."""
+"""Cluster errors, such as a node that has left, and how they come from or become other errors.
+
+A command that ends with a :class:`ClusterError` has failed, unless :func:`as_misuse` converts it.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from poqi_common.errors import CommandError
 
 
 class ClusterError(Exception):
@@ -15,3 +24,21 @@ class RunsError(ClusterError):
 
 class NotYetError(ClusterError):
     """Error for a new node whose keys the cluster has not accepted yet."""
+
+
+@contextmanager
+def trying_to(verb: str, path: Path) -> Iterator[None]:
+    """Convert an ``OSError`` to a :class:`ClusterError` such as "cannot write lab: disk full"."""
+    try:
+        yield
+    except OSError as error:
+        raise ClusterError(f"cannot {verb} {path}: {error.strerror}") from None
+
+
+@contextmanager
+def as_misuse() -> Iterator[None]:
+    """Report a :class:`ClusterError` as a mistake in the arguments or files of a command."""
+    try:
+        yield
+    except ClusterError as error:
+        raise CommandError(str(error)) from None

@@ -95,13 +95,11 @@ def _of_cluster(folder: Path) -> poqi_traces.Trace:
     Raises:
         CommandError: a journal is missing or damaged.
     """
-    from poqi_cluster.errors import ClusterError
+    from poqi_cluster.errors import as_misuse
     from poqi_cluster.storage.export import trace_of
 
-    try:
+    with as_misuse():
         return trace_of(folder)
-    except ClusterError as error:
-        raise CommandError(str(error)) from None
 
 
 def run_as_text(trace: poqi_traces.Trace, *, everything: bool = False) -> str:

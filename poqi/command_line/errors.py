@@ -78,6 +78,10 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
         return str(error), status_of(error)
     if isinstance(error, KeyboardInterrupt):
         return INTERRUPTED, Exit.INTERRUPTED
+    from poqi_cluster.errors import ClusterError  # Lazy import, so that commands start fast.
+
+    if isinstance(error, ClusterError):
+        return str(error), Exit.FAILED
     if sys.flags.dev_mode:
         raise error
     if isinstance(error, ModuleNotFoundError) and (advice := advice_for(error.name)):

@@ -5,9 +5,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.reader import HistoryReader, NoHistoryError
-from poqi_common.errors import CommandError, Exit
+from poqi_common.errors import CommandError
 from poqi_common.progress import TaskProgress
 
 CLUSTER_HELP = "folder of the cluster, of a node, or of an auditor (cluster.toml and token)"
@@ -27,19 +26,19 @@ def add_file_option(parser: argparse.ArgumentParser) -> None:
 
 @contextmanager
 def opened_history(cluster: Path, files: Sequence[Path]) -> Iterator[HistoryReader]:
-    """Open the history of a cluster, and report failures as those of a command.
+    """Open the history of a cluster for a command.
 
     Raises:
-        CommandError: there is no history, the user may not read it, or no node answers.
+        CommandError: there is no history, or the user may not read it.
+        ClusterError: no node answers.
     """
     try:
         with TaskProgress("asking the nodes for their histories"):
             reader = HistoryReader(cluster, files)
         with closing(reader):
             yield reader
-    except ClusterError as error:
-        status = Exit.MISUSE if isinstance(error, NoHistoryError) else Exit.FAILED
-        raise CommandError(str(error), status) from None
+    except NoHistoryError as error:
+        raise CommandError(str(error)) from None
 
 
 def read_note(path: Path) -> str:

@@ -13,8 +13,7 @@ from pathlib import Path
 from poqi.command_line.options import model_name, whole_number_from
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import add
-from poqi_cluster.errors import ClusterError
-from poqi_common.errors import CommandError, Exit
+from poqi_common.errors import Exit
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -41,12 +40,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Create the folder of the new node, and let the cluster accept the node."""
-    try:
-        new = add(
-            arguments.cluster, arguments.host, arguments.model, arguments.faulty, arguments.port
-        )
-    except ClusterError as error:
-        raise CommandError(str(error), Exit.FAILED) from None
+    new = add(arguments.cluster, arguments.host, arguments.model, arguments.faulty, arguments.port)
     takes_part = "is to take part" if new.todo else "takes part"
     print(f"node {new.number} {takes_part}; of {new.number + 1} nodes {new.faults} may lie")
     for note in new.notes:

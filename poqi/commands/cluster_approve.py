@@ -15,9 +15,8 @@ from pathlib import Path
 
 from poqi_cluster.admin.membership import ProposedChange
 from poqi_cluster.config import ClusterDescription
-from poqi_cluster.errors import ClusterError
 from poqi_cluster.membership.changes import limits_in_words
-from poqi_common.errors import CommandError, Exit
+from poqi_common.errors import Exit
 from poqi_common.words import counted
 
 
@@ -37,19 +36,16 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Show which nodes would join or leave a cluster; with ``--yes``, approve this change."""
-    try:
-        change = ProposedChange(arguments.file, arguments.node)
-        if change.after is None:
-            print("the nodes have decided this change already")
-            return Exit.OK
-        for line in _told(change.before, change.after):
-            print(line)
-        if not arguments.yes:
-            print("approve it with --yes")
-            return Exit.OK
-        missing, is_decided = change.approve()
-    except ClusterError as error:
-        raise CommandError(str(error), Exit.FAILED) from None
+    change = ProposedChange(arguments.file, arguments.node)
+    if change.after is None:
+        print("the nodes have decided this change already")
+        return Exit.OK
+    for line in _told(change.before, change.after):
+        print(line)
+    if not arguments.yes:
+        print("approve it with --yes")
+        return Exit.OK
+    missing, is_decided = change.approve()
     if missing > 0:
         print(f"{missing} more must approve it; give them {arguments.file}")
     else:

@@ -15,8 +15,7 @@ import argparse
 from pathlib import Path
 
 from poqi_cluster.admin.backup import back_up
-from poqi_cluster.errors import ClusterError
-from poqi_common.errors import CommandError, Exit
+from poqi_common.errors import Exit
 from poqi_common.terminal import print_warnings
 from poqi_traces.text.words import node_names
 
@@ -31,10 +30,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Write the backup, and say which nodes it has."""
-    try:
-        made = back_up(arguments.folder, arguments.file)
-    except ClusterError as error:
-        raise CommandError(str(error), Exit.FAILED) from None
+    made = back_up(arguments.folder, arguments.file)
     print(f"{arguments.file} has {node_names(made.included)}, with tokens but no private keys")
     print_warnings("cluster backup", made.damaged)
     if made.missing:

@@ -91,29 +91,26 @@ def run(arguments: argparse.Namespace) -> int:
     except (ClusterError, ValueError) as error:
         raise CommandError(str(error)) from None
     status = Exit.OK
-    try:
-        for kind, what, inputs in asked:
-            began = perf_counter()
-            answer = _answer(cluster, inputs, arguments.wait)
-            milliseconds = 1000 * (perf_counter() - began)
-            if arguments.json:
-                found = {"names": answer.names, "nodes": answer.nodes, "ties": answer.ties}
-                numbers = {} if answer.numbers is None else {"numbers": answer.numbers}
-                said = json.dumps({**format_fields(1, "schema"), kind: what, **found, **numbers})
-            else:
-                said = _told(what, answer, cluster.description.faults, milliseconds)
-            print_answer(said, save)
-            if not _has_label(answer):
-                status = Exit.UNDETERMINED
-                print(
-                    f"poqi cluster classify: the nodes did not agree on a label for {what}; if "
-                    "their models cannot read it, the logs of the nodes say why",
-                    file=sys.stderr,
-                )
-            if save is not None:
-                write_result(save, certificate_text(answer.document))
-    except ClusterError as error:
-        raise CommandError(str(error), Exit.FAILED) from None
+    for kind, what, inputs in asked:
+        began = perf_counter()
+        answer = _answer(cluster, inputs, arguments.wait)
+        milliseconds = 1000 * (perf_counter() - began)
+        if arguments.json:
+            found = {"names": answer.names, "nodes": answer.nodes, "ties": answer.ties}
+            numbers = {} if answer.numbers is None else {"numbers": answer.numbers}
+            said = json.dumps({**format_fields(1, "schema"), kind: what, **found, **numbers})
+        else:
+            said = _told(what, answer, cluster.description.faults, milliseconds)
+        print_answer(said, save)
+        if not _has_label(answer):
+            status = Exit.UNDETERMINED
+            print(
+                f"poqi cluster classify: the nodes did not agree on a label for {what}; if "
+                "their models cannot read it, the logs of the nodes say why",
+                file=sys.stderr,
+            )
+        if save is not None:
+            write_result(save, certificate_text(answer.document))
     return status
 
 

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from poqi.command_line.options import model_name, whole_number_from
 from poqi_cluster.admin.create import FIRST_PORT, NODES, THIS_MACHINE, create, create_from_members
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import as_misuse
 from poqi_cluster.models.labels import DECIMALS, MOST_DECIMALS, number_text
 from poqi_cluster.network.sockets import listen_setting
 from poqi_common.errors import CommandError, Exit
@@ -110,7 +110,7 @@ def run(arguments: argparse.Namespace) -> int:
             "with --member, each node has its address and model already; leave out --hosts, "
             "--nodes, --model, --port and --listen"
         )
-    try:
+    with as_misuse():
         listen_setting(arguments.listen)
         if files:
             cluster = create_from_members(folder, files, arguments.faulty, classes, decimals)
@@ -119,8 +119,6 @@ def run(arguments: argparse.Namespace) -> int:
                 *(folder, hosts, models, arguments.faulty, classes, arguments.port),
                 *(arguments.listen, decimals),
             )
-    except ClusterError as error:
-        raise CommandError(str(error)) from None
     print(f"{folder}: {counted(len(cluster.members), 'node')}, of which {cluster.faults} may lie")
     if decimals is not None:
         most = number_text(LARGEST_NUMBER, decimals)

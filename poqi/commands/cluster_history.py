@@ -22,7 +22,7 @@ import json
 import math
 import sys
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextlib import nullcontext, suppress
 from datetime import datetime
 from pathlib import Path
@@ -128,9 +128,11 @@ def run(arguments: argparse.Namespace) -> int:
     if any(of_whole) and (is_search or arguments.last):
         raise CommandError("that option is about the whole history; leave out the search")
     if arguments.start:
-        return _change(lambda: start_history(arguments.cluster))
+        print(start_history(arguments.cluster))
+        return Exit.OK
     if has_limits:
-        return _change(lambda: set_limits(arguments.cluster, (days, gigabytes)))
+        print(set_limits(arguments.cluster, (days, gigabytes)))
+        return Exit.OK
     if out not in (None, STANDARD_STREAM) and out.suffix.lower() != ".csv":
         raise CommandError(f"the table is written as CSV; name {out.with_suffix('.csv')}")
     check_writable(out)
@@ -158,14 +160,6 @@ def run(arguments: argparse.Namespace) -> int:
         why = _NOT_BY_INPUT if selection.requests else ""
         print(f"poqi cluster history: nothing was found{why}", file=sys.stderr)
     return Exit.OK if found or not is_search else Exit.VIOLATED
-
-
-def _change(change: Callable[[], str]) -> int:
-    try:
-        print(change())
-    except ClusterError as error:
-        raise CommandError(str(error), Exit.FAILED) from None
-    return Exit.OK
 
 
 def _write_policy(cluster: ClusterDescription, out: Path) -> int:

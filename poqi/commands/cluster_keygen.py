@@ -13,8 +13,8 @@ from pathlib import Path
 
 from poqi.command_line.options import model_name, whole_number_from
 from poqi_cluster.admin.create import FIRST_PORT, MEMBER_FILE, create_keys
-from poqi_cluster.errors import ClusterError
-from poqi_common.errors import CommandError, Exit
+from poqi_cluster.errors import as_misuse
+from poqi_common.errors import Exit
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -42,10 +42,8 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Create the folder of the node, and say what to do next."""
     folder: Path = arguments.folder
-    try:
+    with as_misuse():
         member = create_keys(folder, arguments.host.strip(" []"), arguments.port, arguments.model)
-    except ClusterError as error:
-        raise CommandError(str(error)) from None
     print(f"{folder} has the keys of a node at {member.address}")
     print(f"give {folder / MEMBER_FILE}, which is public, to poqi cluster create --member")
     print(f"then copy cluster.toml and token into {folder}, and run: poqi cluster start {folder}")

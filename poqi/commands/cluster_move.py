@@ -14,7 +14,6 @@ from pathlib import Path
 from poqi.command_line.options import whole_number_from
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import move
-from poqi_cluster.errors import ClusterError
 from poqi_common.errors import CommandError, Exit
 
 
@@ -39,10 +38,7 @@ def run(arguments: argparse.Namespace) -> int:
     """Let the cluster accept the new address of the node."""
     if arguments.host is None and arguments.port is None:
         raise CommandError("name the new address with --host, --port or both")
-    try:
-        node = move(arguments.cluster, arguments.node, arguments.host, arguments.port)
-    except ClusterError as error:
-        raise CommandError(str(error), Exit.FAILED) from None
+    node = move(arguments.cluster, arguments.node, arguments.host, arguments.port)
     print(*node.notes, sep="\n")
     if node.todo:
         print(node.todo)

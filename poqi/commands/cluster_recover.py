@@ -14,9 +14,8 @@ from pathlib import Path
 
 from poqi.command_line.options import model_name, whole_number_from
 from poqi_cluster.admin.recovery import recover
-from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.pruning import Retention
-from poqi_common.errors import CommandError, Exit
+from poqi_common.errors import Exit
 from poqi_common.words import counted
 
 
@@ -39,10 +38,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Make a new cluster from the remaining nodes, and print what the operator must do next."""
     folder: Path = arguments.cluster
-    try:
-        made = recover(folder, arguments.model, arguments.without)
-    except ClusterError as error:
-        raise CommandError(str(error), Exit.FAILED) from None
+    made = recover(folder, arguments.model, arguments.without)
     members = counted(len(made.cluster.members), "node")
     print(f"{folder} is a new cluster of {members}, of which {made.cluster.faults} may lie")
     for number, node in made.stay.items():

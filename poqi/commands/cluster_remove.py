@@ -13,8 +13,8 @@ import argparse
 from pathlib import Path
 
 from poqi_cluster.admin.nodes import remove
-from poqi_cluster.errors import ClusterError, LeftError
-from poqi_common.errors import CommandError, Exit
+from poqi_cluster.errors import LeftError
+from poqi_common.errors import Exit
 from poqi_common.words import counted
 
 
@@ -43,8 +43,6 @@ def run(arguments: argparse.Namespace) -> int:
     except LeftError as error:
         print(error)
         return Exit.OK
-    except ClusterError as error:
-        raise CommandError(str(error), Exit.FAILED) from None
     print(f"node {left.number} leaves; of {counted(left.members, 'node')} {left.faults} may lie")
     if not left.faults:
         print("one faulty node can now give wrong answers; to tolerate one, have at least 4 nodes")

@@ -14,8 +14,7 @@ from pathlib import Path
 from poqi.command_line.options import model_name, whole_number_from
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import replace
-from poqi_cluster.errors import ClusterError
-from poqi_common.errors import CommandError, Exit
+from poqi_common.errors import Exit
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -36,12 +35,9 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Create the folder of the new node, and let the cluster accept it in place of the old one."""
-    try:
-        new = replace(
-            arguments.cluster, arguments.node, arguments.host, arguments.model, arguments.port
-        )
-    except ClusterError as error:
-        raise CommandError(str(error), Exit.FAILED) from None
+    new = replace(
+        arguments.cluster, arguments.node, arguments.host, arguments.model, arguments.port
+    )
     print(f"node {new.number} {'gets' if new.todo else 'has'} new keys")
     for note in new.notes:
         print(note)

@@ -12,8 +12,7 @@ import argparse
 from pathlib import Path
 
 from poqi_cluster.admin.nodes import rotate
-from poqi_cluster.errors import ClusterError
-from poqi_common.errors import CommandError, Exit
+from poqi_common.errors import Exit
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -28,10 +27,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Create new keys for the node, and let the cluster accept them."""
-    try:
-        node = rotate(arguments.cluster, arguments.node)
-    except ClusterError as error:
-        raise CommandError(str(error), Exit.FAILED) from None
+    node = rotate(arguments.cluster, arguments.node)
     print(f"node {node.number} {'gets' if node.todo else 'has'} new keys")
     if node.todo:
         print(node.todo)

@@ -13,10 +13,10 @@ from pathlib import Path
 
 from poqi_cluster.admin.folders import node_folders
 from poqi_cluster.client.cluster import Cluster
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import as_misuse
 from poqi_cluster.history.pruning import Retention
 from poqi_cluster.monitoring.metrics import HistoryStatus
-from poqi_common.errors import CommandError, Exit
+from poqi_common.errors import Exit
 from poqi_common.progress import TaskProgress
 from poqi_common.words import counted
 from poqi_core.version import format_fields
@@ -41,10 +41,8 @@ def _history_line(history: HistoryStatus) -> str:
 
 def run(arguments: argparse.Namespace) -> int:
     """Ask each node for its status, and print it."""
-    try:
+    with as_misuse():
         cluster = Cluster(arguments.cluster, seconds=3.0)
-    except ClusterError as error:
-        raise CommandError(str(error)) from None
     with TaskProgress("asking the nodes"):
         found = cluster.status()
     members = cluster.description.members

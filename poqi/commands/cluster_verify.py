@@ -18,7 +18,7 @@ from poqi.command_line.history import read_note
 from poqi_cluster.certificate import CertificateError, read_certificate, verify
 from poqi_cluster.client.inputs import load_inputs
 from poqi_cluster.config import ClusterDescription, read_cluster
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import ClusterError, as_misuse
 from poqi_cluster.history.receipt import Receipt
 from poqi_cluster.inputs import Inputs, inputs_of
 from poqi_cluster.membership.epochs import cluster_of, read_epochs
@@ -92,15 +92,13 @@ def _epochs(path: Path) -> list[ClusterDescription]:
 
 def run(arguments: argparse.Namespace) -> int:
     """Check the certificate of an answer, and print what it proves."""
-    try:
+    with as_misuse():
         inputs = _inputs(arguments)
         document = read_certificate(arguments.certificate)
         epoch = document.get("epoch") if isinstance(document, dict) else None
         cluster = cluster_of(arguments.cluster, epoch if isinstance(epoch, int) else 0)
         receipt = _receipt(arguments.proof) if arguments.proof else None
         clusters = _epochs(arguments.cluster) if receipt else []
-    except ClusterError as error:
-        raise CommandError(str(error)) from None
     kind, what = ("file", str(arguments.file)) if arguments.file else ("text", arguments.text)
     try:
         certificate, nodes = verify(cluster, document, inputs)

@@ -33,7 +33,7 @@ from poqi_cluster.membership.keys import NEXT_KEYS
 from poqi_cluster.network.wire import StateFrame
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.requests import KeptForOthers
-from poqi_cluster.storage.documents import FORMAT, check_format, read_text
+from poqi_cluster.storage.documents import FORMAT, read_json
 from poqi_cluster.storage.journal import EARLIER_JOURNAL, JOURNAL
 from poqi_cluster.storage.lock import LOCK
 from poqi_common.errors import CommandError
@@ -273,11 +273,5 @@ def read_backups(folder: Path) -> dict[Path, NodeBackup]:
     Raises:
         ClusterError: a backup is damaged, or was written by a later release.
     """
-    found = {}
-    for file in sorted(folder.glob(f"*/{BACKUP_FILE}")):
-        try:
-            check_format(json.decode(read_text(file), type=dict[str, object]))
-            found[file.parent] = json.decode(read_text(file), type=NodeBackup)
-        except ValueError as error:
-            raise ClusterError(f"{file} cannot be used: {error}") from None
-    return found
+    files = sorted(folder.glob(f"*/{BACKUP_FILE}"))
+    return {file.parent: read_json(file, NodeBackup) for file in files}

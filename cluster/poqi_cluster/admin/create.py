@@ -28,7 +28,7 @@ from poqi_cluster.config import (
     write_cluster,
     write_node_file,
 )
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.membership.keys import LAST_PORT, new_node, write_first_keys, write_node
 from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.storage.documents import read_table, toml_text
@@ -173,11 +173,9 @@ def adopt_cluster(folder: Path) -> None:
             f"{folder / CLUSTER_FILE} was not made with {folder / MEMBER_FILE}; a node joins an "
             "existing cluster with poqi cluster add"
         )
-    try:
+    with trying_to("write", folder):
         write_node_file(folder, structs.replace(own, number=number, token=read_token(folder)))
         (folder / TOKEN_FILE).unlink()
-    except OSError as error:
-        raise ClusterError(f"cannot write {folder}: {error.strerror}") from None
 
 
 def _description(
@@ -212,16 +210,13 @@ def _new_folder(folder: Path, mode: int = 0o777) -> Iterator[None]:
     Raises:
         ClusterError: the folder already exists, or cannot be written.
     """
-    try:
-        folder.mkdir(mode, parents=True)
-    except FileExistsError:
-        raise ClusterError(f"{folder} exists; name a new folder") from None
-    except OSError as error:
-        raise ClusterError(f"cannot write {folder}: {error.strerror}") from None
-    try:
-        yield
-    except BaseException as error:
-        shutil.rmtree(folder, ignore_errors=True)
-        if isinstance(error, OSError):
-            raise ClusterError(f"cannot write {folder}: {error.strerror}") from None
-        raise
+    with trying_to("write", folder):
+        try:
+            folder.mkdir(mode, parents=True)
+        except FileExistsError:
+            raise ClusterError(f"{folder} exists; name a new folder") from None
+        try:
+            yield
+        except BaseException:
+            shutil.rmtree(folder, ignore_errors=True)
+            raise

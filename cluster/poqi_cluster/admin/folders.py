@@ -6,7 +6,7 @@ from pathlib import Path
 from time import monotonic, sleep
 
 from poqi_cluster.config import NODE_FILE, ClusterDescription, NodeFolder, read_node
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.membership.epochs import was_member
 from poqi_cluster.membership.keys import NewNode, read_new_node
 from poqi_cluster.storage.lock import is_running, lock_folder
@@ -124,9 +124,7 @@ def move_away(folder: Path) -> None:
     if not folder.exists():
         return
     removed = folder.with_name(REPLACED)
-    try:
+    with trying_to("move", folder):
         removed.mkdir(mode=0o700, exist_ok=True)
         names = (removed / f"{folder.name}.{number}" for number in range(1, 1 << 20))
         folder.rename(next(name for name in names if not name.exists()))
-    except OSError as error:
-        raise ClusterError(f"cannot move {folder}: {error.strerror}") from None

@@ -39,7 +39,7 @@ from poqi_cluster.config import (
     read_node_file,
     write_cluster,
 )
-from poqi_cluster.errors import ClusterError, LeftError, RunsError
+from poqi_cluster.errors import ClusterError, LeftError, RunsError, as_misuse, trying_to
 from poqi_cluster.membership.changes import (
     HistoryLimits,
     MemberChange,
@@ -70,10 +70,8 @@ def write_change(file: Path, change: MemberChange) -> None:
     Raises:
         ClusterError: the file cannot be written.
     """
-    try:
+    with trying_to("write", file):
         write_file(file, json.encode(change) + b"\n")
-    except OSError as error:
-        raise ClusterError(f"cannot write {file}: {error.strerror}") from None
 
 
 def _approved(
@@ -176,13 +174,11 @@ class Operator:
         self._running = set(filter(is_running, node_paths(folder)))
         """Folders of the nodes running on this machine.  Commands do not modify them, because
         running nodes update their own folders."""
-        try:
+        with as_misuse():
             # Given a token, the client also saves membership changes in the folder of a node.
             is_stopped_node = self.is_node and not self._running
             token = read_token(folder) if is_stopped_node else None
             self._client = Cluster(folder, token, seconds=3.0)
-        except ClusterError as error:
-            raise CommandError(str(error)) from None
         with TaskProgress("asking the nodes for the current members"):
             self._client.follow()
         self.joined = self._finish_earlier_changes()
@@ -286,12 +282,10 @@ class Operator:
             ClusterError: the nodes refuse the change, too few nodes are running to agree on the
                 change, or too few would be running after the change.
         """
-        try:
+        with as_misuse():
             change = propose_change(
                 self.cluster, members, faults, starts_history=starts_history, limits=limits
             )
-        except ClusterError as error:
-            raise CommandError(str(error)) from None
         change = _approved(change, self.cluster, self.nodes())
         file = self.folder / CHANGE_FILE
         change = change.with_approvals_of(_proposed_before(file))
@@ -334,7 +328,7 @@ class Operator:
         if path in self._running:
             return path
         try:
-            with lock_folder(path):
+            with trying_to("move", path), lock_folder(path):
                 self.update(path)
                 final = path.with_name(path.name.removesuffix(NEW))
                 if final in {path, *(node.path for node in self.nodes().values())}:
@@ -343,8 +337,6 @@ class Operator:
                 return path if final.exists() else path.rename(final)
         except RunsError:
             return path  # A running node learns of the change from the others.
-        except OSError as error:
-            raise ClusterError(f"cannot move {path}: {error.strerror}") from None
 
     def update(self, path: Path) -> None:
         """Write the current members into the folder of a node.
@@ -352,12 +344,10 @@ class Operator:
         Raises:
             ClusterError: the folder cannot be written.
         """
-        try:
+        with trying_to("write", path):
             if path != self.folder and (self.folder / EPOCHS_FILE).exists():
                 shutil.copy(self.folder / EPOCHS_FILE, path)
             write_cluster(path, self.cluster)
-        except OSError as error:
-            raise ClusterError(f"cannot write {path}: {error.strerror}") from None
 
     def use_next_keys(self, path: Path) -> None:
         """Switch a stopped node to its new keys, or wait for a running node to do so itself.

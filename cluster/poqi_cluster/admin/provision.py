@@ -19,7 +19,7 @@ from poqi_cluster.admin.folders import NEW, folder_of, move_away
 from poqi_cluster.admin.membership import Operator
 from poqi_cluster.auth import CLIENTS_FILE, read_token
 from poqi_cluster.config import NODE_FILE, Member, NodeFile, NodeFolder, read_node_file
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import as_misuse, trying_to
 from poqi_cluster.history.pruning import Retention
 from poqi_cluster.membership.keys import (
     NEXT_KEYS,
@@ -162,15 +162,13 @@ def create_node(
     if path.exists():
         path = path.with_name(path.name + NEW)
         move_away(path)
-    try:
+    with trying_to("write", path):
         write_node(path, operator.cluster, new)
         operator.update(path)
         for other in operator.originals.values():
             if (other.path / CLIENTS_FILE).exists():
                 shutil.copy(other.path / CLIENTS_FILE, path)
                 break
-    except OSError as error:
-        raise ClusterError(f"cannot write {path}: {error.strerror}") from None
     return path, new.member
 
 
@@ -220,12 +218,10 @@ def node_at(
             raise CommandError(f"node {other} has the ports {taken} and {taken + 1} of {host}")
     free = max((taken + 2 for known, taken in addresses if known == host), default=FIRST_PORT)
     token = originals[0].token if originals else read_token(operator.folder)
-    try:
+    with as_misuse():
         node = new_node(
             cluster.name, number, host, FIRST_PORT if stays else port or free, model, token
         )
-    except ClusterError as error:
-        raise CommandError(str(error)) from None
     node = node._replace(file=with_limits(node.file, known_limits(operator)))
     listens = _setting(operator, lambda one: (one.listen, one.listen_http))
     if stays:

@@ -28,7 +28,7 @@ from poqi_cluster.config import (
     read_node_file,
     write_node_file,
 )
-from poqi_cluster.errors import ClusterError, RunsError
+from poqi_cluster.errors import ClusterError, RunsError, trying_to
 from poqi_cluster.history.pruning import Retention
 from poqi_cluster.history.recorder import last_head
 from poqi_cluster.membership.epochs import (
@@ -197,10 +197,8 @@ def _restore(
     node = node_at(operator, number, host, backup.model)
     settings = {"token": backup.token, "listen": backup.listen, "listen_http": backup.listen_http}
     file = with_limits(structs.replace(node.file, **settings), backup.limits or limits)
-    try:
+    with trying_to("write", path):
         write_first_keys(path, node._replace(file=file))
-    except OSError as error:
-        raise ClusterError(f"cannot write {path}: {error.strerror}") from None
     return node.member
 
 

@@ -68,6 +68,7 @@ def start(folder: Path, options: StartOptions) -> Exit:
 
     Raises:
         CommandError: the folder or the address cannot be used, or the nodes are already running.
+        ClusterError: the node cannot run, and its log is not in JSON.
     """
     port = _port_of(options.listen)
     if (folder / NODE_FILE).is_file():
@@ -154,7 +155,7 @@ def _run_node(folder: Path, options: StartOptions) -> Exit:
         uvloop.run(_run_until_signal(partial(Service, folder, model, options.listen), log, wait))
     except ClusterError as error:
         if not log.in_json:
-            raise CommandError(str(error), Exit.FAILED) from None
+            raise
         log.say(str(error), is_error=True)
         return Exit.FAILED
     return Exit.OK

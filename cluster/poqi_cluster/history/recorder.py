@@ -14,7 +14,7 @@ from msgspec import structs
 
 from poqi_cluster.config import CLUSTER_FILE, NodeFolder
 from poqi_cluster.decision import Answers, DecidedBatch
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.history.checkpoint import head_text
 from poqi_cluster.history.entry import EpochKeys, decision_entry, members_entry
 from poqi_cluster.history.store import HISTORY_FILE, HistoryFile, HistoryStore, earlier_file
@@ -124,10 +124,8 @@ def _put_aside(store: HistoryStore) -> HistoryStore:
     """Rename the history from before a recovery after its ID, and begin an empty file."""
     path = store.path
     store.close()
-    try:
+    with trying_to("move", path):
         path.rename(path.with_name(earlier_file(store.end.origin)))
-    except OSError as error:
-        raise ClusterError(f"cannot move {path}: {error.strerror}") from None
     return HistoryStore(path)
 
 

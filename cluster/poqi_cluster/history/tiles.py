@@ -9,7 +9,7 @@ from pathlib import Path
 
 from msgspec import json
 
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import trying_to
 from poqi_cluster.history.checkpoint import policy_of, verifier_key
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.history.tree import TILE, bundle_of, leaf_hash
@@ -36,11 +36,9 @@ def export_tiles(
     """
 
     def write(name: str, content: bytes | str) -> None:
-        try:
+        with trying_to("write", folder / name):
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             write_file(folder / name, content)
-        except OSError as error:
-            raise ClusterError(f"cannot write {folder / name}: {error.strerror}") from None
 
     origin, size, _ = reader.head
     keys = (verifier_key(origin, member.key) for member in reader.cluster.members)

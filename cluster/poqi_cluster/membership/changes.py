@@ -24,7 +24,7 @@ from poqi_cluster.config import NO_LIMIT, ClusterDescription, Member, check_faul
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.wire import InputsFrame, hashed, packed
-from poqi_cluster.storage.documents import FORMAT, check_format
+from poqi_cluster.storage.documents import FORMAT, from_json
 from poqi_core.messages.message_limits import LARGEST_LABEL
 from poqi_traces.text.words import node_names
 
@@ -124,8 +124,7 @@ def read_change(data: bytes) -> MemberChange:
         ClusterError: ``data`` is not a membership change, or was written by a later release.
     """
     try:
-        check_format(json.decode(data, type=dict[str, object]))
-        return json.decode(data, type=MemberChange)
+        return from_json(data, MemberChange)
     except (ValueError, RecursionError) as error:
         raise ClusterError(f"the file is not a membership change: {error}") from None
 

@@ -19,11 +19,11 @@ from msgspec import MsgspecError, Struct, json, structs
 
 from poqi_cluster.certificate import Certificate, CertificateError, result_hash, signers
 from poqi_cluster.config import ClusterDescription, Member, NodeFolder, read_cluster, write_cluster
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.membership.changes import ACCEPTED, approved_cluster, change_request
 from poqi_cluster.network.tls import client_context
 from poqi_cluster.network.wire import MemberChangesFrame, StateFrame, WireError, hashed, packed
-from poqi_cluster.storage.documents import FORMAT, check_format
+from poqi_cluster.storage.documents import FORMAT, read_json
 from poqi_common.fileio import write_file
 from poqi_core import initial
 from poqi_core.protocols.new_members import next_epoch
@@ -159,16 +159,7 @@ def read_epochs(folder: Path) -> Epochs:
         ClusterError: a file in the folder is missing or invalid.
     """
     file, cluster = folder / EPOCHS_FILE, read_cluster(folder)
-    if not file.exists():
-        return Epochs(cluster)
-    try:
-        data = file.read_bytes()
-        check_format(json.decode(data, type=dict[str, object]))
-        return json.decode(data, type=Epochs)
-    except OSError as error:
-        raise ClusterError(f"cannot read {file}: {error.strerror}") from None
-    except ValueError as error:
-        raise ClusterError(f"{file} cannot be used: {error}") from None
+    return read_json(file, Epochs) if file.exists() else Epochs(cluster)
 
 
 def cluster_of(path: Path, epoch: int) -> ClusterDescription:
@@ -235,11 +226,9 @@ def write_epochs(folder: Path, epochs: Epochs, latest: ClusterDescription) -> No
     Raises:
         ClusterError: the folder cannot be written.
     """
-    try:
+    with trying_to("write", folder):
         write_file(folder / EPOCHS_FILE, json.encode(epochs).decode() + "\n")
         write_cluster(folder, latest)
-    except OSError as error:
-        raise ClusterError(f"cannot write {folder}: {error.strerror}") from None
 
 
 def first_state_of(folder: Path, cluster: ClusterDescription) -> StateFrame:

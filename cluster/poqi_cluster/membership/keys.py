@@ -22,7 +22,7 @@ from poqi_cluster.config import (
     write_cluster,
     write_node_file,
 )
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.network.tls import new_certificate
 from poqi_cluster.storage.documents import toml_text
 from poqi_cluster.storage.journal import JOURNAL, UNUSED_JOURNAL
@@ -137,11 +137,9 @@ def write_next_keys(folder: Path, node: NewNode) -> None:
         ClusterError: the folder cannot be written.
     """
     following = folder / NEXT_KEYS
-    try:
+    with trying_to("write", following):
         following.mkdir(mode=0o700, exist_ok=True)
         _write_keys(following, node)
-    except OSError as error:
-        raise ClusterError(f"cannot write {following}: {error.strerror}") from None
 
 
 def use_next_keys(folder: Path) -> bool:
@@ -167,13 +165,12 @@ def use_next_keys(folder: Path) -> bool:
         own = structs.replace(
             own, address=new.address, http=new.http, listen=new.listen, listen_http=""
         )
-    try:  # If the node is killed meanwhile, its next start repeats the steps.
+    # If the node is killed meanwhile, its next start repeats the steps.
+    with trying_to("write", folder):
         if (following / TLS_FILE).exists():
             (following / TLS_FILE).replace(folder / TLS_FILE)
             flush_folder(folder)
         write_node_file(folder, own)
         (following / NODE_FILE).unlink()
         following.rmdir()
-    except OSError as error:
-        raise ClusterError(f"cannot write {folder}: {error.strerror}") from None
     return new.moves

@@ -15,7 +15,7 @@ from msgspec import structs
 
 from poqi_cluster.auth import Clients
 from poqi_cluster.config import NodeFolder, read_node, read_node_file, write_node_file
-from poqi_cluster.errors import ClusterError, LeftError
+from poqi_cluster.errors import ClusterError, LeftError, trying_to
 from poqi_cluster.history.pruning import Retention
 from poqi_cluster.membership.epochs import ASK_EVERY, apply_changes, missed_changes
 from poqi_cluster.membership.keys import use_next_keys
@@ -173,8 +173,6 @@ class Service:
         if before.listen or (known.address, known.http) == (own.address, own.http):
             return
         file = structs.replace(read_node_file(self._path), listen=own.address, listen_http=own.http)
-        try:
+        with trying_to("write", self._path):
             write_node_file(self._path, file)
-        except OSError as error:
-            raise ClusterError(f"cannot write {self._path}: {error.strerror}") from None
         LOG.info("node.toml now says that the node listens at %s and %s", own.address, own.http)

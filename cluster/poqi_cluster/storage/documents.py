@@ -1,4 +1,4 @@
-"""Read and write TOML files such as ``cluster.toml``; rewriting drops comments.
+"""Read JSON documents, and read and write TOML files; rewriting drops comments.
 
 Fields that this release does not know are preserved when a file is rewritten.  Each document has a
 format number, by which an old release refuses a file that it would misread.
@@ -10,7 +10,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import TypeVar
 
-from msgspec import Struct, convert, to_builtins
+from msgspec import Struct, convert, json, to_builtins
 
 from poqi_cluster.errors import ClusterError
 from poqi_common.toml import toml_lines
@@ -48,7 +48,7 @@ def check_format(document: Mapping[str, object], newest: int = FORMAT) -> None:
         raise ValueError(reason)
 
 
-TomlTable = TypeVar("TomlTable")
+Content = TypeVar("Content")
 
 
 def toml_table(
@@ -75,7 +75,7 @@ def toml_content(file: Path) -> Mapping[str, object]:
     return tomllib.loads(read_text(file)) if file.exists() else {}
 
 
-def read_table(file: Path, kind: type[TomlTable], newest: int = FORMAT) -> TomlTable:
+def read_table(file: Path, kind: type[Content], newest: int = FORMAT) -> Content:
     """Read a TOML file as an object of the type ``kind``.
 
     Raises:
@@ -86,6 +86,28 @@ def read_table(file: Path, kind: type[TomlTable], newest: int = FORMAT) -> TomlT
         check_format(table, newest)
         return convert(table, kind)
     except ValueError as error:  # TOMLDecodeError and ValidationError are ValueErrors.
+        raise ClusterError(f"{file} cannot be used: {error}") from None
+
+
+def from_json(text: bytes | str, kind: type[Content]) -> Content:
+    """Decode a JSON document as an object of the type ``kind``.
+
+    Raises:
+        ValueError: the document is invalid, or has a later format.
+    """
+    check_format(json.decode(text, type=dict[str, object]))
+    return json.decode(text, type=kind)
+
+
+def read_json(file: Path, kind: type[Content]) -> Content:
+    """Read a JSON file as an object of the type ``kind``.
+
+    Raises:
+        ClusterError: the file cannot be read, is invalid, or has a later format.
+    """
+    try:
+        return from_json(read_text(file), kind)
+    except ValueError as error:
         raise ClusterError(f"{file} cannot be used: {error}") from None
 
 

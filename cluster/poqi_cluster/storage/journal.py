@@ -36,7 +36,7 @@ from typing import BinaryIO
 from msgspec import DecodeError, msgpack, structs
 
 from poqi_cluster.config import CLUSTER_FILE, NodeFolder
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.network.wire import StateFrame
 from poqi_cluster.storage.lock import LOCK, lock_folder
 from poqi_cluster.storage.records import (
@@ -185,7 +185,7 @@ class Journal:
         self._unsigned: UnsignedBallotEntry | None = None
         has_run = folder.has_journal or (folder.path / LOCK).exists()
         self._lock = lock_folder(folder.path)
-        try:
+        with trying_to("write", self.path):
             following = self.path.with_name(_NEXT_JOURNAL)
             if following.exists() and not self.path.exists():
                 following.replace(self.path)  # The node was killed before it did so.
@@ -205,8 +205,6 @@ class Journal:
                 self._file: BinaryIO = self.path.open("ab", buffering=0)
                 self._file.truncate(self.size)
                 self.flush()
-        except OSError as error:
-            raise ClusterError(f"cannot write {self.path}: {error.strerror}") from None
 
     def _is_of_earlier_epoch(self) -> bool:
         """Return whether the members have changed since the journal was written.
@@ -272,7 +270,7 @@ class Journal:
             ClusterError: the disk is full or fails.
         """
         begins = [index for index, entry in enumerate(written) if isinstance(entry, StateFrame)]
-        try:
+        with trying_to("write", self.path):
             if begins and self.is_full:
                 self._write(written[: begins[-1]])
                 self.flush()
@@ -280,8 +278,6 @@ class Journal:
                 self._begin_file(written[begins[-1] :], ballot, keep_old=True)
             else:
                 self._write(written, ballot)
-        except OSError as error:
-            raise ClusterError(f"cannot write {self.path}: {error.strerror}") from None
 
     def _write(
         self, written: Sequence[AnyEntry], ballot: UnsignedBallotEntry | None = None
@@ -300,10 +296,8 @@ class Journal:
         Raises:
             ClusterError: the disk fails.
         """
-        try:
+        with trying_to("write", self.path):
             flush_file(self._file.fileno())
-        except OSError as error:
-            raise ClusterError(f"cannot write {self.path}: {error.strerror}") from None
         self._flushed = self.size
 
     def _begin_file(

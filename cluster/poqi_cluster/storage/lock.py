@@ -7,7 +7,7 @@ from pathlib import Path
 from time import monotonic, sleep
 from typing import TextIO
 
-from poqi_cluster.errors import ClusterError, RunsError
+from poqi_cluster.errors import RunsError, trying_to
 
 LOCK = "lock"
 """Name of the locked file, which contains the process ID of the node."""
@@ -27,20 +27,17 @@ def lock_folder(folder: Path) -> TextIO:
         ClusterError: the folder cannot be written.
     """
     ends = monotonic() + _MOMENT
-    try:
-        with ExitStack() as closing:
-            file = closing.enter_context((folder / LOCK).open("a+", encoding="utf-8"))
-            while not _locks(file):
-                if monotonic() > ends:
-                    process = (folder / LOCK).read_text("utf-8")
-                    raise RunsError(f"a node is already running in {folder}, as process {process}")
-                sleep(_MOMENT / 20)
-            file.truncate(0)
-            file.write(str(os.getpid()))
-            file.flush()
-            closing.pop_all()
-    except OSError as error:
-        raise ClusterError(f"cannot write {folder}: {error.strerror}") from None
+    with trying_to("write", folder), ExitStack() as closing:
+        file = closing.enter_context((folder / LOCK).open("a+", encoding="utf-8"))
+        while not _locks(file):
+            if monotonic() > ends:
+                process = (folder / LOCK).read_text("utf-8")
+                raise RunsError(f"a node is already running in {folder}, as process {process}")
+            sleep(_MOMENT / 20)
+        file.truncate(0)
+        file.write(str(os.getpid()))
+        file.flush()
+        closing.pop_all()
     return file
 
 

@@ -180,6 +180,8 @@ def test_a_new_cluster_is_made_of_two_nodes_that_are_left_of_four(tmp_path, caps
         await lab.connected()
         with pytest.raises(ClusterError, match=r"copy cluster.toml and epochs.json again from its"):
             await operators.classify(client, 3)
+        said = await operators.run("status", tmp_path / "client", status=4)
+        assert said.startswith("poqi cluster status: the nodes cannot prove how their members")
         await operators.classify(beside, 3)
         for file in "cluster.toml", "epochs.json":
             shutil.copy(folder / file, tmp_path / "client")
