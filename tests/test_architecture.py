@@ -54,7 +54,7 @@ ORDER = {
     "poqi_checker": "engine actors poqi_protocol examples",
     "poqi_runner": "errors arrays provenance formats reading votes simulation voting report "
     "agreement kinds guessing models load agree paper",
-    "poqi_cluster": "network storage membership monitoring models client history node server admin",
+    "poqi_cluster": "monitoring network storage membership models client history node server admin",
     "poqi": "command_line checking evaluating explorer commands",
 }
 """The folders of each package, and some modules beside them.  Each imports only earlier ones."""
@@ -62,7 +62,6 @@ ORDER = {
 BACKWARDS = {
     "poqi_core.node.state": {"protocols"},  # A state begins with the first rewards.
     "poqi_traces.itf.file": {"text", "custom"},  # A file has either kind of trace, and its story.
-    "poqi_cluster.monitoring.health": {"node"},  # Health is that of the node's loop.
     # The help lists the commands.
     "poqi.command_line.help": {"commands"},
     "poqi.command_line.completion": {"commands"},

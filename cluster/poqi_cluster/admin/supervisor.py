@@ -4,7 +4,6 @@ SIGHUP makes a node reload its settings.
 """
 
 import asyncio
-import logging
 import os
 import signal
 import subprocess
@@ -33,7 +32,7 @@ from poqi_cluster.errors import ClusterError, LeftError, NotYetError
 from poqi_cluster.membership.epochs import was_member
 from poqi_cluster.membership.keys import NEXT_KEYS, use_next_keys
 from poqi_cluster.models.worker import ModelProcess
-from poqi_cluster.monitoring.log import NodeLog
+from poqi_cluster.monitoring.log import LOG, NodeLog
 from poqi_cluster.network.sockets import allow_connections, listen_setting
 from poqi_cluster.node.reconfiguration import not_approved, wait_to_join, waiting_node
 from poqi_cluster.server.routes import HttpApi
@@ -43,9 +42,6 @@ from poqi_cluster.storage.lock import is_running
 from poqi_common.errors import CommandError, Exit
 from poqi_common.resources import cores
 from poqi_common.words import counted
-
-LOG = logging.getLogger("poqi.cluster")
-"""Log of the node."""
 
 _CHECK_EVERY = 0.2
 """Seconds between checks that the started nodes are still running."""

@@ -5,7 +5,6 @@ clock showed the entry's time.  So a jump, and the time for which a node was sto
 after a whole further limit of age.
 """
 
-import logging
 import math
 import time
 from typing import NamedTuple
@@ -14,8 +13,7 @@ from msgspec import UNSET
 
 from poqi_cluster.config import HISTORY_DAYS, HISTORY_GIGABYTES, NO_LIMIT, NodeFolder
 from poqi_cluster.history.store import ClockPeriod, HistoryStore
-
-LOG = logging.getLogger("poqi.cluster")
+from poqi_cluster.monitoring.log import LOG
 
 DAY, GIGABYTE = 86_400, 10**9
 

@@ -7,7 +7,6 @@ they have pruned them, so a liar cannot make it forget any.
 """
 
 import asyncio
-import logging
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -23,12 +22,11 @@ from poqi_cluster.history.recorder import Recorder
 from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import SHA256, TILE, read_leaf
 from poqi_cluster.membership.epochs import read_epochs
+from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.network.transport import Connections
 from poqi_cluster.network.wire import EntriesFrame, FetchEntriesFrame, HeadFrame, packed
 from poqi_core import ledger
 from poqi_core.ledger import Offer, Tree, spans
-
-LOG = logging.getLogger("poqi.cluster")
 
 _MOST_ENTRIES, _MOST_BARE, _MOST_BYTES = 32, 1024, 1 << 17
 """Limits of one transfer, so that checking it does not hold up a vote: the number of entries, the

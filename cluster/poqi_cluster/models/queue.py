@@ -7,7 +7,6 @@ serves only *slow clients*: those suspected of sending inputs that make the mode
 """
 
 import asyncio
-import logging
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -19,10 +18,8 @@ import numpy as np
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import MOST_INPUTS, Inputs
 from poqi_cluster.models.worker import Labels, ModelProcess
-from poqi_cluster.monitoring.log import RepeatedWarning
+from poqi_cluster.monitoring.log import LOG, RepeatedWarning
 from poqi_core.messages.prediction import ABSTAINS
-
-LOG = logging.getLogger("poqi.cluster")
 
 _SOON = 2.0
 """Limit that decides whether the nodes start on a request before the model has answered it.

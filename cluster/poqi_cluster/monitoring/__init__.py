@@ -1,1 +1,1 @@
-"""What a node reports about itself: problems, metrics and log lines."""
+"""What a node reports about itself: its status, metrics and log lines."""

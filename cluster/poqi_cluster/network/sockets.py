@@ -6,7 +6,6 @@ it.
 """
 
 import errno
-import logging
 import re
 import resource
 import socket
@@ -15,8 +14,7 @@ from ipaddress import ip_address
 
 from poqi_cluster.config import NodeFolder
 from poqi_cluster.errors import ClusterError
-
-LOG = logging.getLogger("poqi.cluster")
+from poqi_cluster.monitoring.log import LOG
 
 _IPV6 = socket.AF_INET6
 

@@ -11,7 +11,6 @@ or slow peer is disconnected.  PoQI 0.1 nodes send no greetings, pieces or heart
 """
 
 import asyncio
-import logging
 import os
 import socket
 import ssl
@@ -25,6 +24,7 @@ from aiohappyeyeballs import start_connection
 from msgspec import DecodeError, msgpack
 
 from poqi_cluster.config import NodeFolder
+from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.network.sockets import host_and_port, listen_for_nodes
 from poqi_cluster.network.tls import tls_context
 from poqi_cluster.network.wire import ALPN_NAME, LARGEST_FRAME, THIRD_FORMAT, Greeting, WireError
@@ -307,8 +307,6 @@ class Incoming(_PeerConnection):
             self._last_heartbeat = now
             self._transport.write(b"\0")
 
-
-LOG = logging.getLogger("poqi.cluster")
 
 _MOST_STRANGERS = 32
 """Maximum number of incoming connections that have not completed the TLS handshake."""

@@ -11,7 +11,6 @@ safety: the protocol was checked with every order of events, and with timeouts a
 """
 
 import asyncio
-import logging
 import time
 from collections.abc import Callable, Collection, Sequence
 from contextlib import ExitStack, suppress
@@ -45,6 +44,7 @@ from poqi_cluster.membership.epochs import (
 from poqi_cluster.membership.keys import next_key
 from poqi_cluster.models.queue import Request
 from poqi_cluster.models.worker import ModelProcess
+from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.monitoring.metrics import Counts, HistoryStatus, NodeStatus
 from poqi_cluster.network.transport import PIECE, Connections
 from poqi_cluster.network.wire import (
@@ -83,8 +83,6 @@ from poqi_cluster.node.requests import BusyError, KeptForOthers, RequestPool
 from poqi_cluster.node.timeouts import DelayedActions, Timeouts
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.node.state import NodeState
-
-LOG = logging.getLogger("poqi.cluster")
 
 
 class ClusterNode:

@@ -8,7 +8,6 @@ start before it is a member.  Meanwhile it loads its model and answers status re
 """
 
 import asyncio
-import logging
 import ssl
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
@@ -25,6 +24,7 @@ from poqi_cluster.membership.changes import ACCEPTED, approved_cluster, change_r
 from poqi_cluster.membership.epochs import EpochLink
 from poqi_cluster.membership.keys import read_new_node
 from poqi_cluster.models.worker import Labels, ModelProcess
+from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.network.sockets import listen_for_clients, listen_for_nodes
 from poqi_cluster.network.tls import tls_context
 from poqi_cluster.network.wire import StateFrame
@@ -107,8 +107,6 @@ class VotesOnChanges:
         state = StateFrame.of(self._core.state)
         return (EpochLink(self._core.changes[name], state, certificate.result()),)
 
-
-LOG = logging.getLogger("poqi.cluster")
 
 _ASK_EVERY = 0.5
 """Seconds between checks of whether the node has become a member."""

@@ -7,7 +7,6 @@ acts differently on the same events, the node continues in a new ballot, in whic
 nothing.
 """
 
-import logging
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -23,6 +22,7 @@ from poqi_cluster.inputs import batch_digest
 from poqi_cluster.membership.changes import ACCEPTED, change_request
 from poqi_cluster.membership.epochs import first_state_of
 from poqi_cluster.models.worker import Labels
+from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.network.signatures import WireFormat
 from poqi_cluster.network.wire import (
     BatchPart,
@@ -54,8 +54,6 @@ from poqi_core.messages.prediction import Batch
 from poqi_core.messages.valid_evidence import number_of_inputs
 from poqi_core.node.step_outputs import Output, Send, Settled
 from poqi_core.version import __version__
-
-LOG = logging.getLogger("poqi.cluster")
 
 STATE_EVERY = 500
 """Number of decided inputs between checkpoints of the protocol state in the journal.  A node starts

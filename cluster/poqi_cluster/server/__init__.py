@@ -1,1 +1,1 @@
-"""HTTPS server through which clients ask a node for labels."""
+"""A running node as a service: its HTTPS routes, its health, and its changes of settings."""

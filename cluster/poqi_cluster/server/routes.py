@@ -9,7 +9,6 @@ needs a token in the header ``Authorization: Bearer ...``.
 """
 
 import asyncio
-import logging
 import math
 import ssl
 import zlib
@@ -30,7 +29,7 @@ from poqi_cluster.history.queries import ExtentQuery, query_of, tile_in
 from poqi_cluster.inputs import Inputs, inputs_of, read_inputs, request_of
 from poqi_cluster.membership.changes import TooFewError
 from poqi_cluster.models.worker import FunctionProcess
-from poqi_cluster.monitoring.health import PROBLEMS, health_of
+from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.monitoring.metrics import Latency, metrics
 from poqi_cluster.network.sockets import listen_for_clients
 from poqi_cluster.network.tls import tls_context
@@ -38,6 +37,7 @@ from poqi_cluster.network.wire import MESSAGE_PACK, WireError, inputs_frame
 from poqi_cluster.node.loop import ClusterNode
 from poqi_cluster.node.replies import ADVICE, can_be_old
 from poqi_cluster.node.requests import BusyError
+from poqi_cluster.server.health import PROBLEMS, health_of
 from poqi_cluster.server.service import Service
 
 LARGEST_BODY = 1 << 25
@@ -147,8 +147,6 @@ class BodyReader:
         """Stop the subprocess that parses large JSON bodies."""
         self._process.stop()
 
-
-LOG = logging.getLogger("poqi.cluster")
 
 _HISTORY = "/v1/history/"
 

@@ -5,7 +5,6 @@ clients notice nothing.  The service also reloads the node's settings and logs i
 """
 
 import asyncio
-import logging
 import shutil
 from collections.abc import Callable
 from dataclasses import replace
@@ -20,12 +19,11 @@ from poqi_cluster.history.pruning import Retention
 from poqi_cluster.membership.epochs import ASK_EVERY, apply_changes, missed_changes
 from poqi_cluster.membership.keys import use_next_keys
 from poqi_cluster.models.worker import ModelProcess
-from poqi_cluster.monitoring.health import CHECK_EVERY, ProblemDetector, problems_of
+from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_cluster.node.loop import ClusterNode
+from poqi_cluster.server.health import CHECK_EVERY, ProblemDetector, problems_of
 from poqi_core.version import __version__
-
-LOG = logging.getLogger("poqi.cluster")
 
 
 class Service:

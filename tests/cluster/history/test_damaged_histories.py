@@ -11,7 +11,7 @@ from operators import run_with_operators
 
 from poqi_cluster.history import keeper
 from poqi_cluster.history.store import HISTORY_FILE, HistoryFile
-from poqi_cluster.monitoring.health import health_of
+from poqi_cluster.server.health import health_of
 from poqi_cluster.storage import journal
 
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from poqi_cluster.monitoring.health import PROBLEMS
 from poqi_cluster.monitoring.metrics import Counts, HistoryStatus, Latency, NodeStatus, metrics
+from poqi_cluster.server.health import PROBLEMS
 
 FOLDER = Path(__file__).parents[3] / "docs" / "operating"
 

@@ -2,8 +2,8 @@
 
 from collections.abc import Collection
 
-from poqi_cluster.monitoring.health import ProblemDetector
 from poqi_cluster.monitoring.metrics import Counts, Latency, NodeStatus, metrics
+from poqi_cluster.server.health import ProblemDetector
 
 
 def status(peers: Collection[int] = (1, 2, 3), waiting: int = 0, **counts: int) -> NodeStatus:

@@ -15,9 +15,9 @@ from msgspec import structs
 from new_members import NewMember, begun
 
 from poqi_cluster.config import read_cluster, write_cluster
-from poqi_cluster.monitoring import health as problems
 from poqi_cluster.network.wire import KnownSignaturesFrame, packed
 from poqi_cluster.node.catchup import MissedDecisions
+from poqi_cluster.server import health as problems
 from poqi_cluster.server import service
 from poqi_cluster.server.routes import HttpApi
 from poqi_core.messages.prediction import ABSTAINS
