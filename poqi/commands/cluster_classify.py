@@ -21,7 +21,7 @@ from time import perf_counter
 
 from poqi.command_line.options import seconds
 from poqi_cluster.certificate import certificate_text
-from poqi_cluster.client.cluster import Answer, Cluster
+from poqi_cluster.client.cluster import Answer, Cluster, answer_fields
 from poqi_cluster.client.inputs import load_inputs
 from poqi_cluster.client.readiness import LOADING, wait_for_answer
 from poqi_cluster.errors import ClusterError
@@ -30,6 +30,7 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.output import check_writable, print_answer, write_result
 from poqi_common.progress import TaskProgress
 from poqi_core.version import format_fields
+from poqi_traces.text.words import node_names
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -96,9 +97,7 @@ def run(arguments: argparse.Namespace) -> int:
         answer = _answer(cluster, inputs, arguments.wait)
         milliseconds = 1000 * (perf_counter() - began)
         if arguments.json:
-            found = {"names": answer.names, "nodes": answer.nodes, "ties": answer.ties}
-            numbers = {} if answer.numbers is None else {"numbers": answer.numbers}
-            said = json.dumps({**format_fields(1, "schema"), kind: what, **found, **numbers})
+            said = json.dumps({**format_fields(1, "schema"), kind: what, **answer_fields(answer)})
         else:
             said = _told(what, answer, cluster.description.faults, milliseconds)
         print_answer(said, save)
@@ -123,7 +122,7 @@ def _told(what: str, answer: Answer, faults: int, milliseconds: float) -> str:
     """Format an answer, with the nodes that signed it."""
     names = answer.names if _has_label(answer) else answer.names[:1]
     ties = answer.certificate.count_ties()
-    signers = f"node{'s' * (len(answer.nodes) > 1)} {', '.join(map(str, answer.nodes))}"
+    signers = node_names(answer.nodes)
     return (
         f"{what}: {', '.join(names)}  (signed by {signers}, of which at most {faults} may lie; "
         f"{milliseconds:.0f} ms{f'; {ties}' if ties else ''})"

@@ -15,7 +15,8 @@ import json
 from pathlib import Path
 
 from poqi.command_line.history import read_note
-from poqi_cluster.certificate import CertificateError, read_certificate, verify
+from poqi_cluster.certificate import CertificateError, read_certificate
+from poqi_cluster.client.cluster import answer_fields, verified_answer
 from poqi_cluster.client.inputs import load_inputs
 from poqi_cluster.config import ClusterDescription, read_cluster
 from poqi_cluster.errors import ClusterError, as_misuse
@@ -24,6 +25,7 @@ from poqi_cluster.inputs import Inputs, inputs_of
 from poqi_cluster.membership.epochs import cluster_of, read_epochs
 from poqi_common.errors import CommandError, Exit
 from poqi_core.version import format_fields
+from poqi_traces.text.words import node_names
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -101,28 +103,23 @@ def run(arguments: argparse.Namespace) -> int:
         clusters = _epochs(arguments.cluster) if receipt else []
     kind, what = ("file", str(arguments.file)) if arguments.file else ("text", arguments.text)
     try:
-        certificate, nodes = verify(cluster, document, inputs)
+        answer = verified_answer(cluster, document, inputs)
         if receipt is not None:
-            receipt.verify(certificate, cluster, clusters)
+            receipt.verify(answer.certificate, cluster, clusters)
     except CertificateError as error:
         told = f"{arguments.certificate} proves nothing about {what}: {error}"
         refusal = {kind: what, "proved": False, "error": str(error)}
         print(json.dumps({**format_fields(1, "schema"), **refusal}) if arguments.json else told)
         return Exit.VIOLATED
-    names = [*map(cluster.class_name, certificate.labels)]
     if arguments.json:
-        proof = {kind: what, "proved": True, "names": names, "nodes": nodes}
-        proof["ties"] = certificate.ties
-        numbers = cluster.numbers_of(certificate.labels)
-        proof |= {} if numbers is None else {"numbers": numbers}
+        proof = {kind: what, "proved": True, **answer_fields(answer)}
         proof |= {} if receipt is None else {"entry": receipt.position}
         print(json.dumps({**format_fields(1, "schema"), **proof}))
     else:
-        several = len(nodes) > 1
-        signers = f"node{'s' * several} {', '.join(map(str, nodes))} of {cluster.name}"
-        ties = certificate.count_ties()
-        told = f"{signers} say{'s' * (not several)} so{f'; {ties}' if ties else ''}"
+        signers = f"{node_names(answer.nodes)} of {cluster.name}"
+        verb, ties = "say" if len(answer.nodes) > 1 else "says", answer.certificate.count_ties()
+        told = f"{signers} {verb} so{f'; {ties}' if ties else ''}"
         if receipt is not None:
             told += f"; it is entry {receipt.position:,} of the history"
-        print(f"{what} is {', '.join(names)}: {told}")
+        print(f"{what} is {', '.join(answer.names)}: {told}")
     return Exit.OK

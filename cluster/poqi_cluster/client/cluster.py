@@ -17,6 +17,7 @@ from functools import partial
 from operator import itemgetter
 from pathlib import Path
 from time import monotonic, sleep
+from typing import cast
 
 from msgspec import ValidationError, convert, json
 
@@ -61,6 +62,30 @@ class Answer:
     document: Mapping[str, object]
     ties: tuple[bool, ...] | None = None
     numbers: tuple[float | None, ...] | None = None
+
+
+def verified_answer(cluster: ClusterDescription, document: object, inputs: Inputs) -> Answer:
+    """Verify a certificate as :func:`.verify` does, and return the answer that it proves.
+
+    Raises:
+        CertificateError: the certificate does not prove labels of these inputs.
+    """
+    certificate, signers = verify(cluster, document, inputs)
+    return Answer(
+        certificate.labels,
+        tuple(map(cluster.class_name, certificate.labels)),
+        signers,
+        certificate,
+        cast("Document", document),
+        certificate.ties,
+        cluster.numbers_of(certificate.labels),
+    )
+
+
+def answer_fields(answer: Answer) -> dict[str, object]:
+    """Return the fields by which ``--json`` reports an answer."""
+    numbers = {} if answer.numbers is None else {"numbers": answer.numbers}
+    return {"names": answer.names, "nodes": answer.nodes, "ties": answer.ties, **numbers}
 
 
 class Cluster:
@@ -133,17 +158,12 @@ class Cluster:
                     if not self._is_later(said):
                         break  # The members have changed, so ask the new ones.
                 try:
-                    certificate, signers = verify(self.description, said, shown)
+                    answer = verified_answer(self.description, said, shown)
                 except CertificateError as error:
                     problems.append((node, error))
                     continue
                 self._first = node
-                names = tuple(map(self.description.class_name, certificate.labels))
-                return Answer(
-                    *(certificate.labels, names, signers, certificate, said),
-                    certificate.ties,
-                    self.description.numbers_of(certificate.labels),
-                )
+                return answer
         problems.sort(key=itemgetter(0))
         told = "no node gives an answer" + "".join(
             f"; node {node}: {one}" for node, one in problems

@@ -14,6 +14,7 @@ from poqi_cluster.config import TLS_FILE, NodeFolder
 from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_cluster.node.loop import ClusterNode
 from poqi_cluster.storage.journal import JOURNAL
+from poqi_traces.text.words import node_names
 
 CHECK_EVERY = 2.0
 """Seconds between checks for problems."""
@@ -87,8 +88,8 @@ def problems_of(node: ClusterNode) -> dict[str, str]:
     one_way = connections.connected - connections.incoming
     if one_way:
         found[ADDRESS] = (
-            f"{_named(one_way)} cannot reach this node at {node.folder.member.address}, which "
-            "cluster.toml names"
+            f"{node_names(sorted(one_way))} cannot reach this node at "
+            f"{node.folder.member.address}, which cluster.toml names"
         )
     if not has_own_certificate(node.folder):
         found[CERTIFICATE] = (
@@ -114,11 +115,6 @@ def problems_of(node: ClusterNode) -> dict[str, str]:
     if free < _LEAST_ROOM:
         found[DISK] = f"only {free / 1e6:.0f} MB are free on the disk of {node.folder.path}"
     return found
-
-
-def _named(nodes: Iterable[int]) -> str:
-    numbers = sorted(nodes)
-    return f"node{'s' * (len(numbers) > 1)} {', '.join(map(str, numbers))}"
 
 
 def has_own_certificate(folder: NodeFolder) -> bool:
@@ -192,7 +188,7 @@ class ProblemDetector:
                 "lost": self._connected - connected,
             }
             told = [
-                f"{change} node{'s' * (len(peers) > 1)} {', '.join(map(str, sorted(peers)))}"
+                f"{change} {node_names(sorted(peers))}"
                 for change, peers in changes.items()
                 if peers
             ]

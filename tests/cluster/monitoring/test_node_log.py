@@ -16,7 +16,7 @@ def said(watch: ProblemDetector, *looks: NodeStatus) -> list[str]:
 
 def test_the_log_names_lost_nodes_and_says_when_too_few_are_left() -> None:
     watch = ProblemDetector(needed=3)
-    assert said(watch, status()) == ["connected to nodes 1, 2, 3; 4 nodes are connected"]
+    assert said(watch, status()) == ["connected to nodes 1, 2 and 3; 4 nodes are connected"]
     assert said(watch, status(), status([1, 3]), status([1, 3])) == [
         "lost node 2; 3 nodes are connected"
     ]
@@ -67,7 +67,7 @@ def test_why_a_peer_is_not_reached_is_told_once_and_known_until_it_is() -> None:
     assert lines == [told]
     assert watch.problems == {"peers": told}
     assert list(watch.check(status([1, 2]), {}, {3: silent})) == [
-        "connected to nodes 1, 2; 3 nodes are connected"
+        "connected to nodes 1 and 2; 3 nodes are connected"
     ]
     told = "cannot reach node 3 at 10.0.0.3:7100: no answer in time"
     assert watch.problems == {"peers": told}

@@ -134,7 +134,7 @@ def test_a_node_that_others_look_for_at_a_wrong_address_says_so(tmp_path: Path) 
         lab.start(3)
         await lab.until(lambda: lab.services[3].detector.problems)
         problem = lab.services[3].detector.problems["address"]
-        assert problem.startswith("nodes 0, 1, 2 cannot reach this node at 127.0.0.1:")
+        assert problem.startswith("nodes 0, 1 and 2 cannot reach this node at 127.0.0.1:")
         await lab.until(lambda: lab.services[0].detector.problems)
         told = lab.services[0].detector.problems["peers"]
         assert told.startswith(f"cannot reach node 3 at {wrong}: Connection refused")
