@@ -1,4 +1,4 @@
-"""Options that several commands share: profile and readings, and the types of values."""
+"""Options that several commands share: profile, readings, a cluster's f, and types of values."""
 
 import argparse
 from collections.abc import Callable
@@ -79,6 +79,17 @@ def _gone(reading: str) -> str | None:
     from poqi_traces.itf.migrations import REMOVED_READINGS
 
     return REMOVED_READINGS.get(reading)
+
+
+def add_tolerance_option(parser: argparse.ArgumentParser) -> None:
+    """Declare ``--faulty``, for commands that set the members of a cluster."""
+    parser.add_argument(
+        "-f",
+        "--faulty",
+        type=int,
+        metavar="F",
+        help="number of lying nodes to tolerate ((N-1)/3, rounded down)",
+    )
 
 
 def whole_number_from(least: int) -> Callable[[str], int]:

@@ -10,7 +10,7 @@ If the command says that the new node must be started first, start it, and run t
 import argparse
 from pathlib import Path
 
-from poqi.command_line.options import model_name, whole_number_from
+from poqi.command_line.options import add_tolerance_option, model_name, whole_number_from
 from poqi_cluster.admin.folders import how_to_start
 from poqi_cluster.admin.nodes import add
 from poqi_common.errors import Exit
@@ -29,13 +29,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--model", type=model_name, metavar="MODULE:FUNCTION", help="model of the new node"
     )
-    parser.add_argument(
-        "-f",
-        "--faulty",
-        type=int,
-        metavar="F",
-        help="number of lying nodes to tolerate ((N-1)/3, rounded down)",
-    )
+    add_tolerance_option(parser)
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -43,10 +37,8 @@ def run(arguments: argparse.Namespace) -> int:
     new = add(arguments.cluster, arguments.host, arguments.model, arguments.faulty, arguments.port)
     takes_part = "is to take part" if new.todo else "takes part"
     print(f"node {new.number} {takes_part}; of {new.number + 1} nodes {new.faults} may lie")
-    for note in new.notes:
-        print(note)
-    if new.todo:
-        print(new.todo)
+    for remark in new.remarks:
+        print(remark)
     if start := how_to_start(new.folder):
         print(start, end="")
         if new.cluster.config.nodes_needed == new.number and not new.todo:

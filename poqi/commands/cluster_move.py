@@ -39,8 +39,7 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.host is None and arguments.port is None:
         raise CommandError("name the new address with --host, --port or both")
     node = move(arguments.cluster, arguments.node, arguments.host, arguments.port)
-    print(*node.notes, sep="\n")
-    if node.todo:
-        print(node.todo)
+    for remark in node.remarks:
+        print(remark)
     print(how_to_start(node.folder), end="")
     return Exit.OK

@@ -12,6 +12,7 @@ folder, or add --yes to remove the node that has this number now.
 import argparse
 from pathlib import Path
 
+from poqi.command_line.options import add_tolerance_option
 from poqi_cluster.admin.nodes import remove
 from poqi_cluster.errors import LeftError
 from poqi_common.errors import Exit
@@ -22,13 +23,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     """Declare the options."""
     parser.add_argument("cluster", type=Path, metavar="CLUSTER", help="folder of the cluster")
     parser.add_argument("node", metavar="NODE", help="number or folder of the node")
-    parser.add_argument(
-        "-f",
-        "--faulty",
-        type=int,
-        metavar="F",
-        help="number of lying nodes to tolerate ((N-1)/3, rounded down)",
-    )
+    add_tolerance_option(parser)
     parser.add_argument(
         "--yes",
         action="store_true",

@@ -39,9 +39,7 @@ def run(arguments: argparse.Namespace) -> int:
         arguments.cluster, arguments.node, arguments.host, arguments.model, arguments.port
     )
     print(f"node {new.number} {'gets' if new.todo else 'has'} new keys")
-    for note in new.notes:
-        print(note)
-    if new.todo:
-        print(new.todo)
+    for remark in new.remarks:
+        print(remark)
     print(how_to_start(new.folder), end="")
     return Exit.OK

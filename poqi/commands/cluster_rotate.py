@@ -29,6 +29,6 @@ def run(arguments: argparse.Namespace) -> int:
     """Create new keys for the node, and let the cluster accept them."""
     node = rotate(arguments.cluster, arguments.node)
     print(f"node {node.number} {'gets' if node.todo else 'has'} new keys")
-    if node.todo:
-        print(node.todo)
+    for remark in node.remarks:
+        print(remark)
     return Exit.OK

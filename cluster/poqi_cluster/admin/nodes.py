@@ -36,6 +36,11 @@ class ChangedNode(NamedTuple):
     notes: tuple[str, ...] = ()
     """Lines about the node's settings or address."""
 
+    @property
+    def remarks(self) -> tuple[str, ...]:
+        """The lines for the operator: the notes, and then what to do next."""
+        return (*self.notes, self.todo) if self.todo else self.notes
+
 
 class RemovedNode(NamedTuple):
     """Result of removing a node."""
