@@ -19,18 +19,16 @@ from pathlib import Path
 from time import monotonic
 
 from msgspec import Struct, msgpack
-from nacl.exceptions import BadSignatureError
-from nacl.signing import SigningKey, VerifyKey
+from nacl.signing import SigningKey
 
 from poqi_cluster.config import NODE_FILE, Member, NodeFolder, read_node_file
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.network.signatures import has_signed
+from poqi_cluster.network.wire import LONGEST_NAME
 from poqi_cluster.storage.documents import read_table, read_text
 
 TOKEN_FILE = "token"
 CLIENTS_FILE = "clients.toml"
-
-LONGEST_NAME = 64
-"""Maximum length of a client's name, in characters."""
 
 _BURST = 1.0
 """Burst size of the rate limit, in seconds' worth of inputs.  For example, a client limited to 50
@@ -160,10 +158,10 @@ def is_member(folder: NodeFolder, authorization: str) -> bool:
     """Return whether an ``Authorization`` header has a :func:`member_token` for this node."""
     try:
         key, signature = map(bytes.fromhex, _token_in(authorization).split("."))
-        VerifyKey(key).verify(_permission(folder.cluster.history, folder.member), signature)
-    except (BadSignatureError, ValueError):
+    except ValueError:
         return False
-    return folder.cluster.number_of(key) is not None
+    is_signed = has_signed(key, _permission(folder.cluster.history, folder.member), signature)
+    return is_signed and folder.cluster.number_of(key) is not None
 
 
 def read_token(path: Path) -> str:

@@ -7,18 +7,15 @@ labels of one request.  For the other requests in the batch, it contains only ha
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import lru_cache
 from pathlib import Path
 from typing import Protocol
 
 from msgspec import ValidationError, convert, msgpack
-from nacl.exceptions import BadSignatureError
-from nacl.signing import VerifyKey
 
 from poqi_cluster.config import ClusterDescription
 from poqi_cluster.errors import ClusterError, trying_to
-from poqi_cluster.inputs import Inputs, as_sent, inputs_of
-from poqi_cluster.inputs import request_of as request_of
+from poqi_cluster.inputs import Inputs, as_sent, inputs_of, request_of
+from poqi_cluster.network.signatures import has_signed
 from poqi_cluster.network.wire import hashed
 from poqi_cluster.storage.documents import FORMAT, check_format
 from poqi_core.version import __version__
@@ -58,16 +55,6 @@ def answer_bytes(cluster: _Epoch, sample: int, results: Sequence[bytes]) -> byte
         results: the hash of each request with its labels (:func:`result_hash`).
     """
     return msgpack.encode((cluster.identity, "answer", sample, results))
-
-
-@lru_cache(maxsize=64)
-def has_signed(key: bytes, signed: bytes, signature: bytes) -> bool:
-    """Return whether ``signature`` is valid for the bytes ``signed`` and the public ``key``."""
-    try:
-        VerifyKey(key).verify(signed, signature)
-    except (BadSignatureError, ValueError):
-        return False
-    return True
 
 
 @dataclass(frozen=True)

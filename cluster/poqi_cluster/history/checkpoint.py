@@ -14,9 +14,9 @@ from typing import NamedTuple
 
 from nacl.signing import SigningKey
 
-from poqi_cluster.certificate import has_signed
 from poqi_cluster.config import ClusterDescription
 from poqi_cluster.history.tree import digest
+from poqi_cluster.network.signatures import has_signed
 from poqi_common.output import MARK
 from poqi_core.ledger import Head, is_vouched
 

@@ -11,9 +11,9 @@ from typing import NamedTuple
 from msgspec import msgpack, structs
 from nacl.signing import SigningKey
 
-from poqi_cluster.certificate import has_signed
 from poqi_cluster.config import NodeFolder
 from poqi_cluster.history.entry import EpochKeys
+from poqi_cluster.network.signatures import has_signed
 from poqi_cluster.network.wire import (
     LONGEST_MODEL,
     MOST_DECLARATIONS,

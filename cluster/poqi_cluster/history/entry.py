@@ -11,12 +11,12 @@ from typing import NamedTuple
 
 from msgspec import UNSET, MsgspecError, Struct, msgpack, structs
 
-from poqi_cluster.certificate import answer_bytes, has_signed, result_hash
+from poqi_cluster.certificate import answer_bytes, result_hash
 from poqi_cluster.config import ClusterDescription
 from poqi_cluster.decision import Answers, DecidedBatch, labels_in
 from poqi_cluster.history.tree import digest, leaf_bytes, read_leaf
 from poqi_cluster.inputs import batch_digest
-from poqi_cluster.network.signatures import statement_hash
+from poqi_cluster.network.signatures import has_signed, statement_hash
 from poqi_cluster.network.wire import (
     MOST_DECLARATIONS,
     BatchPart,

@@ -10,12 +10,12 @@ from contextlib import suppress
 
 from nacl.signing import SigningKey
 
-from poqi_cluster.certificate import has_signed
 from poqi_cluster.config import NodeFolder
 from poqi_cluster.history.checkpoint import SignedHead, cosign, cosigned_at, head_text
 from poqi_cluster.history.clock import TOLERANCE, ClusterClock
 from poqi_cluster.history.recorder import Recorder
 from poqi_cluster.history.tree import SHA256
+from poqi_cluster.network.signatures import has_signed
 from poqi_cluster.network.transport import Connections
 from poqi_cluster.network.wire import (
     FOURTH_FORMAT,

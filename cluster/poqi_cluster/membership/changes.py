@@ -19,9 +19,9 @@ from typing import TypeAlias
 from msgspec import UNSET, Raw, Struct, UnsetType, field, json, msgpack, structs
 from nacl.signing import SigningKey
 
-from poqi_cluster.certificate import has_signed
 from poqi_cluster.config import NO_LIMIT, ClusterDescription, Member, check_faults
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.network.signatures import has_signed
 from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.wire import InputsFrame, hashed, packed
 from poqi_cluster.storage.documents import FORMAT, from_json

@@ -66,6 +66,16 @@ def _signed_statements(message: EvidenceMessage) -> Iterable[Statement]:
     return (message,) if isinstance(message, _WITH_EVIDENCE_HASH) else statements(message)
 
 
+@lru_cache(maxsize=64)
+def has_signed(key: bytes, signed: bytes, signature: bytes) -> bool:
+    """Return whether ``signature`` is valid for the bytes ``signed`` and the public ``key``."""
+    try:
+        VerifyKey(key).verify(signed, signature)
+    except (BadSignatureError, ValueError):
+        return False
+    return True
+
+
 def statement_hash(identity: bytes, statement: Statement) -> bytes:
     """Return the hash that a node signs for a message in the cluster with this ``identity``."""
     return hashed(identity, type(statement).__name__.encode(), *_split(statement))
@@ -78,7 +88,7 @@ class WireFormat:
         """Prepare for a cluster; without the node's private ``key``, only decoding works."""
         self._identity = cluster.identity
         self._key = None if key is None else SigningKey(key)
-        self._keys = [VerifyKey(member.key) for member in cluster.members]
+        self._keys = [member.key for member in cluster.members]
         self._sample = -1
         self._signatures: dict[bytes, bytes] = {}
         """Hash of a statement -> its valid signature.  Covers the statements of all nodes, but only
@@ -156,11 +166,8 @@ class WireFormat:
     def lacks_signature(self, statement: SignedStatement) -> bool:
         """Return whether this node validly signed ``statement`` but no longer remembers it."""
         assert self._key is not None
-        try:
-            self._key.verify_key.verify(statement.signed, statement.signature)
-        except (BadSignatureError, ValueError):
-            return False
-        return statement.signed not in self._signatures
+        is_own = has_signed(bytes(self._key.verify_key), statement.signed, statement.signature)
+        return is_own and statement.signed not in self._signatures
 
     def _verify(self, sender: int, statement: Statement, signature: bytes) -> None:
         """Check a signature that ``sender`` has sent, and remember it.
@@ -173,10 +180,8 @@ class WireFormat:
             return
         if not 0 <= node < len(self._keys):
             raise WireError(f"it quotes node {node}, which does not exist")
-        try:
-            self._keys[node].verify(signed, signature)
-        except (BadSignatureError, ValueError):
-            raise WireError(f"it has an invalid signature of node {node}") from None
+        if not has_signed(self._keys[node], signed, signature):
+            raise WireError(f"it has an invalid signature of node {node}")
         self._received[sender] += 1
         if self._received[sender] > _MOST_SIGNATURES:
             raise WireError(

@@ -11,7 +11,6 @@ from typing import Annotated, TypeAlias
 
 from msgspec import DecodeError, Meta, Struct, msgpack
 
-from poqi_cluster.auth import LONGEST_NAME
 from poqi_core import Config, NodeState, initial
 from poqi_core.version import __version__, too_new_error
 
@@ -31,6 +30,9 @@ HASH_BYTES = 32
 class WireError(Exception):
     """Error for a received message that no honest node would send."""
 
+
+LONGEST_NAME = 64
+"""Maximum length of a client's name, in characters."""
 
 LONGEST_MODEL, MOST_DECLARATIONS = 500, 128
 """Maximum number of characters in the declared name of a model, and of declarations in a batch."""

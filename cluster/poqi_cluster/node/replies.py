@@ -17,11 +17,12 @@ from typing import NamedTuple
 
 from nacl.signing import SigningKey
 
-from poqi_cluster.certificate import TIES, Certificate, answer_bytes, has_signed, result_hash
+from poqi_cluster.certificate import TIES, Certificate, answer_bytes, result_hash
 from poqi_cluster.config import NodeFolder
 from poqi_cluster.decision import Answers, DecidedBatch
 from poqi_cluster.models.queue import ModelQueue, Request
 from poqi_cluster.monitoring.metrics import Counts
+from poqi_cluster.network.signatures import has_signed
 from poqi_cluster.network.wire import (
     MESSAGE_PACK,
     AnswerFrame,
