@@ -5,6 +5,7 @@ Every node and every client has a copy.  A node's folder also has two private fi
 with its signing key and settings, and ``tls.pem``.
 """
 
+import math
 from base64 import b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -50,6 +51,19 @@ NO_LIMIT = 1e9
 _Limit: TypeAlias = Annotated[float, Meta(gt=0, le=NO_LIMIT)] | UnsetType
 
 
+HistoryLimits: TypeAlias = tuple[float | UnsetType, float | UnsetType]
+"""Values for ``history_days`` and ``history_gigabytes``."""
+
+
+def limits_in_words(limits: HistoryLimits) -> str:
+    """Return the limits of a history that are set, such as "history_days = 30"."""
+    return " and ".join(
+        f"{name} = {limit if limit < NO_LIMIT else math.inf:g}"
+        for name, limit in zip(("history_days", "history_gigabytes"), limits, strict=True)
+        if limit is not UNSET
+    )
+
+
 def check_faults(nodes: int, faults: int) -> None:
     """Check that a cluster of ``nodes`` nodes can tolerate ``faults`` faulty nodes.
 
@@ -58,6 +72,18 @@ def check_faults(nodes: int, faults: int) -> None:
     """
     if faults > most_faults(nodes):
         raise ClusterError(f"at most {most_faults(nodes)} of {nodes} nodes may lie, not {faults}")
+
+
+def host_and_port(address: str) -> tuple[str, int]:
+    """Return the host and the port in an address such as ``10.0.0.1:7100`` or ``[::1]:7100``.
+
+    Raises:
+        ClusterError: the host or the port is missing.
+    """
+    host, _, port = address.rpartition(":")
+    if not host or not port.isdigit():
+        raise ClusterError(f"{address!r} is not an address; write host:port")
+    return host.removeprefix("[").removesuffix("]"), int(port)
 
 
 class Member(Struct, frozen=True):
@@ -74,6 +100,11 @@ class Member(Struct, frozen=True):
     http: str
     key: bytes
     certificate: str
+
+    @property
+    def host(self) -> str:
+        """The name or address of the node's machine."""
+        return host_and_port(self.address)[0]
 
     @property
     def fingerprint(self) -> str:
@@ -155,6 +186,16 @@ class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members
         readings = replace(HARDENED, outcome=outcome)
         return Config(len(self.members), self.faults, readings, keep_early=True)
 
+    @property
+    def hosts(self) -> set[str]:
+        """The names or addresses of the members' machines."""
+        return {member.host for member in self.members}
+
+    @property
+    def history_limits(self) -> HistoryLimits:
+        """The days and the gigabytes at which the cluster prunes its history."""
+        return self.history_days, self.history_gigabytes
+
     def with_new_history(self) -> "ClusterDescription":
         """Return a copy in which a history begins with this epoch."""
         name = quote(self.name, safe="", errors="replace") or "-"
@@ -162,7 +203,7 @@ class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members
 
     def with_history_of(self, other: "ClusterDescription") -> "ClusterDescription":
         """Return a copy with the history and limits of ``other``, where this cluster names none."""
-        days, gigabytes = self.history_days, self.history_gigabytes
+        days, gigabytes = self.history_limits
         return structs.replace(
             self,
             history=self.history or other.history,

@@ -14,8 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from poqi_cluster.admin.membership import ProposedChange
-from poqi_cluster.config import ClusterDescription
-from poqi_cluster.membership.changes import limits_in_words
+from poqi_cluster.config import ClusterDescription, limits_in_words
 from poqi_common.errors import Exit
 from poqi_common.words import counted
 
@@ -69,7 +68,7 @@ def _told(before: ClusterDescription, after: ClusterDescription) -> Iterator[str
             yield f"node {number} gets another address or TLS certificate, at {member.address}"
     if after.history != before.history:
         yield "the nodes begin a history" + ", and give up the old one" * bool(before.history)
-    if limits_in_words(after) != limits_in_words(before):
-        yield f"the nodes prune their history at {limits_in_words(after)}"
+    if after.history_limits != before.history_limits:
+        yield f"the nodes prune their history at {limits_in_words(after.history_limits)}"
     if after.faults != before.faults:
         yield f"{counted(after.faults, 'node')} may lie instead of {before.faults}"

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from poqi_cluster.admin.folders import node_folders
 from poqi_cluster.client.cluster import Cluster
+from poqi_cluster.client.readiness import answering
 from poqi_cluster.errors import as_misuse
 from poqi_cluster.history.pruning import Retention
 from poqi_cluster.monitoring.metrics import HistoryStatus
@@ -44,17 +45,17 @@ def run(arguments: argparse.Namespace) -> int:
     with as_misuse():
         cluster = Cluster(arguments.cluster, seconds=3.0)
     with TaskProgress("asking the nodes"):
-        found = cluster.status()
+        statuses = cluster.status()
     members = cluster.description.members
     if arguments.json:
         nodes = [
-            {"node": node, "error": one} if isinstance(one, str) else asdict(one)
-            for node, one in enumerate(found)
+            {"node": node, "error": status} if isinstance(status, str) else asdict(status)
+            for node, status in enumerate(statuses)
         ]
         print(json.dumps({**format_fields(1, "schema"), "nodes": nodes}))
     else:
         folders = node_folders(arguments.cluster, cluster.description)
-        for node, (member, status) in enumerate(zip(members, found, strict=True)):
+        for node, (member, status) in enumerate(zip(members, statuses, strict=True)):
             if isinstance(status, str):
                 print(f"node {node}  {status}")
             else:
@@ -75,5 +76,5 @@ def run(arguments: argparse.Namespace) -> int:
                     print(f"        {problem}")
             if node in folders and folders[node].path.resolve().name != f"node{node}":
                 print(f"        its folder is {folders[node].path}")
-    answering = sum(not isinstance(status, str) for status in found)
-    return Exit.OK if answering >= cluster.description.config.nodes_needed else Exit.FAILED
+    needed = cluster.description.config.nodes_needed
+    return Exit.OK if len(answering(statuses)) >= needed else Exit.FAILED

@@ -23,6 +23,7 @@ from poqi_cluster.config import (
     ClusterDescription,
     Member,
     check_faults,
+    host_and_port,
     read_cluster,
     read_node_file,
     write_cluster,
@@ -30,7 +31,6 @@ from poqi_cluster.config import (
 )
 from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.membership.keys import LAST_PORT, new_node, write_first_keys, write_node
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.storage.documents import read_table, toml_text
 from poqi_common.fileio import write_file
 from poqi_common.words import counted

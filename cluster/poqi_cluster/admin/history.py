@@ -6,8 +6,9 @@ Each is a membership change that keeps the members, so a quorum of operators mus
 from pathlib import Path
 
 from poqi_cluster.admin.membership import Operator
+from poqi_cluster.config import HistoryLimits, limits_in_words
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.membership.changes import HistoryLimits, cannot_keep_history, limits_in_words
+from poqi_cluster.membership.changes import cannot_keep_history
 from poqi_cluster.membership.epochs import with_known_history
 from poqi_traces.text.words import node_names
 
@@ -46,4 +47,5 @@ def set_limits(folder: Path, limits: HistoryLimits) -> str:
     if old := [number for number, said in statuses if not (said.history and said.history.days)]:
         raise ClusterError(f"upgrade {node_names(old)} first, which would ignore the limits")
     todo = operator.change(before.members, before.faults, limits=limits)
-    return todo or f"{before.name} prunes at {limits_in_words(operator.cluster)} from now on"
+    agreed = limits_in_words(operator.cluster.history_limits)
+    return todo or f"{before.name} prunes at {agreed} from now on"

@@ -28,10 +28,11 @@ from poqi_cluster.admin.folders import (
 )
 from poqi_cluster.auth import read_token
 from poqi_cluster.client.cluster import Cluster
-from poqi_cluster.client.readiness import able_to_decide
+from poqi_cluster.client.readiness import able_to_decide, answering
 from poqi_cluster.config import (
     NODE_FILE,
     ClusterDescription,
+    HistoryLimits,
     Member,
     NodeFolder,
     read_cluster,
@@ -41,7 +42,6 @@ from poqi_cluster.config import (
 )
 from poqi_cluster.errors import ClusterError, LeftError, RunsError, as_misuse, trying_to
 from poqi_cluster.membership.changes import (
-    HistoryLimits,
     MemberChange,
     TooFewAfterwardsError,
     next_cluster,
@@ -53,7 +53,6 @@ from poqi_cluster.membership.changes import (
 from poqi_cluster.membership.epochs import EPOCHS_FILE, was_member
 from poqi_cluster.membership.keys import NEXT_KEYS, NewNode, read_new_node, use_next_keys
 from poqi_cluster.monitoring.metrics import NodeStatus
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.storage.journal import has_run
 from poqi_cluster.storage.lock import is_running, lock_folder
 from poqi_common.errors import CommandError
@@ -188,16 +187,10 @@ class Operator:
         """The cluster with its current members."""
         return self._client.description
 
-    @property
-    def hosts(self) -> set[str]:
-        """The host names or addresses of the members."""
-        return {host_and_port(member.address)[0] for member in self.cluster.members}
-
     @cached_property
     def answering(self) -> dict[int, NodeStatus]:
         """Node number -> status, for the nodes that answered when the operator first asked."""
-        found = enumerate(self._client.status())
-        return {number: status for number, status in found if not isinstance(status, str)}
+        return answering(self._client.status())
 
     @cached_property
     def originals(self) -> dict[int, NodeFolder]:
@@ -206,13 +199,13 @@ class Operator:
         If the nodes are on several machines, the folder of a stopped node may be an old copy.  It
         counts only if the operator has named it, or has gathered the folders.
         """
-        is_trusted = self.is_node or self._is_gathered or len(self.hosts) == 1
-        answering = self.answering
+        is_trusted = self.is_node or self._is_gathered or len(self.cluster.hosts) == 1
+        answered = self.answering
         return {
             number: node
             for number, node in self.nodes().items()
             if node.path in self._running
-            or (is_trusted and number not in answering and has_run(node.path))
+            or (is_trusted and number not in answered and has_run(node.path))
         }
 
     def member(self, number: int) -> Member:

@@ -8,11 +8,10 @@ from typing import NamedTuple
 from poqi_cluster.admin.folders import check_number, folder_of, move_away_when_stopped
 from poqi_cluster.admin.membership import Operator
 from poqi_cluster.admin.provision import create_node, model_of, next_keys, notes_on, only_host
-from poqi_cluster.config import ClusterDescription, Member
+from poqi_cluster.config import ClusterDescription, Member, host_and_port
 from poqi_cluster.errors import ClusterError, LeftError, RunsError
 from poqi_cluster.membership.epochs import read_epochs
 from poqi_cluster.membership.keys import NEXT_KEYS, read_new_node
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.storage.journal import has_run
 from poqi_cluster.storage.lock import lock_folder
 from poqi_common.errors import CommandError
@@ -157,7 +156,7 @@ def replace(
         before = operator.member(number)
         if number in operator.joined:  # An interrupted command has replaced the node already.
             return _changed(operator, number, operator.joined[number])
-        host = host or host_and_port(before.address)[0]
+        host = host or before.host
         model = model or model_of(operator, number)
         old = folder_of(number, folder, operator.nodes())
         is_old = old.exists() and old not in operator.new_nodes()
@@ -186,7 +185,7 @@ def rotate(folder: Path, name: str | None) -> ChangedNode:
     """
     operator = Operator(folder, may_be_node=True)
     number = _original(operator, name, "rotate")
-    return _renew_keys(operator, number, host_and_port(operator.member(number).address)[0], None)
+    return _renew_keys(operator, number, operator.member(number).host, None)
 
 
 def move(folder: Path, name: str | None, host: str | None, port: int | None) -> ChangedNode:
@@ -221,7 +220,7 @@ def _original(operator: Operator, name: str | None, command: str) -> int:
         CommandError: there is no such node, or it does not run from this folder.
     """
     number = operator.number_of(name)
-    host = host_and_port(operator.member(number).address)[0]
+    host = operator.member(number).host
     if number in operator.originals:
         return number
     copy = operator.nodes().get(number)

@@ -18,9 +18,16 @@ from poqi_cluster.admin.create import FIRST_PORT
 from poqi_cluster.admin.folders import NEW, folder_of, move_away
 from poqi_cluster.admin.membership import Operator
 from poqi_cluster.auth import CLIENTS_FILE, read_token
-from poqi_cluster.config import NODE_FILE, Member, NodeFile, NodeFolder, read_node_file
+from poqi_cluster.config import (
+    NODE_FILE,
+    Member,
+    NodeFile,
+    NodeFolder,
+    host_and_port,
+    read_node_file,
+)
 from poqi_cluster.errors import as_misuse, trying_to
-from poqi_cluster.history.pruning import Retention
+from poqi_cluster.history.pruning import Retention, limits_of_nodes
 from poqi_cluster.membership.keys import (
     NEXT_KEYS,
     NewNode,
@@ -30,7 +37,6 @@ from poqi_cluster.membership.keys import (
     write_node,
 )
 from poqi_cluster.monitoring.metrics import NodeStatus
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.storage.lock import lock_folder
 from poqi_common.errors import CommandError
 
@@ -46,9 +52,9 @@ def only_host(operator: Operator) -> str:
     Raises:
         CommandError: the nodes run on several machines.
     """
-    if len(operator.hosts) > 1:
+    if len(operator.cluster.hosts) > 1:
         raise CommandError("the nodes run on several machines; add --host HOST")
-    return operator.hosts.pop()
+    return operator.cluster.hosts.pop()
 
 
 def _setting(
@@ -106,11 +112,7 @@ def model_of(operator: Operator, number: int) -> str:
 
 def known_limits(operator: Operator, others: Iterable[Retention] = ()) -> Retention:
     """Return the median of the nodes' limits for their history, and of some ``others``."""
-    known = {number: Retention.of(node) for number, node in operator.nodes().items()}
-    for number, status in operator.answering.items():
-        if status.history and status.history.days > 0 and status.history.gigabytes > 0:
-            known[number] = Retention(status.history.days, status.history.gigabytes)
-    limits = [*known.values(), *others] or [Retention()]
+    limits = [*limits_of_nodes(operator.nodes(), operator.answering), *others] or [Retention()]
     return Retention(*map(median_high, zip(*limits, strict=True)))
 
 

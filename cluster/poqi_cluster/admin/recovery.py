@@ -39,7 +39,6 @@ from poqi_cluster.membership.epochs import (
     write_epochs,
 )
 from poqi_cluster.membership.keys import write_first_keys
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.wire import StateFrame
 from poqi_cluster.storage.journal import JOURNAL, has_run, latest_entries, latest_writer
 from poqi_cluster.storage.lock import lock_folder
@@ -120,7 +119,7 @@ def recover(folder: Path, model: str | None, without: Collection[int]) -> Recove
             member = _restore(operator, number, restored[number], backups[restored[number]], limits)
         elif number not in states:
             its_model = model or models.get(number) or model_of(operator, number)
-            host = host_and_port(member.address)[0]
+            host = member.host
             path, member = create_node(operator, number, host, its_model)
             write_node_file(path, with_limits(read_node_file(path), limits))
             _copy_clients(restored.values(), path)
@@ -193,7 +192,7 @@ def _restore(
     Raises:
         ClusterError: the folder cannot be written.
     """
-    host = host_and_port(operator.member(number).address)[0]
+    host = operator.member(number).host
     node = node_at(operator, number, host, backup.model)
     settings = {"token": backup.token, "listen": backup.listen, "listen_http": backup.listen_http}
     file = with_limits(structs.replace(node.file, **settings), backup.limits or limits)

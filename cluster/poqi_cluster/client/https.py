@@ -17,9 +17,8 @@ from typing import TypeAlias
 from aiohappyeyeballs import start_connection
 from msgspec import DecodeError, json
 
-from poqi_cluster.config import ClusterDescription
+from poqi_cluster.config import ClusterDescription, host_and_port
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.tls import client_context
 from poqi_cluster.network.transport import NEXT_ADDRESS, reason_of
 from poqi_cluster.network.wire import MESSAGE_PACK

@@ -7,11 +7,10 @@ from socket import create_connection
 from typing import TypeVar
 
 from poqi_cluster.client.https import NodeRequests, RateError, UnreachableError
-from poqi_cluster.config import ClusterDescription, Member
+from poqi_cluster.config import ClusterDescription, Member, host_and_port
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.membership.changes import new_members, too_few_afterwards, too_few_to_decide
 from poqi_cluster.monitoring.metrics import NodeStatus
-from poqi_cluster.network.sockets import host_and_port
 from poqi_common.retry import TransientError, retry
 from poqi_traces.text.words import node_names
 
@@ -81,47 +80,53 @@ def wait_for_enough(
     retry(attempt, _CONNECTING)
 
 
-def able_to_decide(found: Sequence[NodeStatus | str], faults: int) -> set[int]:
+def answering(statuses: Sequence[NodeStatus | str]) -> dict[int, NodeStatus]:
+    """Map node numbers to statuses, given each node's status or why it did not answer."""
+    return {number: status for number, status in enumerate(statuses) if not isinstance(status, str)}
+
+
+def able_to_decide(statuses: Sequence[NodeStatus | str], faults: int) -> set[int]:
     """Return the running nodes that can vote on a membership change (PoQI 0.1 nodes cannot).
 
-    ``found`` contains the status of each node, or the reason why it did not answer.  ``faults`` is
+    ``statuses`` has the status of each node, or the reason why it did not answer.  ``faults`` is
     the number of nodes whose status may be a lie.
     """
-    return _running(found, faults) - {one.node for one in _answering(found) if one.epoch is None}
+    too_old = {status.node for status in answering(statuses).values() if status.epoch is None}
+    return _running(statuses, faults) - too_old
 
 
 def _problem(
-    found: Sequence[NodeStatus | str],
+    statuses: Sequence[NodeStatus | str],
     before: ClusterDescription,
     after: ClusterDescription,
     token: str,
 ) -> ClusterError | None:
     """Return an error if too few nodes are running for a membership change, else None."""
-    if problem := too_few_to_decide(able_to_decide(found, before.faults), before):
+    if problem := too_few_to_decide(able_to_decide(statuses, before.faults), before):
         return problem
-    waiting = {one.next_key for one in _answering(found)}
+    waiting = {status.next_key for status in answering(statuses).values()}
     ready = [
         member
         for member in new_members(before, after)
         if member.key.hex() in waiting or _can_be_reached(before, member, token)
     ]
-    problem = too_few_afterwards(_running(found, before.faults), ready, before, after)
-    return problem or _history_at_risk(found, before, after)
+    problem = too_few_afterwards(_running(statuses, before.faults), ready, before, after)
+    return problem or _history_at_risk(statuses, before, after)
 
 
 def _history_at_risk(
-    found: Sequence[NodeStatus | str], before: ClusterDescription, after: ClusterDescription
+    statuses: Sequence[NodeStatus | str], before: ClusterDescription, after: ClusterDescription
 ) -> ClusterError | None:
     """Return an error if a change removes a whole history that too few of the others have yet."""
     gaps = {
         number: status.history.has_gap
-        for number, status in enumerate(found[: len(before.members)])
-        if not isinstance(status, str) and status.history
+        for number, status in answering(statuses[: len(before.members)]).items()
+        if status.history
     }
-    staying = {one for one in gaps if after.number_of(before.members[one].key) is not None}
-    fetching = sorted(one for one in staying if gaps[one])
+    staying = {number for number in gaps if after.number_of(before.members[number].key) is not None}
+    fetching = sorted(number for number in staying if gaps[number])
     is_needed = len(staying) - len(fetching) <= after.faults
-    if fetching and is_needed and not all(gaps[one] for one in gaps.keys() - staying):
+    if fetching and is_needed and not all(gaps[number] for number in gaps.keys() - staying):
         return ClusterError(
             f"nothing was changed: the history would be lost, as it is not whole yet at "
             f"{node_names(fetching)}; try again when poqi cluster status shows that it is"
@@ -129,21 +134,17 @@ def _history_at_risk(
     return None
 
 
-def _answering(found: Sequence[NodeStatus | str]) -> list[NodeStatus]:
-    return [one for one in found if not isinstance(one, str)]
-
-
-def _running(found: Sequence[NodeStatus | str], faults: int) -> set[int]:
-    """Return the nodes that are running and connected, judging by the statuses ``found``.
+def _running(statuses: Sequence[NodeStatus | str], faults: int) -> set[int]:
+    """Return the nodes that are running and connected, judging by their ``statuses``.
 
     A node counts if it reports a connected peer, or if more than ``faults`` nodes report a
     connection to it, so that at least one report is honest.
     """
-    answering = _answering(found)
-    if len(found) == 1:
-        return {one.node for one in answering}
-    seen = Counter(peer for one in answering for peer in one.connected)
-    return {one.node for one in answering if one.connected} | {
+    answers = answering(statuses).values()
+    if len(statuses) == 1:
+        return {status.node for status in answers}
+    seen = Counter(peer for status in answers for peer in status.connected)
+    return {status.node for status in answers if status.connected} | {
         node for node, times in seen.items() if times > faults
     }
 

@@ -11,13 +11,13 @@ from typing import NamedTuple
 from msgspec import UNSET
 
 from poqi_cluster.client.cluster import Cluster
+from poqi_cluster.client.readiness import answering
 from poqi_cluster.config import NodeFolder
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.history.pruning import Retention
+from poqi_cluster.history.pruning import Retention, limits_of_nodes
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.membership.epochs import Epochs, read_epochs
 from poqi_cluster.monitoring.metrics import NodeStatus
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.storage.journal import JOURNAL, has_run, latest_unsigned_ballot, latest_writer
 
 
@@ -57,14 +57,14 @@ def claims_about(reader: HistoryReader) -> Claims:
     cluster, folders = reader.cluster, reader.folders
     if reader.is_earlier:
         end = _end_of(cluster.epoch, read_epochs(reader.folder))
-        limits = _limits(reader, [Retention.of(node) for node in folders.values()])
+        limits = _limits(reader, limits_of_nodes(folders, {}))
         return Claims(
             {"epochs.json": end or Place(cluster.epoch, 0)}, frozenset(), bool(end), limits
         )
     stopped = {number: node for number, node in folders.items() if has_run(node.path)}
     # If the nodes are on several machines, their folders here are only copies.
-    hosts = {host_and_port(member.address)[0] for member in cluster.members}
-    is_offline = reader.has_only_files and (len(hosts), len(stopped)) == (1, len(cluster.members))
+    are_all_here = len(cluster.hosts) == 1 and len(stopped) == len(cluster.members)
+    is_offline = reader.has_only_files and are_all_here
     statuses = {} if is_offline else _statuses(reader.folder)
     running = {
         f"node {number}": Place(status.epoch or 0, status.sample)
@@ -75,16 +75,11 @@ def claims_about(reader: HistoryReader) -> Claims:
         for number, node in stopped.items()
         if number not in statuses and (place := _journal_end(node))
     }
-    settings = {number: Retention.of(node) for number, node in folders.items()} | {
-        number: Retention(status.history.days, status.history.gigabytes)
-        for number, status in statuses.items()
-        if status.history and status.history.days > 0 and status.history.gigabytes > 0
-    }
     return Claims(
         decided | {"cluster.toml": Place(cluster.epoch, 0)},
         frozenset(running),
         len(decided) >= cluster.config.nodes_needed,
-        _limits(reader, list(settings.values())),
+        _limits(reader, limits_of_nodes(folders, statuses)),
     )
 
 
@@ -97,8 +92,7 @@ def has_stopped(reader: HistoryReader) -> bool:
 
 def _statuses(folder: Path) -> dict[int, NodeStatus]:
     with suppress(ClusterError), closing(Cluster(folder, seconds=10.0)) as client:
-        said = enumerate(client.status())
-        return {number: status for number, status in said if not isinstance(status, str)}
+        return answering(client.status())
     return {}
 
 

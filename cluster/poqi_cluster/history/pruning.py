@@ -7,13 +7,21 @@ after a whole further limit of age.
 
 import math
 import time
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from msgspec import UNSET
 
-from poqi_cluster.config import HISTORY_DAYS, HISTORY_GIGABYTES, NO_LIMIT, NodeFolder
+from poqi_cluster.config import (
+    HISTORY_DAYS,
+    HISTORY_GIGABYTES,
+    NO_LIMIT,
+    NodeFolder,
+    limits_in_words,
+)
 from poqi_cluster.history.store import ClockPeriod, HistoryStore
 from poqi_cluster.monitoring.log import LOG
+from poqi_cluster.monitoring.metrics import NodeStatus
 
 DAY, GIGABYTE = 86_400, 10**9
 
@@ -32,15 +40,25 @@ class Retention(NamedTuple):
     @classmethod
     def of(cls, folder: NodeFolder) -> "Retention":
         """Return the limits of a node's cluster, and the node's own where the cluster has none."""
-        days, gigabytes = folder.cluster.history_days, folder.cluster.history_gigabytes
+        days, gigabytes = folder.cluster.history_limits
         return cls(
             min(folder.history_days, NO_LIMIT) if days is UNSET else days,
             min(folder.history_gigabytes, NO_LIMIT) if gigabytes is UNSET else gigabytes,
         )
 
     def __str__(self) -> str:
-        days, gigabytes = (f"{limit if limit < NO_LIMIT else math.inf:g}" for limit in self)
-        return f"history_days = {days} and history_gigabytes = {gigabytes}"
+        return limits_in_words(self)
+
+
+def limits_of_nodes(
+    folders: Mapping[int, NodeFolder], statuses: Mapping[int, NodeStatus]
+) -> list[Retention]:
+    """Return the limits of each node that reports them in its status, or else has a folder."""
+    limits = {number: Retention.of(folder) for number, folder in folders.items()}
+    for number, status in statuses.items():
+        if status.history and status.history.days > 0 and status.history.gigabytes > 0:
+            limits[number] = Retention(status.history.days, status.history.gigabytes)
+    return list(limits.values())
 
 
 class Pruner:

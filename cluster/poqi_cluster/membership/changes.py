@@ -11,18 +11,21 @@ this before submitting a change, and the receiving node checks it again.
 """
 
 import asyncio
-import math
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
-from typing import TypeAlias
 
-from msgspec import UNSET, Raw, Struct, UnsetType, field, json, msgpack, structs
+from msgspec import UNSET, Raw, Struct, field, json, msgpack, structs
 from nacl.signing import SigningKey
 
-from poqi_cluster.config import NO_LIMIT, ClusterDescription, Member, check_faults
+from poqi_cluster.config import (
+    ClusterDescription,
+    HistoryLimits,
+    Member,
+    check_faults,
+    host_and_port,
+)
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.network.signatures import has_signed
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.wire import InputsFrame, hashed, packed
 from poqi_cluster.storage.documents import FORMAT, from_json
 from poqi_core.messages.message_limits import LARGEST_LABEL
@@ -40,10 +43,6 @@ Real inputs never have the dtype ``<u1``, because NumPy spells that type ``|u1``
 The dummy axes are for nodes that run PoQI 0.1.  Such a node mistakes the change for inputs, and
 passes it to its model.  The extra axes make the model fail, so the node abstains.
 """
-
-
-HistoryLimits: TypeAlias = tuple[float | UnsetType, float | UnsetType]
-"""New values for ``history_days`` and ``history_gigabytes``."""
 
 
 class MemberChange(Struct, frozen=True):
@@ -240,16 +239,6 @@ def cannot_keep_history(nodes: Collection[int]) -> str:
     return (
         "a history can begin only while all nodes run a release that keeps one; start or upgrade "
         f"{node_names(sorted(nodes))}"
-    )
-
-
-def limits_in_words(cluster: ClusterDescription) -> str:
-    """Return the limits that a cluster has set, such as "history_days = 30"."""
-    limits = {"history_days": cluster.history_days, "history_gigabytes": cluster.history_gigabytes}
-    return " and ".join(
-        f"{name} = {limit if limit < NO_LIMIT else math.inf:g}"
-        for name, limit in limits.items()
-        if limit is not UNSET
     )
 
 

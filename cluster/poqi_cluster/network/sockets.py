@@ -12,7 +12,7 @@ import socket
 from contextlib import ExitStack, suppress
 from ipaddress import ip_address
 
-from poqi_cluster.config import NodeFolder
+from poqi_cluster.config import NodeFolder, host_and_port
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.monitoring.log import LOG
 
@@ -22,18 +22,6 @@ _SETTING = re.compile(r"(\[[^]]*\]|[^:]*)(?::(\d{1,9}))?|(.*:.*:.*)")
 """Pattern of the setting ``listen``: a host and a port, or an IPv6 address without brackets."""
 
 _LOCAL = "localhost"
-
-
-def host_and_port(address: str) -> tuple[str, int]:
-    """Return the host and the port in an address such as ``10.0.0.1:7100`` or ``[::1]:7100``.
-
-    Raises:
-        ClusterError: the host or the port is missing.
-    """
-    host, _, port = address.rpartition(":")
-    if not host or not port.isdigit():
-        raise ClusterError(f"{address!r} is not an address; write host:port")
-    return host.removeprefix("[").removesuffix("]"), int(port)
 
 
 def listen_setting(text: str) -> tuple[str, int | None]:

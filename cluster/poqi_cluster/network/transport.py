@@ -23,9 +23,9 @@ from typing import cast
 from aiohappyeyeballs import start_connection
 from msgspec import DecodeError, msgpack
 
-from poqi_cluster.config import NodeFolder
+from poqi_cluster.config import NodeFolder, host_and_port
 from poqi_cluster.monitoring.log import LOG
-from poqi_cluster.network.sockets import host_and_port, listen_for_nodes
+from poqi_cluster.network.sockets import listen_for_nodes
 from poqi_cluster.network.tls import tls_context
 from poqi_cluster.network.wire import ALPN_NAME, LARGEST_FRAME, THIRD_FORMAT, Greeting, WireError
 

@@ -14,7 +14,7 @@ from msgspec import json
 from new_members import NewMember, begun
 
 from poqi_cluster.certificate import CertificateError, verify
-from poqi_cluster.config import read_cluster
+from poqi_cluster.config import host_and_port, read_cluster
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.membership.changes import (
     TooFewAfterwardsError,
@@ -25,7 +25,6 @@ from poqi_cluster.membership.changes import (
 )
 from poqi_cluster.membership.epochs import apply_changes, cluster_of, read_epochs
 from poqi_cluster.membership.keys import new_node, write_next_keys
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.node.loop import ClusterNode
 from poqi_cluster.server.service import Service
 

@@ -16,9 +16,9 @@ from poqi.client import Cluster
 from poqi_cluster.admin.create import create
 from poqi_cluster.admin.membership import Operator
 from poqi_cluster.admin.provision import model_of
+from poqi_cluster.config import host_and_port
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import request_of
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.tls import client_context
 from poqi_cluster.node import replies
 

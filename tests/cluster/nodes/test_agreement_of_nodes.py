@@ -15,10 +15,9 @@ from msgspec import json, structs
 import poqi_traces
 from poqi_cluster.admin.create import create
 from poqi_cluster.certificate import verify
-from poqi_cluster.config import read_cluster
+from poqi_cluster.config import host_and_port, read_cluster
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.models.labels import read_answer
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.wire import packed
 from poqi_cluster.node import batching, replica, replies, timeouts
 from poqi_cluster.node import requests as kept_for_others

@@ -14,9 +14,8 @@ from msgspec import structs
 from poqi import __version__
 from poqi.client import Cluster
 from poqi.main import main
-from poqi_cluster.config import read_cluster, read_node, write_cluster
+from poqi_cluster.config import host_and_port, read_cluster, read_node, write_cluster
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.network.sockets import host_and_port
 from poqi_cluster.network.tls import tls_context
 
 

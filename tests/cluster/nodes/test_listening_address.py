@@ -9,12 +9,11 @@ from msgspec import structs
 from new_members import NewMember, begun
 
 from poqi_cluster.admin.create import create
-from poqi_cluster.config import NodeFolder, read_cluster, read_node, write_cluster
+from poqi_cluster.config import NodeFolder, host_and_port, read_cluster, read_node, write_cluster
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.membership.keys import new_node, use_next_keys, write_next_keys
 from poqi_cluster.network import sockets
 from poqi_cluster.network.sockets import (
-    host_and_port,
     listen_for_clients,
     listen_for_nodes,
     listen_setting,
