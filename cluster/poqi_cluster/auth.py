@@ -14,7 +14,8 @@ a member may read it, too: that node has it anyway.
 
 import hmac
 import math
-from collections.abc import Mapping
+import shutil
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from time import monotonic
 
@@ -26,6 +27,7 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.network.signatures import has_signed
 from poqi_cluster.network.wire import LONGEST_NAME
 from poqi_cluster.storage.documents import read_table, read_text
+from poqi_common.fileio import write_file
 
 TOKEN_FILE = "token"
 CLIENTS_FILE = "clients.toml"
@@ -177,3 +179,15 @@ def read_token(path: Path) -> str:
     if (folder / NODE_FILE).is_file() and not (folder / TOKEN_FILE).exists():
         return read_node_file(folder).token
     return read_text(folder / TOKEN_FILE)
+
+
+def write_token(folder: Path, token: str) -> None:
+    """Write the token for clients into the folder of a cluster, for its owner alone to read."""
+    write_file(folder / TOKEN_FILE, token + "\n", private=True)
+
+
+def copy_clients(sources: Iterable[Path], folder: Path) -> None:
+    """Give a node that has no clients those of the first of the folders ``sources`` with some."""
+    for source in sources:
+        if (source / CLIENTS_FILE).exists() and not (folder / CLIENTS_FILE).exists():
+            shutil.copy(source / CLIENTS_FILE, folder)

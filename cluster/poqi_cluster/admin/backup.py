@@ -34,7 +34,7 @@ from poqi_cluster.network.wire import StateFrame
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.requests import KeptForOthers
 from poqi_cluster.storage.documents import FORMAT, read_json
-from poqi_cluster.storage.journal import EARLIER_JOURNAL, JOURNAL
+from poqi_cluster.storage.journal import EARLIER_JOURNAL, JOURNAL, inodes
 from poqi_cluster.storage.lock import LOCK
 from poqi_common.errors import CommandError
 from poqi_common.fileio import replacing
@@ -210,11 +210,11 @@ def _copy_journals(path: Path, copy: Path) -> NodeFolder:
     """
     journals = [path / EARLIER_JOURNAL, path / JOURNAL]
     try:
-        before, node = _inodes(journals), read_node(path)
+        before, node = inodes(path), read_node(path)
         write_epochs(copy, read_epochs(path), node.cluster)
         for journal in filter(Path.exists, journals):
             shutil.copy(journal, copy)
-        if before != _inodes(journals) or not before[-1]:
+        if before != inodes(path) or not before[-1]:
             raise ClusterError(f"{path / JOURNAL} is missing")
     except (ClusterError, FileNotFoundError) as error:
         raise TransientError(ClusterError(str(error)), 0.5) from None
@@ -238,10 +238,6 @@ def _copy_history(history: Path, copy: Path) -> str:
         copy.unlink(missing_ok=True)
         return str(error).replace(str(copy), str(history))
     return ""
-
-
-def _inodes(files: list[Path]) -> list[int | None]:
-    return [file.stat().st_ino if file.exists() else None for file in files]
 
 
 def last_state(folder: NodeFolder) -> StateFrame:

@@ -15,7 +15,7 @@ from pathlib import Path
 from msgspec import UNSET, structs
 
 from poqi_cluster import example_models
-from poqi_cluster.auth import TOKEN_FILE, read_token
+from poqi_cluster.auth import TOKEN_FILE, read_token, write_token
 from poqi_cluster.config import (
     CERTIFICATES_FILE,
     CLUSTER_FILE,
@@ -97,7 +97,7 @@ def create(
         new_node(name, number, host, port + 2 * hosts[:number].count(host), model, token)
         for number, (host, model) in enumerate(zip(hosts, own_models, strict=True))
     ]
-    nodes = [node._replace(file=structs.replace(node.file, listen=listen)) for node in nodes]
+    nodes = [node.with_settings(listen=listen) for node in nodes]
     members = [node.member for node in nodes]
     cluster = _description(name, members, faults, classes, decimals)
     with _new_folder(folder):
@@ -200,7 +200,7 @@ def _description(
 def _write_for_clients(folder: Path, cluster: ClusterDescription, token: str) -> None:
     (folder / CERTIFICATES_FILE).touch()
     write_cluster(folder, cluster)
-    write_file(folder / TOKEN_FILE, token + "\n", private=True)
+    write_token(folder, token)
 
 
 @contextmanager

@@ -4,7 +4,6 @@ Settings come from the running nodes and their original folders (:mod:`.membersh
 of a folder may be outdated.
 """
 
-import shutil
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
@@ -17,7 +16,7 @@ from poqi_cluster import example_models
 from poqi_cluster.admin.create import FIRST_PORT
 from poqi_cluster.admin.folders import NEW, folder_of, move_away
 from poqi_cluster.admin.membership import Operator
-from poqi_cluster.auth import CLIENTS_FILE, read_token
+from poqi_cluster.auth import CLIENTS_FILE, copy_clients, read_token
 from poqi_cluster.config import (
     NODE_FILE,
     Member,
@@ -167,10 +166,7 @@ def create_node(
     with trying_to("write", path):
         write_node(path, operator.cluster, new)
         operator.update(path)
-        for other in operator.originals.values():
-            if (other.path / CLIENTS_FILE).exists():
-                shutil.copy(other.path / CLIENTS_FILE, path)
-                break
+        copy_clients((original.path for original in operator.originals.values()), path)
     return path, new.member
 
 
@@ -195,7 +191,7 @@ def next_keys(operator: Operator, number: int, host: str, port: int | None) -> N
         return pending  # Operators may have approved these keys.
     if node.member.address != operator.member(number).address:
         listen = own.listen if own.listen in _EVERYWHERE else ""
-        node = node._replace(file=structs.replace(node.file, moves=True, listen=listen))
+        node = node.with_settings(moves=True, listen=listen)
     write_next_keys(own.path, node)
     return node
 
@@ -228,11 +224,9 @@ def node_at(
     listens = _setting(operator, lambda one: (one.listen, one.listen_http))
     if stays:
         member = operator.member(number).with_keys_of(node.member)
-        file = structs.replace(node.file, address=member.address, http=member.http)
-        node = node._replace(member=member, file=file)
+        node = node._replace(member=member).with_settings(address=member.address, http=member.http)
         listens = {number: listens[number]} if number in listens else listens
     if len(set(listens.values())) == 1:  # For example, all nodes run in containers.
         listen, listen_http = next(iter(listens.values()))
-        file = structs.replace(node.file, listen=listen, listen_http=listen_http)
-        node = node._replace(file=file)
+        node = node.with_settings(listen=listen, listen_http=listen_http)
     return node

@@ -5,8 +5,7 @@ client the new ``cluster.toml`` and ``epochs.json``.
 """
 
 import secrets
-import shutil
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -17,7 +16,7 @@ from poqi_cluster.admin.backup import BACKUP_FILE, NodeBackup, last_state, read_
 from poqi_cluster.admin.folders import move_away, node_paths
 from poqi_cluster.admin.membership import Operator
 from poqi_cluster.admin.provision import create_node, known_limits, model_of, node_at, with_limits
-from poqi_cluster.auth import CLIENTS_FILE, TOKEN_FILE
+from poqi_cluster.auth import TOKEN_FILE, copy_clients, write_token
 from poqi_cluster.config import (
     CERTIFICATES_FILE,
     NODE_FILE,
@@ -44,7 +43,6 @@ from poqi_cluster.storage.journal import JOURNAL, has_run, latest_entries, lates
 from poqi_cluster.storage.lock import lock_folder
 from poqi_cluster.storage.records import MessageEntry
 from poqi_common.errors import CommandError
-from poqi_common.fileio import write_file
 from poqi_core.ledger import origin_after
 from poqi_core.protocols.rules import most_faults
 
@@ -119,10 +117,9 @@ def recover(folder: Path, model: str | None, without: Collection[int]) -> Recove
             member = _restore(operator, number, restored[number], backups[restored[number]], limits)
         elif number not in states:
             its_model = model or models.get(number) or model_of(operator, number)
-            host = member.host
-            path, member = create_node(operator, number, host, its_model)
+            path, member = create_node(operator, number, member.host, its_model)
             write_node_file(path, with_limits(read_node_file(path), limits))
-            _copy_clients(restored.values(), path)
+            copy_clients(restored.values(), path)
         members.append(member)
     epochs = _new_epochs(before, members, latest, read_epochs(folder))
     epochs = structs.replace(epochs, last_head=found_head)
@@ -192,20 +189,14 @@ def _restore(
     Raises:
         ClusterError: the folder cannot be written.
     """
-    host = operator.member(number).host
-    node = node_at(operator, number, host, backup.model)
-    settings = {"token": backup.token, "listen": backup.listen, "listen_http": backup.listen_http}
-    file = with_limits(structs.replace(node.file, **settings), backup.limits or limits)
+    node = node_at(operator, number, operator.member(number).host, backup.model)
+    node = node.with_settings(
+        token=backup.token, listen=backup.listen, listen_http=backup.listen_http
+    )
+    file = with_limits(node.file, backup.limits or limits)
     with trying_to("write", path):
         write_first_keys(path, node._replace(file=file))
     return node.member
-
-
-def _copy_clients(sources: Iterable[Path], path: Path) -> None:
-    """Give the new node in ``path`` the clients of a restored node, unless it has some."""
-    for source in sources:
-        if (source / CLIENTS_FILE).exists() and not (path / CLIENTS_FILE).exists():
-            shutil.copy(source / CLIENTS_FILE, path)
 
 
 def _new_epochs(
@@ -246,7 +237,7 @@ def _share_latest(folder: Path, backups: Mapping[Path, NodeBackup]) -> None:
     if nodes and not (folder / TOKEN_FILE).exists():  # Only folders of nodes are left.
         newest = max(nodes, key=lambda path: (known[path].epoch, has_run(path)))
         token = (backups.get(newest) or read_node_file(newest)).token
-        write_file(folder / TOKEN_FILE, token + "\n", private=True)
+        write_token(folder, token)
         (folder / CERTIFICATES_FILE).touch()
     for path in paths:
         if path not in known or known[path].epoch < latest.epoch:

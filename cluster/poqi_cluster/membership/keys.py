@@ -50,6 +50,10 @@ class NewNode(NamedTuple):
     file: NodeFile
     tls: str
 
+    def with_settings(self, **settings: object) -> "NewNode":
+        """Return a copy with other values for some fields of its ``file``."""
+        return self._replace(file=structs.replace(self.file, **settings))
+
 
 def new_node(name: str, number: int, host: str, port: int, model: str, token: str) -> NewNode:
     """Generate the keys of a new node.

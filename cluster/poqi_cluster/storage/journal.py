@@ -370,6 +370,12 @@ def _epoch_of(path: Path) -> int:
     return first.epoch if isinstance(first, WriterEntry) else 0
 
 
+def inodes(folder: Path) -> list[int | None]:
+    """Identify the earlier and the latest journal file, to notice if the node begins a new one."""
+    files = folder / EARLIER_JOURNAL, folder / JOURNAL
+    return [file.stat().st_ino if file.exists() else None for file in files]
+
+
 def whole_journal(folder: Path) -> list[JournalEntry]:
     """Return all events and checkpoints of the current epoch in a node's journal files.
 
@@ -378,12 +384,11 @@ def whole_journal(folder: Path) -> list[JournalEntry]:
     Raises:
         ClusterError: a file is damaged, or was written by a later release.
     """
-    files = folder / EARLIER_JOURNAL, folder / JOURNAL
     while True:
-        before = [file.stat().st_ino if file.exists() else None for file in files]
-        found = [entry for file in _files(folder)[::-1] for entry in entries(file)]
-        if before == [file.stat().st_ino if file.exists() else None for file in files]:
-            return found  # No new file was begun while reading.
+        before = inodes(folder)
+        journal = [entry for file in _files(folder)[::-1] for entry in entries(file)]
+        if before == inodes(folder):
+            return journal  # No new file was begun while reading.
 
 
 def latest_entries(folder: Path, needed: int | None = None) -> list[JournalEntry]:
