@@ -4,6 +4,7 @@ import re
 from zlib import crc32
 
 from poqi_common.errors import CommandError
+from poqi_common.output import MARK
 
 _LARGER = 2
 """Zoom factor from the SVG drawing to the PNG."""
@@ -35,6 +36,6 @@ def png(svg: str) -> bytes:
     light = re.sub(r"var\((--\w+)\)", lambda found: colours[found[1]], light)
     picture = bytes(svg_to_bytes(light, zoom=_LARGER, sans_serif_family=font))
     # Insert a text chunk that marks the file as PoQI's, so that a later run may overwrite it.
-    mark = b"tEXtSoftware\0Created by PoQI"
+    mark = f"tEXtSoftware\0{MARK}".encode()
     length, check = len(mark) - 4, crc32(mark)
     return picture[:33] + length.to_bytes(4) + mark + check.to_bytes(4) + picture[33:]

@@ -18,6 +18,7 @@ from poqi_cluster.inputs import Inputs, as_sent, inputs_of, request_of
 from poqi_cluster.network.signatures import has_signed
 from poqi_cluster.network.wire import hashed
 from poqi_cluster.storage.documents import FORMAT, check_format
+from poqi_common.output import MARK
 from poqi_core.version import __version__
 
 TIES = hashed(b"ties")
@@ -158,7 +159,7 @@ def verify(
 
 def certificate_text(document: Mapping[str, object]) -> str:
     """Return the text of a certificate file for ``document``, a node's JSON response."""
-    own = {"created": "Created by PoQI", "poqi": __version__}
+    own = {"created": MARK, "poqi": __version__}
     others = {name: value for name, value in document.items() if name not in own}
     return json.dumps(own | others) + "\n"
 

@@ -12,6 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_cluster.inputs import Inputs
+from poqi_runner.kinds.classes.scores import softmax
 
 _SIDE = 8
 _CLASSES = 10
@@ -72,34 +73,29 @@ def _pixels(inputs: Inputs) -> NDArray[np.float64]:
     return values.reshape(len(values), -1) / 255
 
 
-def _softmax(scores: NDArray[np.float64]) -> NDArray[np.float64]:
-    powers = np.exp(scores - scores.max(axis=1, keepdims=True))
-    return np.asarray(powers / powers.sum(axis=1, keepdims=True))
-
-
 def regression(inputs: Inputs) -> NDArray[np.float64]:
     """Classify images by logistic regression on the pixels."""
-    return _softmax(_pixels(inputs) @ _weights("regression_weights") + _weights("regression_bias"))
+    return softmax(_pixels(inputs) @ _weights("regression_weights") + _weights("regression_bias"))
 
 
 def network(inputs: Inputs) -> NDArray[np.float64]:
     """Classify images by a neural network with one hidden layer."""
     hidden = np.maximum(_pixels(inputs) @ _weights("hidden_weights") + _weights("hidden_bias"), 0)
-    return _softmax(hidden @ _weights("output_weights") + _weights("output_bias"))
+    return softmax(hidden @ _weights("output_weights") + _weights("output_bias"))
 
 
 def prototypes(inputs: Inputs) -> NDArray[np.float64]:
     """Classify images by the nearest of the eight prototypes learned for each digit."""
     pixels, known = _pixels(inputs), _weights("prototypes")
     distances = (pixels**2).sum(axis=1)[:, None] - 2 * pixels @ known.T + (known**2).sum(axis=1)
-    return _softmax(-distances.reshape(len(inputs), _CLASSES, -1).min(axis=-1))
+    return softmax(-distances.reshape(len(inputs), _CLASSES, -1).min(axis=-1))
 
 
 def kernel(inputs: Inputs) -> NDArray[np.float64]:
     """Classify images by logistic regression on random Fourier features (Rahimi, Recht 2007)."""
     features = np.cos(_pixels(inputs) @ _weights("feature_weights") + _weights("feature_offsets"))
     features *= np.sqrt(2 / features.shape[1])
-    return _softmax(features @ _weights("kernel_weights") + _weights("kernel_bias"))
+    return softmax(features @ _weights("kernel_weights") + _weights("kernel_bias"))
 
 
 MODELS = (regression, network, prototypes, kernel)

@@ -234,10 +234,10 @@ class Audit(NamedTuple):
 
 def audit(
     reader: HistoryReader,
-    since: Head[bytes] | None = None,
-    seconds: float = 0.0,
-    progress: Callable[[int, int], object] = lambda done, total: None,
-    pruned: int = 0,
+    since: Head[bytes] | None,
+    seconds: float,
+    progress: Callable[[int, int], object],
+    pruned: int,
 ) -> Audit:
     """Audit the history at all nodes.
 

@@ -8,7 +8,6 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import accumulate
-from types import MappingProxyType
 
 
 @dataclass
@@ -183,9 +182,9 @@ def _sample(metric: str, label: str, text: object, value: int) -> str:
 def metrics(
     status: NodeStatus,
     nodes: int,
-    problems: Mapping[str, bool] = MappingProxyType({}),
-    latency: Latency | None = None,
-    asked: Mapping[str, int] = MappingProxyType({}),
+    problems: Mapping[str, bool],
+    latency: Latency,
+    asked: Mapping[str, int],
 ) -> str:
     """Return a node's metrics in the Prometheus text format.
 
@@ -211,9 +210,8 @@ def metrics(
     add("problem", "gauge", "1 if the node has this problem.", has)
     clients = [_sample("client_inputs", "client", name, count) for name, count in asked.items()]
     add("client_inputs", "counter", "Inputs that each named client has sent.", clients)
-    if latency is not None:
-        waited = latency.lines("poqi_latency_seconds")
-        add("latency_seconds", "histogram", "How long clients waited for their answers.", waited)
+    waited = latency.lines("poqi_latency_seconds")
+    add("latency_seconds", "histogram", "How long clients waited for their answers.", waited)
     others = (peer for peer in range(nodes) if peer != status.node)
     there = [_sample("peer", "node", peer, peer in status.connected) for peer in others]
     add("peer", "gauge", "1 if the node is connected to this peer.", there)

@@ -110,7 +110,7 @@ class RequestPool:
         self,
         model: ModelProcess,
         answered: Callable[[], None],
-        kept: KeptForOthers | None = None,
+        kept: KeptForOthers,
     ) -> None:
         """Create an empty pool.
 
@@ -120,7 +120,7 @@ class RequestPool:
         self._waiting: dict[bytes, Request] = {}
         self._held: dict[bytes, Request] = {}
         """Requests above 64 KiB that cannot be decided until enough peers have received them."""
-        self._kept = kept or KeptForOthers()
+        self._kept = kept
         self._bytes = Counter[ClientId | int]()
         """Bytes of waiting requests, totalled per client (key: ``ClientId``) and per source node
         (key: node number)."""

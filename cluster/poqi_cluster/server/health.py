@@ -8,7 +8,6 @@ import shutil
 import ssl
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from types import MappingProxyType
 
 from poqi_cluster.config import TLS_FILE, NodeFolder
 from poqi_cluster.monitoring.metrics import NodeStatus
@@ -156,8 +155,8 @@ class ProblemDetector:
     def check(
         self,
         status: NodeStatus,
-        found: Mapping[str, str] = MappingProxyType({}),
-        unreached: Mapping[int, str] = MappingProxyType({}),
+        found: Mapping[str, str],
+        unreached: Mapping[int, str],
     ) -> Iterator[str]:
         """Update the problems from a new ``status``, and yield log lines about what has changed.
 

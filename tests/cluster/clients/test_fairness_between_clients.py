@@ -12,7 +12,7 @@ from poqi_cluster.inputs import request_of
 from poqi_cluster.models import queue
 from poqi_cluster.models.queue import Request
 from poqi_cluster.node.batching import next_batch
-from poqi_cluster.node.requests import BusyError, RequestPool
+from poqi_cluster.node.requests import BusyError, KeptForOthers, RequestPool
 from poqi_core.messages.prediction import ABSTAINS
 
 
@@ -42,7 +42,7 @@ def test_an_input_that_hangs_every_model_delays_others_once_and_briefly(tmp_path
 @pytest.fixture
 def pool():
     """Return an empty request pool, and a function that adds a client's request to it."""
-    requests = RequestPool(QuickModel(), lambda: None)
+    requests = RequestPool(QuickModel(), lambda: None, KeptForOthers())
 
     def ask(client, number, count=1):
         shown = np.full((count, 4), number, np.int64)

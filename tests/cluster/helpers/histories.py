@@ -53,7 +53,7 @@ def audit_of(folder, since=None, files=None):
     """Audit the history files of a stopped cluster, with the epochs that node 0 knows."""
     write_epochs(folder, read_epochs(folder / "node0"), read_cluster(folder / "node0"))
     with closing(HistoryReader(folder, files or files_of(folder))) as reader:
-        return audit(reader, since)
+        return audit(reader, since, 0, lambda done, total: None, pruned=0)
 
 
 def edit(file, statement, *values):

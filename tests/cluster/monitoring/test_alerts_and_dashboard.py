@@ -32,7 +32,7 @@ def test_the_dashboard_has_a_panel_for_each_place() -> None:
 
 def test_any_name_of_a_client_is_escaped_as_the_text_format_says() -> None:
     name = 'a\\n"b"\n' + "".join(map(chr, range(300)))
-    text = metrics(NodeStatus(0, 0, 0, 0, (), Counts()), 4, asked={name: 1})
+    text = metrics(NodeStatus(0, 0, 0, 0, (), Counts()), 4, {}, Latency(), asked={name: 1})
     (value,) = re.findall(
         r'^poqi_client_inputs\{client="((?:[^\\"\n]|\\[\\"n])*)"\} 1$', text, re.M
     )

@@ -11,7 +11,7 @@ def status(peers: Collection[int] = (1, 2, 3), waiting: int = 0, **counts: int) 
 
 
 def said(watch: ProblemDetector, *looks: NodeStatus) -> list[str]:
-    return [line for look in looks for line in watch.check(look)]
+    return [line for look in looks for line in watch.check(look, {}, {})]
 
 
 def test_the_log_names_lost_nodes_and_says_when_too_few_are_left() -> None:
@@ -47,7 +47,7 @@ def test_the_log_says_when_a_model_is_often_outvoted() -> None:
 
 
 def test_metrics_are_what_prometheus_reads() -> None:
-    lines = metrics(status([1, 3], failures=4), 4).splitlines()
+    lines = metrics(status([1, 3], failures=4), 4, {}, Latency(), {}).splitlines()
     assert "poqi_connected 2" in lines
     assert "poqi_failures 4" in lines
     assert lines[-3:] == ['poqi_peer{node="1"} 1', 'poqi_peer{node="2"} 0', 'poqi_peer{node="3"} 1']
@@ -77,7 +77,9 @@ def test_what_is_wrong_with_the_node_itself_is_told_when_it_begins_and_when_it_i
     watch = ProblemDetector(3)
     said(watch, status())
     nan, fine = {"model": "it gave NaN"}, dict[str, str]()
-    lines = [list(watch.check(status(), found)) for found in (nan, fine, nan, nan, nan, fine, fine)]
+    lines = [
+        list(watch.check(status(), found, {})) for found in (nan, fine, nan, nan, nan, fine, fine)
+    ]
     assert lines == [[], [], [], ["it gave NaN"], [], ["the model gives labels again"], []]
 
 
@@ -85,7 +87,7 @@ def test_the_histogram_counts_each_answer_in_every_longer_time() -> None:
     latency = Latency()
     for seconds in (0.003, 0.1, 0.2, 100):
         latency.add(seconds)
-    lines = metrics(status(), 4, {"model": True}, latency).splitlines()
+    lines = metrics(status(), 4, {"model": True}, latency, {}).splitlines()
     assert 'poqi_problem{name="model"} 1' in lines
     buckets = {line for line in lines if line.startswith("poqi_latency_seconds")}
     assert {
