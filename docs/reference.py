@@ -11,8 +11,8 @@ from functools import cache
 from importlib import import_module
 from pathlib import Path
 
-from poqi.command_line.help import Parser
 from poqi.commands import COMMANDS, module_of
+from poqi.help import Parser
 
 FOLDER = Path(__file__).parent / "reference"
 

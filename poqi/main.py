@@ -20,8 +20,8 @@ def main(arguments: Sequence[str]) -> int:
     Args:
         arguments: the words after ``poqi`` on the command line.
     """
-    from poqi.command_line.help import prepare
     from poqi.commands import FAMILIES
+    from poqi.help import prepare
     from poqi_common.progress import progress_times
     from poqi_common.terminal import printable
 
@@ -62,7 +62,7 @@ def entry() -> None:
     from poqi_common.terminal import open_standard_streams
 
     if "_ARGCOMPLETE" in os.environ:
-        from poqi.command_line.completion import complete
+        from poqi.completion import complete
 
         complete()
     open_standard_streams()

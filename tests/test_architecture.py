@@ -55,16 +55,13 @@ ORDER = {
     "poqi_runner": "errors arrays provenance formats reading votes simulation voting report "
     "agreement kinds guessing models load agree paper",
     "poqi_cluster": "monitoring network storage membership models client history node server admin",
-    "poqi": "command_line checking evaluating explorer commands",
+    "poqi": "command_line checking evaluating explorer commands completion help main",
 }
 """The folders of each package, and some modules beside them.  Each imports only earlier ones."""
 
 BACKWARDS = {
     "poqi_core.node.state": {"protocols"},  # A state begins with the first rewards.
     "poqi_traces.itf.file": {"text", "custom"},  # A file has either kind of trace, and its story.
-    # The help lists the commands.
-    "poqi.command_line.help": {"commands"},
-    "poqi.command_line.completion": {"commands"},
 }
 """Module -> the later folders that it may import nevertheless."""
 

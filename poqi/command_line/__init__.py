@@ -1,1 +1,1 @@
-"""Code shared by all commands: help, completion, options and the report of a failure."""
+"""Code shared by all commands: options, and the report of a failure."""

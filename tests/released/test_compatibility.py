@@ -16,8 +16,8 @@ import pytest
 
 import poqi
 import poqi_traces
-from poqi.command_line.help import Parser, arguments_of
 from poqi.commands import COMMANDS, module_of
+from poqi.help import Parser, arguments_of
 from poqi.main import main
 from poqi_checker.actors import checkpoint
 from poqi_cluster.network import wire

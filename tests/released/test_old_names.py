@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from poqi.command_line.help import Parser
 from poqi.commands import COMMANDS, module_of
+from poqi.help import Parser
 from poqi.main import main
 from poqi.old_names import OLD_NAMES, Gone
 from poqi_common.old_modules import MOVED_MODULES, RENAMED
