@@ -7,7 +7,7 @@ everything that honest nodes could send.
 import pytest
 
 from poqi_checker.answer import answer
-from poqi_checker.budget import Budget, Limits
+from poqi_checker.budget import Budget
 from poqi_checker.engine.macro_steps import MacroSteps
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
@@ -54,7 +54,7 @@ def question(
     ],
 )
 def test_no_honest_node_is_convicted_in_any_run(asked: Question) -> None:
-    (result,) = answer(asked, Limits(workers=1)).results
+    (result,) = answer(asked).results
     assert result.verdict.value == "holds"
 
 

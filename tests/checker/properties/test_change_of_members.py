@@ -6,13 +6,11 @@ One node may learn of the change late, and replaced members keep voting with the
 import pytest
 
 from poqi.main import main
-from poqi_checker.budget import Budget
 from poqi_checker.model import Model
 from poqi_checker.poqi_protocol import membership
 from poqi_checker.poqi_protocol.membership import (
     PROPERTIES,
     ChangingMembers,
-    check_changes,
     member_changes,
 )
 from poqi_core import initial
@@ -36,16 +34,15 @@ def test_a_replaced_liar_that_keeps_voting_breaks_nothing(capsys):
 
 
 @pytest.mark.long
-def test_a_change_is_safe_whoever_lies():
-    for stays in (LAST_REPLACED, (0, None, 2, 3)):
-        found = check_changes(member_changes(4, 1, stays), (), "auto", Budget())
-        assert found.verdict.value == "holds"
+@pytest.mark.parametrize("members", ["0,1,2,new", "0,new,2,3"])
+def test_a_change_is_safe_whoever_lies(members):
+    assert main(f"check --profile hardened -n 4 -f 1 --members {members}".split()) == 0
 
 
 @pytest.mark.long
 def test_a_change_of_members_is_safe_if_nodes_decide_it_in_different_ballots():
-    found = check_changes(member_changes(3, 0, (0, 1, 2), ballots=2), (), "auto", Budget())
-    assert found.verdict.value == "holds"
+    asked = "check --profile hardened -n 3 -f 0 --members 0,1,2 --ballots 2"
+    assert main(asked.split()) == 0
 
 
 @pytest.mark.long
