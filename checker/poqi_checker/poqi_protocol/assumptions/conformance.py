@@ -2,6 +2,9 @@
 
 The test runs before a check relies on the proof.  It feeds one node random events, records what the
 node receives and signs, and compares each step with those listed in ``docs/design/proofs.md``.
+
+``poqi prove`` evaluates the proved formulas themselves (:mod:`..proofs.conformance`).  That needs
+z3, and tries every quorum; this test counts signers, so it is also quick with many nodes.
 """
 
 from collections.abc import Iterator

@@ -2,7 +2,8 @@
 
 A node with its sequence of random events is called a *random walk*.  The checker uses random walks
 to test its assumptions about the protocol's code.  Messages mostly arrive in protocol order, so
-that the node soon reaches the later stages: preparing, deciding, and declaring a conflict.
+that the node soon reaches the later stages: preparing, deciding, and declaring a conflict.  The
+liars of random runs (:mod:`..simulation.adversary`) send in any order, which would test less.
 
 Many tests run a node beside a copy whose events differ in something that should not matter, such as
 the names of labels.  A test that has passed is remembered on disk until the source changes.
