@@ -58,23 +58,14 @@ def run(arguments: argparse.Namespace) -> int:
     ask_models(arguments, "robustness", needs_truth=True)
     try:
         reading = classes_of(arguments)
-        outputs, labels = reading.labelled_outputs()
-    except DataError as error:
+        answer = robustness(reading.labelled_scores(), readings)
+    except (DataError, ConfigError, QuestionError) as error:
         raise CommandError(str(error)) from None
-    if outputs.nodes <= MOST_LIARS:
-        raise CommandError(
-            f"robustness needs at least three models, but there are only {outputs.nodes}; add the "
-            "outputs of other models"
-        )
     warnings = [*all_warnings(reading), *warnings_about_first(arguments.samples, reading)]
-    try:
-        answer = robustness(outputs, labels, readings)
-    except (ConfigError, QuestionError) as error:
-        raise CommandError(str(error)) from None
     if answer.faults < MOST_LIARS:
         warnings.append(
-            f"{outputs.nodes} models tolerate {'one liar' if answer.faults else 'no liar'}; if "
-            f"more lie than the quorum assumes (f = {answer.faults}), nothing is guaranteed; "
+            f"{len(answer.names)} models tolerate {'one liar' if answer.faults else 'no liar'}; "
+            f"if more lie than the quorum assumes (f = {answer.faults}), nothing is guaranteed; "
             "tolerating one liar needs 4 models, and two liars 7"
         )
     print_warnings("robustness", warnings)
@@ -98,6 +89,6 @@ def run(arguments: argparse.Namespace) -> int:
     else:
         print(as_text(answer) + how_it_was_read(arguments, reading))
     if arguments.html is not None:
-        vote = with_class_names(honest_vote(reading, arguments.previews, answer.faults), arguments)
+        vote = with_class_names(honest_vote(reading, answer.faults), arguments)
         write_html(arguments.html, replace(answer, vote=vote).report, warnings)
     return Exit.OK

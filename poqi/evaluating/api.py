@@ -1,6 +1,6 @@
 """Functions :func:`poqi.certify` and :func:`poqi.robustness`: worst-case harm by liars."""
 
-from collections.abc import Hashable, Iterable, Mapping
+from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeAlias
@@ -24,7 +24,6 @@ from poqi_runner.agreement.export import Results, save
 from poqi_runner.kinds.classes.numbering import GivenClasses
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.load import Networks, python_request, read
-from poqi_runner.models.result import AskedModels
 from poqi_runner.reading.containers import as_cells
 from poqi_runner.reading.schema import GivenSchema
 from poqi_runner.report.page import Report, ShortAnswer
@@ -123,13 +122,13 @@ def certify(
         array([ True, False, False])
     """
     reading = _reading_of(answers, truth, kind, classes, schema)
-    outputs, labels = reading.labelled_outputs()
+    outputs = reading.labelled_scores()
     if faults not in range(outputs.nodes):
         raise ValueError(f"faults must be from 0 to {outputs.nodes - 1}, not {faults}")
     faults = int(faults)
-    request = CertificationRequest(outputs, labels, faults, faults, cores())
+    request = CertificationRequest(outputs, faults, faults, cores())
     harm = certify_protocol(request, profile_named(profile), request.placements)(faults)
-    vote = honest_vote(reading, _previews_of(answers), faults)
+    vote = honest_vote(reading, faults)
     return Certification(harm.certified, harm.breakable, faults, outputs.nodes, profile, vote)
 
 
@@ -157,17 +156,8 @@ def robustness(
         ValueError: the answers or labels are invalid, or there are fewer than three models.
     """
     reading = _reading_of(answers, truth, kind, classes, schema)
-    outputs, labels = reading.labelled_outputs()
-    if outputs.nodes < 3:
-        raise ValueError(
-            f"robustness needs at least three models, but there are only {outputs.nodes}"
-        )
-    result = robustness_of(outputs, labels)
-    return replace(result, vote=honest_vote(reading, _previews_of(answers), result.faults))
-
-
-def _previews_of(answers: Networks) -> Mapping[str, str | bytes] | None:
-    return answers.inputs if isinstance(answers, AskedModels) else None
+    result = robustness_of(reading.labelled_scores())
+    return replace(result, vote=honest_vote(reading, result.faults))
 
 
 def _reading_of(

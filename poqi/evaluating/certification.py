@@ -32,8 +32,7 @@ from poqi_common.words import percent
 from poqi_core import Config
 from poqi_core.readings import Readings
 from poqi_runner.errors import setting
-from poqi_runner.kinds.outputs import Outputs
-from poqi_runner.kinds.truth import TrueLabels
+from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.report.page import ShortAnswer
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
@@ -60,13 +59,11 @@ class CertificationRequest:
     """Input of a certification: the models' outputs, the true labels, and who may lie.
 
     Attributes:
-        labels: the true labels of the samples.
         faults: f, the number of lying models that the protocol tolerates.
         liars: the lying models, or their number.
     """
 
-    outputs: Outputs
-    labels: TrueLabels
+    outputs: LabelledScores
     faults: int
     liars: Liars
     workers: int
@@ -83,12 +80,12 @@ class CertificationRequest:
     @cached_property
     def answers(self) -> Integers:
         """The class that each model answers, -1 if it has no answer; shape (models, samples)."""
-        return least_favourable_labels(self.outputs.vectors, self.labels.values, may_abstain=True)
+        return least_favourable_labels(self.outputs.vectors, self.outputs.truth, may_abstain=True)
 
     @cached_property
     def margins(self) -> Margins:
         """The counted answers."""
-        return Margins(self.answers, self.labels.values, number_of(self.liars))
+        return Margins(self.answers, self.outputs.truth, number_of(self.liars))
 
 
 def about_other_f(faults: int, nodes: int) -> str:
@@ -131,7 +128,7 @@ def certify_protocol(
         _check_size(nodes, placements)
         # The published protocol has no abstentions.
         answers = least_favourable_labels(
-            request.outputs.vectors, request.labels.values, may_abstain=False
+            request.outputs.vectors, request.outputs.truth, may_abstain=False
         )
         return _searched(request, PublishedProtocol(nodes, faults, readings), answers, placements)
     protocol, config = RepairedProtocol(nodes, faults, readings), Config(nodes, faults, readings)
@@ -170,7 +167,7 @@ def _searched(
     """
     # The true label comes last, so that samples with the same pattern share a row.
     named = [
-        by_frequency((*row,)) for row in np.vstack([answers, request.labels.values]).T.tolist()
+        by_frequency((*row,)) for row in np.vstack([answers, request.outputs.truth]).T.tolist()
     ]
     rows, row_of_sample = np.unique([row for row, _ in named], axis=0, return_inverse=True)
     alike: dict[Pattern, tuple[Pattern, tuple[int, ...]]] = {}
@@ -225,7 +222,7 @@ def _worst_cases(
 
 def certify_aggregations(request: CertificationRequest) -> dict[str, Method]:
     """Return the baselines, in which each node aggregates what it has received, by their names."""
-    truth = request.labels.values
+    truth = request.outputs.truth
     weights = (request.answers == truth).sum(axis=1).astype(np.float64)
     return {
         "majority voting": request.margins.harm_of_majority,

@@ -2,6 +2,7 @@
 
 import argparse
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from poqi_common.errors import CommandError
@@ -220,7 +221,7 @@ def reading_of(arguments: argparse.Namespace, *, needs_table: bool = False) -> L
     paths = paths_of(arguments)
     try:
         with StepProgress(None, "files read") as progress:
-            return read(paths, request, progress.of)
+            return replace(read(paths, request, progress.of), previews=inputs)
     except NoFilesError as error:
         if request.kind is None and hold_pictures(paths):
             raise DataError(f"{error}; if these are masks, use --kind masks") from None

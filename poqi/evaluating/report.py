@@ -1,7 +1,7 @@
 """The report page of ``evaluate``, ``robustness`` and ``certify``, and their option ``--html``."""
 
 import argparse
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -49,12 +49,10 @@ def write_html(path: Path | None, report: Callable[[], Report], warnings: Sequen
         save_labels(path, Results(report=lambda: content._replace(notes=notes)))
 
 
-def honest_vote(
-    reading: LoadedAnswers, previews: Mapping[str, str | bytes] | None, faults: int
-) -> Agreement:
+def honest_vote(reading: LoadedAnswers, faults: int) -> Agreement:
     """Return the vote in which nobody lies, for the report of an analysis with this f."""
     rules = Rules(faults=min(faults, most_faults(len(reading.sources))))
-    return vote(replace(reading, previews=previews), rules)
+    return vote(reading, rules)
 
 
 def with_class_names(agreement: Agreement, arguments: argparse.Namespace) -> Agreement:

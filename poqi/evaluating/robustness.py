@@ -18,8 +18,8 @@ from poqi_common.terminal import fitted, table
 from poqi_common.words import percent
 from poqi_core.readings import HARDENED, Readings
 from poqi_runner.agreement.export import Results, save
-from poqi_runner.kinds.outputs import Outputs
-from poqi_runner.kinds.truth import TrueLabels
+from poqi_runner.errors import DataError
+from poqi_runner.kinds.outputs import LabelledScores
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.page import Report, ShortAnswer, section
 from poqi_runner.report.vote import vote_report
@@ -138,23 +138,29 @@ class Robustness:
         )
 
 
-def robustness(outputs: Outputs, labels: TrueLabels, readings: Readings = HARDENED) -> Robustness:
+def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robustness:
     """Compute the accuracy for every choice of up to two lying models.
 
-    There must be at least three models.  ``readings`` selects the rules of the protocol.
+    ``readings`` selects the rules of the protocol.
 
     Raises:
+        DataError: there are fewer than three models.
         ConfigError: the rules cannot be used with this number of models.
         QuestionError: the checker cannot compute the result for these rules.
     """
-    nodes, truth = outputs.nodes, labels.values
+    nodes, truth = outputs.nodes, outputs.truth
+    if nodes <= MOST_LIARS:
+        raise DataError(
+            f"robustness needs at least three models, but there are only {nodes}; add the "
+            "outputs of other models"
+        )
     config = Rules(changed_readings=readings).config(nodes)
     faults, support = config.faults, config.support(nodes)
     single, pairs = [(node,) for node in range(nodes)], [*combinations(range(nodes), MOST_LIARS)]
     placements = [(), *single, *pairs]
     tolerable = [liars for liars in placements if len(liars) <= faults]
 
-    request = CertificationRequest(outputs, labels, faults, MOST_LIARS, cores())
+    request = CertificationRequest(outputs, faults, MOST_LIARS, cores())
     harm = certify_protocol(request, readings, tolerable)
     guaranteed, voted = {}, {}
     with StepProgress(len(placements), "choices of liars") as progress:
@@ -169,13 +175,13 @@ def robustness(outputs: Outputs, labels: TrueLabels, readings: Readings = HARDEN
     if not guaranteed.get(worst):  # The sentence then promises this figure for any two liars.
         voted[worst] = min(voted[pair] for pair in pairs)
     is_counted = RepairedProtocol(nodes, faults, readings).takes_most_votes
-    answers = labels_or_abstentions(outputs.vectors)
+    answers, classes = labels_or_abstentions(outputs.vectors), outputs.vectors.shape[2]
 
     def right_with_random_lies(liars: Placement) -> float:
         """Return the accuracy if ``liars`` answer at random."""
         if is_counted:
             votes, random = answers.copy(), np.random.default_rng(0)
-            votes[[*liars]] = random.integers(outputs.classes, size=(len(liars), len(truth)))
+            votes[[*liars]] = random.integers(classes, size=(len(liars), len(truth)))
             return float((decide(votes, Gate(0, support)).labels == truth).mean())
         attack, network = ATTACKS["random"](liars) if liars else NOBODY, NETWORKS["rounds"](0)
         run = Simulation(config, outputs.vectors, attack, network).run()

@@ -1,7 +1,6 @@
 """Function :func:`poqi.agree`: its arguments, and dispatch on the kind of answers."""
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from operator import index
 from typing import Literal, Unpack, cast, overload
 from warnings import warn
@@ -217,8 +216,7 @@ def agree(
         faulty=_faulty_numbers(faulty, reading.names),
         known=None if known is None else known_labels(known, reading.answers),
     )
-    previews = answers.inputs if isinstance(answers, AskedModels) else None
-    result = ANSWER_KINDS[reading.kind].vote(replace(reading, previews=previews), rules)
+    result = ANSWER_KINDS[reading.kind].vote(reading, rules)
     for warning in rules.warnings(len(reading.sources)):
         warn(warning, stacklevel=3)
     return cast("Agreement", result)

@@ -46,7 +46,9 @@ def paths_in(source: object) -> tuple[Path, ...]:
         return (Path(source),)
     if isinstance(source, AskedModels):
         return tuple(source.files.values())
-    is_list = isinstance(source, list | tuple) and all(isinstance(one, PathLike) for one in source)
+    is_list = isinstance(source, list | tuple) and all(
+        isinstance(path, PathLike) for path in source
+    )
     return tuple(map(Path, cast("Sequence[Path]", source))) if is_list else ()
 
 
@@ -70,8 +72,8 @@ def python_request(
     Raises:
         DataError: the schema, a key or the classes are invalid.
     """
-    given = {key: value for key, value in keys.items() if value is not None}
-    (settings,) = schemas_of(given, "the call") if given else (Schema(),)
+    said = {key: value for key, value in keys.items() if value is not None}
+    (settings,) = schemas_of(said, "the call") if said else (Schema(),)
     return ReadRequest(
         () if schema is None else schemas_of(schema), settings, classes=class_names(classes)
     )
@@ -106,9 +108,11 @@ def read(
         else partial(_read_objects, source, request)
     )
     if request.kind in ("boxes", "masks"):
-        given = GivenPictures(source, paths, request, progress, by_schema)
-        return ANSWER_KINDS[request.kind].read(given)
-    return by_schema()
+        pictures = GivenPictures(source, paths, request, progress, by_schema)
+        reading = ANSWER_KINDS[request.kind].read(pictures)
+    else:
+        reading = by_schema()
+    return replace(reading, previews=source.inputs) if isinstance(source, AskedModels) else reading
 
 
 def _read_files(
@@ -162,7 +166,7 @@ def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> Lo
     if request.needs_table and not (request.first or request.wanted or request.unwanted):
         check_size_of_tables(files.models.values())
     if request.parts[0].role:
-        schemas = tuple(_with_files(one, files, request) for one in request.parts)
+        schemas = tuple(_with_files(part, files, request) for part in request.parts)
         failed = {place: str(error) for place, error in files.failed.items()}
         return assembled(
             Found(*select(schemas, files.tables, failed), files, schemas, unread=unread), request

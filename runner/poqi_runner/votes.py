@@ -8,6 +8,7 @@ from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import TooLargeError
+from poqi_runner.errors import DataError
 
 MOST_DENSE_VOTES = 1 << 27
 """Limit on models times samples for an array with a place for every vote, which amounts to 1 GB."""
@@ -58,7 +59,7 @@ class NodeAnswers(NamedTuple):
     Attributes:
         votes: each model's class number, or -1 if it abstains; int64, shape (models, samples).
             Masks have additional axes for the pixels.  A large table that is mostly empty comes as
-            :class:`SparseVotes`.  :attr:`labels` and :attr:`sparse` give either form.
+            :class:`SparseVotes`.  :attr:`labels` is always an array.
         nodes: the names of the models; empty if the user gave none.
         classes: the class names, indexed by class number; empty if the classes are unnamed.
         samples: the names of the samples; empty if the user gave none.
@@ -96,15 +97,6 @@ class NodeAnswers(NamedTuple):
         labels = np.full(self.votes.shape, ABSTAINS)
         labels[self.votes.model, self.votes.sample] = self.votes.label
         return labels
-
-    @property
-    def sparse(self) -> SparseVotes:
-        """The votes as a list; each pixel of a mask, and each label of a set, is a sample."""
-        if isinstance(self.votes, SparseVotes):
-            return self.votes
-        flat = self.votes.reshape(len(self.votes), -1)
-        model, sample = np.nonzero(flat != ABSTAINS)
-        return SparseVotes(sample, model, flat[model, sample], (len(flat), flat.shape[1]))
 
     @property
     def vectors(self) -> NDArray[np.float64] | None:
@@ -179,14 +171,14 @@ def scores_of_votes(
             votes for it.
 
     Raises:
-        ValueError: the scores would need too much memory.
+        DataError: the scores would need too much memory.
     """
     classes, kept = max(int(votes.max()) + 1, classes, 2), None
     if classes > _MOST_CLASSES:
         kept = _kept_classes(votes if truth is None else np.vstack([votes, truth]))
         votes, classes = _indexes_in(kept, votes), kept.shape[1]
     if votes.size * classes > _MOST_SCORES:
-        raise ValueError(
+        raise DataError(
             f"the votes as scores are too large: {votes.size * classes:,} numbers, and the "
             f"limit is {_MOST_SCORES:,}; pass fewer samples at a time"
         )
@@ -214,11 +206,11 @@ def _kept_classes(labels: NDArray[np.int64]) -> NDArray[np.int64]:
     is_new = ascending >= 0
     is_new[1:] &= ascending[1:] != ascending[:-1]
     lowest = np.arange(number)[:, np.newaxis]
-    is_free = np.stack([(labels != one).all(axis=0) for one in range(number)])
+    is_free = np.stack([(labels != label).all(axis=0) for label in range(number)])
     is_free &= is_free.cumsum(axis=0) <= number - is_new.sum(axis=0)
     beyond = np.iinfo(np.int64).max
-    found = np.vstack([np.where(is_new, ascending, beyond), np.where(is_free, lowest, beyond)])
-    return np.sort(found, axis=0)[:number].T.copy()
+    chosen = np.vstack([np.where(is_new, ascending, beyond), np.where(is_free, lowest, beyond)])
+    return np.sort(chosen, axis=0)[:number].T.copy()
 
 
 def _indexes_in(kept: NDArray[np.int64], labels: NDArray[np.int64]) -> NDArray[np.int64]:

@@ -20,8 +20,6 @@ import poqi
 import poqi_traces
 from poqi.main import main
 from poqi_core.readings import PROFILES
-from poqi_runner.load import read
-from poqi_runner.reading.bundled import shipped_outputs
 
 ROOT = Path(__file__).parents[2]
 
@@ -86,12 +84,13 @@ def test_arrays_lists_and_tensors_give_the_same() -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("profile", PROFILES)
 def test_the_command_evaluate_finds_the_same(profile: str, capsys) -> None:
-    real, labels = read(shipped_outputs("cifar10")).of_samples(np.arange(60)).labelled_outputs()
+    with np.load(ROOT / "runner/poqi_runner/data/cifar10.npz") as shipped:
+        vectors, labels = shipped["vectors"][:, :60], shipped["labels"][:60]
     options = "--samples 60 --faulty-nodes 6 --attack equivocating --seed 3 --assumed-faults 2"
     assert main(["evaluate", *options.split(), "--profile", profile, "--json"]) == 0
     report = json.loads(capsys.readouterr().out)
-    result = poqi.agree(real.vectors, faulty=[6], attack="equivocating", profile=profile, seed=3)
-    assert (result.labels == labels.values).mean() == report["accuracy"]["poqi"]
+    result = poqi.agree(vectors, faulty=[6], attack="equivocating", profile=profile, seed=3)
+    assert (result.labels == labels).mean() == report["accuracy"]["poqi"]
     assert len(result.disagreements) == report["disagreements"]
 
 

@@ -1,61 +1,98 @@
-"""Tests of aggregation without a protocol, such as averaging, and of what liars can do to it."""
+"""The rules without a protocol beside which ``poqi evaluate`` puts the vote, such as averaging."""
+
+import json
 
 import numpy as np
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
-from made_up_outputs import vectors_of
 from numpy.typing import NDArray
 
-from poqi_runner.voting.baselines import (
-    aggregated,
-    geometric_medians,
-    majority_vote,
-    received,
-    weighted_average,
-)
+from poqi.main import main
+from poqi_runner.voting.baselines import geometric_medians
 
 
-def test_the_heavier_node_wins_the_average() -> None:
-    vectors = np.array([[[0.6, 0.4]], [[0.3, 0.7]]])
-    # The averages are 0.45 and 0.55 with equal weights, and 2.1 / 4 and 1.9 / 4 with weights 3:1.
-    assert weighted_average(vectors, np.array([1.0, 1.0])).tolist() == [1]
-    assert weighted_average(vectors, np.array([0.3, 0.1])).tolist() == [0]
+@pytest.fixture
+def evaluated(tmp_path_factory, capsys):
+    """Return a function that evaluates probabilities of shape (nodes, samples, classes)."""
+
+    def report(vectors, truth, *options):
+        folder = tmp_path_factory.mktemp("outputs")
+        for node, own in enumerate(vectors):
+            np.save(folder / f"node{node}.npy", np.asarray(own, dtype=float))
+        np.save(folder / "labels.npy", truth)
+        command = ["evaluate", "--outputs", str(folder), "--kind", "probabilities", "--json"]
+        assert main([*command, *options]) == 0
+        return json.loads(capsys.readouterr().out)
+
+    return report
 
 
-def test_ties_go_to_the_lowest_class() -> None:
-    vectors = vectors_of([[3, 2], [1, 2], [1, 4], [3, 4]])
-    assert majority_vote(vectors).tolist() == [1, 2]
+def alone(*vectors):
+    return np.array(vectors)[:, np.newaxis]
 
 
-def test_under_equivocation_each_receiver_aggregates_something_else() -> None:
-    """Two honest nodes disagree, so the faulty third node picks the winner at each receiver."""
-    vectors = vectors_of([[1], [2], [0]])
-    shown = vectors_of([[2], [1], [0]])[None]
-    assert majority_vote(received(vectors, shown, [2], 0)).tolist() == [2]
-    assert majority_vote(received(vectors, shown, [2], 1)).tolist() == [1]
-    assert received(vectors, shown[:0], [], 0) is vectors
-    assert vectors.argmax(axis=2).tolist() == [[1], [2], [0]], "what was loaded is left as it was"
+def test_the_more_accurate_node_wins_the_average(evaluated) -> None:
+    # Of the first sample, the plain average is 0.45 for class 0; with weights 3:1 it is 2.1 / 4.
+    good = [[0.6, 0.4], [0.9, 0.1], [0.9, 0.1]]
+    weak = [[0.3, 0.7], [0.9, 0.1], [0.3, 0.7]]
+    accuracy = evaluated([good, weak], [0, 0, 0])["accuracy"]
+    assert (accuracy["weighted_average"], accuracy["trimmed_mean"]) == (1, 2 / 3)
 
 
-def one_sample(*vectors: list[float]) -> NDArray[np.float64]:
-    return np.array(vectors)[:, None]
+def test_ties_go_to_the_lowest_class(evaluated) -> None:
+    vectors = np.eye(5)[[[3, 2], [1, 2], [1, 4], [3, 4]]]
+    assert evaluated(vectors, [1, 2])["accuracy"]["majority"] == 1
 
 
-def test_one_node_with_huge_outputs_moves_the_average_but_none_of_these() -> None:
-    seen = one_sample([0.9, 0.1], [0.8, 0.2], [0.7, 0.3], [0.6, 0.4], [0.0, 1000.0])
-    assert seen.mean(axis=0).argmax() == 1
-    _, _, median, trimmed_mean, geometric_median = aggregated(seen, np.ones(5), 1).tolist()
-    assert median == trimmed_mean == geometric_median == [0]
+def test_under_equivocation_each_receiver_aggregates_something_else(evaluated) -> None:
+    """The honest nodes disagree, so the faulty one picks the winner at each receiver."""
+    vectors = np.eye(3)[[[0] * 30, [1] * 30, [2] * 30, [0] * 30]]
+    lying = vectors, [0] * 30, "--faulty-nodes", "3", "--attack"
+    assert evaluated(*lying, "equivocating")["differing"]["majority"] > 0
+    report = evaluated(*lying, "colluding")
+    assert report["differing"]["majority"] == 0
+    assert report["accuracy"]["nodes"][3] == 1, "what was loaded is left as it was"
 
 
-def test_the_trimmed_mean_by_hand() -> None:
-    # Class 0 keeps 2, 3 and 4, whose mean is 3; class 1 keeps 2.5, 3 and 3, whose mean is 2.83.
-    seen = one_sample([1, 9], [2, 3], [3, 3], [4, 2.5], [5, 0])
-    # Trimming 0 gives the mean.  Of five outputs, at most two are trimmed at each end.
-    for trimmed, label in ((1, 0), (0, 1), (2, 0), (3, 0)):
-        _, _, median, trimmed_mean, _ = aggregated(seen, np.ones(5), trimmed).tolist()
-        assert trimmed_mean == [label]
-        assert median == [0]
+def test_one_node_with_huge_outputs_moves_the_average_but_none_of_these(evaluated) -> None:
+    vectors = alone([0.9, 0.1], [0.8, 0.2], [0.7, 0.3], [0.6, 0.4], [0.9, 0.1])
+    lying = "--faulty-nodes", "4", "--attack", "colluding", "--amplitude", "1000"
+    accuracy = evaluated(vectors, [0], *lying)["accuracy"]
+    assert accuracy["weighted_average"] == 0
+    assert accuracy["median"] == accuracy["trimmed_mean"] == accuracy["geometric_median"] == 1
+
+
+@pytest.mark.parametrize(("trimmed", "label"), [(0, 1), (1, 0), (2, 0), (3, 0)])
+def test_the_trimmed_mean_by_hand(evaluated, trimmed: int, label: int) -> None:
+    # Class 0 has the mean 0.46; it is 0.53 without one at each end, and 0.55 without two.
+    vectors = alone(*([share, 1 - share] for share in (0.05, 0.45, 0.55, 0.6, 0.65)))
+    accuracy = evaluated(vectors, [0], "--assumed-faults", str(trimmed))["accuracy"]
+    assert (accuracy["trimmed_mean"], accuracy["median"]) == (1 - label, 1)
+
+
+@pytest.mark.parametrize("order", [[0, 1, 2], [1, 2, 0], [2, 1, 0], [1, 0, 2]])
+def test_the_order_in_which_nodes_are_added_decides_nothing(evaluated, order: list[int]) -> None:
+    """Rounding must not break a tie such as 0.5 + 0.3 against 0.4 + 0.4."""
+    samples = [0.7, 0.2, 0.1], [0.6, 0.3, 0.1], [1 / 3, 0.4, 4 / 15]
+    # Each node is right once, so all have the same weight.
+    vectors = np.array([np.roll(samples, turn, axis=1) for turn in range(3)])
+    vectors[:, 1] = np.roll(vectors[:, 1], 1, axis=0)
+    accuracy = evaluated(vectors[order], [0, 0, 0])["accuracy"]
+    assert accuracy["nodes"] == [1 / 3] * 3
+    assert accuracy["weighted_average"] == accuracy["trimmed_mean"] == 1
+
+
+def test_decimals_that_add_up_to_the_same_are_a_tie(evaluated) -> None:
+    # Classes 1 and 2 both have 0.8.  Each node is right once.
+    vectors = [[[0.1, 0.4, 0.5], [0.8, 0.1, 0.1]], [[0.3, 0.4, 0.3], [0.4, 0.5, 0.1]]]
+    assert evaluated(vectors, [1, 0])["accuracy"]["weighted_average"] == 1
+
+
+@pytest.mark.parametrize("high", [0.9, 0.7])
+def test_two_against_two_are_a_tie_for_the_geometric_median(evaluated, high: float) -> None:
+    vectors = np.where(np.eye(4)[[2, 2, 1, 1]], high, (1 - high) / 3)
+    assert evaluated(alone(*vectors), [1])["accuracy"]["geometric_median"] == 1
 
 
 @settings(max_examples=25)

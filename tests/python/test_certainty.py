@@ -2,7 +2,7 @@
 
 import pickle
 from collections import Counter
-from dataclasses import replace
+from io import StringIO
 from itertools import combinations, combinations_with_replacement, product
 
 import numpy as np
@@ -10,12 +10,9 @@ import pandas as pd
 import pytest
 
 import poqi
-from poqi_core import HARDENED, Config
+from poqi.main import main
 from poqi_core.protocols.plurality import plurality
-from poqi_runner.agreement.vote import vote_on as vote
-from poqi_runner.simulation.attacks import NOBODY
-from poqi_runner.simulation.network import NETWORKS
-from poqi_runner.simulation.run import Simulation
+from poqi_runner.agreement.vote import vote_on
 from poqi_runner.votes import NodeAnswers, SparseVotes
 from poqi_runner.voting.rules import Rules
 
@@ -24,12 +21,14 @@ def agreed(votes, scores=None, *, is_sparse=False, **rules):
     """Vote on an array of labels, with -1 for a missing vote; as a list, they are shuffled."""
     answers = NodeAnswers(np.asarray(votes), (), (), ())
     if is_sparse:
-        *columns, shape = answers.sparse
-        order = np.lexsort((np.random.default_rng(0).random(len(columns[0])), columns[1]))
-        answers = answers._replace(votes=SparseVotes(*(one[order] for one in columns), shape))
+        model, sample = np.nonzero(votes >= 0)
+        order = np.lexsort((np.random.default_rng(0).random(len(model)), model))
+        model, sample = model[order], sample[order]
+        listed = SparseVotes(sample, model, votes[model, sample], votes.shape)
+        answers = answers._replace(votes=listed)
     if scores is not None:
         answers = answers._replace(scores=lambda some: scores[:, some])
-    return vote(answers, Rules(**rules))
+    return vote_on(answers, Rules(**rules))
 
 
 def by_the_core(votes, scores, faults, min_support, independent):
@@ -72,17 +71,18 @@ def test_a_table_is_decided_by_the_rule_of_the_core_in_any_order_of_the_models(s
 
 
 @pytest.mark.parametrize("nodes", [1, 2, 4, 5, 7])
-def test_nodes_that_exchange_all_messages_decide_the_same(nodes: int) -> None:
-    config = Config(
-        nodes, (nodes - 1) // 3, replace(HARDENED, outcome="plurality"), keep_early=True
-    )
+def test_nodes_that_exchange_all_messages_decide_the_same(nodes: int, tmp_path, capsys) -> None:
     votes = np.random.default_rng(nodes).integers(-1, 3, size=(nodes, 60))
-    vectors = np.eye(4)[votes]
-    vectors[votes < 0] = 0.25
-    run = Simulation(config, vectors, NOBODY, NETWORKS["asynchronous"](0)).run()
-    result = agreed(votes, faults=config.faults)
-    assert run.agreed.labels.tolist() == result.labels.tolist()
-    assert run.agreed.decided_by == result.decided_by
+    for node, own in enumerate(np.vstack([np.eye(4)[:3], np.full(4, 0.25)])[votes]):
+        np.save(tmp_path / f"node{node}.npy", own)
+    files = [*map(str, sorted(tmp_path.iterdir()))]
+    options = "--profile", "hardened", "--network", "asynchronous", "--save-labels", "-"
+    assert main(["evaluate", "--outputs", *files, *options]) == 0
+    printed = capsys.readouterr()
+    assert "network asynchronous" in printed.err
+    decided, result = pd.read_csv(StringIO(printed.out)), poqi.agree(votes, missing=-1)
+    assert decided["agreed_label"].fillna(-1).tolist() == result.labels.tolist()
+    assert (*decided["decided_by"],) == result.decided_by
 
 
 def possible_winners(labels, faults, is_weighted):
@@ -109,7 +109,7 @@ def withstands(labels, liars, faults, is_weighted):
 def test_an_answer_withstands_all_lies_of_so_many_liars(nodes, faults, is_weighted) -> None:
     rows = [*combinations_with_replacement(range(-1, 3), nodes)]
     weights = range(1, nodes + 1) if is_weighted else None
-    result = agreed(np.array(rows).T, faults=faults, weights=weights)
+    result = poqi.agree(np.array(rows).T, missing=-1, faults=faults, weights=weights)
     assert (result.holds_if_one_lies == (result.liars_withstood >= 1)).all()
     for labels, label, liars in zip(rows, result.labels, result.liars_withstood, strict=True):
         winners = possible_winners(labels, faults, is_weighted)
@@ -201,7 +201,7 @@ def test_given_weights_that_lose_to_f_are_mentioned() -> None:
 
 def test_probabilities_break_a_tie_but_never_beat_a_majority() -> None:
     for_one = np.array([[0.45, 0.45], [0.45, 0.45], [0.99, 0.45], [0.99, 0.99]])
-    result = agreed(for_one.round().astype(int), np.stack([1 - for_one, for_one], axis=2))
+    result = poqi.agree(np.stack([1 - for_one, for_one], axis=2))
     assert result.labels.tolist() == [1, 0]
 
 

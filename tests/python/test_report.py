@@ -10,15 +10,13 @@ from html.parser import HTMLParser
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from PIL import Image
 
 import poqi
-from poqi_runner.agreement.vote import vote_on as vote
-from poqi_runner.votes import NodeAnswers, SparseVotes
-from poqi_runner.voting.rules import Rules
 
 VOTES = {
     "ann": ["cat", "dog", "fox", "a"],
@@ -162,12 +160,10 @@ NASTY = st.lists(
 def test_no_name_or_text_changes_the_structure_of_the_page(text: str) -> None:
     def page(name: str) -> str:
         true = np.arange(120) % 4
-        answers = NodeAnswers(
-            np.stack([true, true, true, np.where(true == 0, 1, true)]),
-            *(tuple(f"{name}-{number}" for number in range(size)) for size in (4, 4, 120)),
-        )
-        result = vote(answers, Rules(faulty=(3,)))
-        return replace(result, previews=dict.fromkeys(answers.samples, name))._repr_html_()
+        result = poqi.agree([true, true, true, np.where(true == 0, 1, true)], faulty=[3])
+        models, classes, samples = (tuple(f"{name}-{n}" for n in range(k)) for k in (4, 4, 120))
+        named = replace(result, nodes=models, classes=classes, samples=samples)
+        return replace(named, previews=dict.fromkeys(samples, name))._repr_html_()
 
     shown = page(text)
     assert "is a suspect" in shown
@@ -184,12 +180,18 @@ def test_names_are_shown_as_they_are() -> None:
 @pytest.mark.parametrize("is_sparse", [False, True])
 def test_the_page_stays_small_with_many_models_and_classes(is_sparse: bool) -> None:
     random = np.random.default_rng(0)
-    true = random.integers(0, 1000, 2000)
-    votes = np.where(random.random((200, 2000)) < 0.3, random.integers(0, 1000, (200, 2000)), true)
-    votes[150] = random.integers(0, 1000, 2000)
-    model, sample = np.nonzero(random.random(votes.shape) < 0.1)
-    table = SparseVotes(sample, model, votes[model, sample], votes.shape) if is_sparse else votes
-    page = replace(vote(NodeAnswers(table, (), (), ()), Rules()), truth=true)._repr_html_()
+    size = 200, 5300 if is_sparse else 2000  # Only a large table stays a list of votes.
+    true = random.integers(0, 1000, size[1])
+    votes = np.where(random.random(size) < 0.3, random.integers(0, 1000, size), true)
+    votes[150] = random.integers(0, 1000, size[1])
+    if is_sparse:
+        sample, model = np.nonzero(random.random(size).T < 0.2)
+        rows = {"task": sample, "worker": np.char.add("node ", model.astype(str))}
+        rows["label"] = votes[model, sample]
+        result = poqi.agree(pd.DataFrame(rows), sample="task", model="worker", answer="label")
+    else:
+        result = poqi.agree(votes)
+    page = replace(result, truth=true)._repr_html_()
     assert len(page) < 120_000
     assert re.search(r"18\d more, median [67]\d\.\d % .* node 150 0\.\d %", words(page))
     assert "Where node 150 differs" in words(page)

@@ -2,6 +2,7 @@
 
 import re
 from dataclasses import replace
+from pathlib import Path
 
 import numpy as np
 import pandas as pd
@@ -14,11 +15,8 @@ from sklearn.tree import DecisionTreeClassifier
 
 import poqi
 from poqi.main import main
-from poqi_runner.load import read
-from poqi_runner.reading.bundled import shipped_outputs
-from poqi_runner.voting.suspects import suspicious_nodes
 
-CIFAR10 = read(shipped_outputs("cifar10")).answers.labels
+CIFAR10 = poqi.agree(Path(__file__).parents[2] / "runner/poqi_runner/data/cifar10.npz").predictions
 """The labels that PoQI's seven CIFAR-10 networks predict, with a row for each network."""
 
 DRAWN = np.random.default_rng(0).integers(10, size=CIFAR10.shape[1])
@@ -82,7 +80,7 @@ def test_nobody_in_a_crowd_is_accused_for_a_few_unlucky_votes() -> None:
     labels = np.where(random.random((400, 400)) < 0.7, truth, 1 - truth)
     votes = np.where(random.random(labels.shape) < 0.015, labels, -1)
     votes[7] = 1 - truth
-    assert [suspect.node for suspect in suspicious_nodes(votes, ["voter"] * 400)] == [7]
+    assert [suspect.node for suspect in poqi.agree(votes, missing=-1).suspects] == [7]
 
 
 def test_a_model_that_true_labels_show_to_be_the_best_is_not_said_to_guess() -> None:

@@ -1,6 +1,7 @@
 """Tests of votes in ``poqi.agree``: which answers count, are missing, or are ambiguous."""
 
 import io
+import json
 import re
 from collections.abc import Callable, Sequence
 
@@ -10,8 +11,7 @@ import polars as pl
 import pytest
 
 import poqi
-from poqi_runner import votes as votes_as_scores
-from poqi_runner.voting.baselines import aggregated
+from poqi.main import main
 
 NAN = float("nan")
 
@@ -222,29 +222,25 @@ def test_open_questions_can_have_any_number_of_answers() -> None:
     assert result.histories[0] == poqi.agree(votes).histories[0]
 
 
-def test_scores_of_few_classes_lead_to_the_same_labels(monkeypatch: pytest.MonkeyPatch) -> None:
-    random = np.random.default_rng(0)
-    votes = random.integers(20, size=(7, 500))
-    truth = random.integers(20, size=500)
-    every = votes_as_scores.scores_of_votes(votes, 20, truth)
-    monkeypatch.setattr(votes_as_scores, "_MOST_CLASSES", 10)
-    few = votes_as_scores.scores_of_votes(votes, 20, truth)
-    assert every.vectors.shape[2] == 20
-    assert few.vectors.shape[2] == 10
-    assert few.classes_at(few.indexes_of(truth)).tolist() == truth.tolist()
-    assert few.classes_at(few.indexes_of(votes)).tolist() == votes.tolist()
-    rules = [
-        one.classes_at(aggregated(one.vectors, np.ones(7), 2)).tolist() for one in (every, few)
-    ]
-    assert rules[0] == rules[1]
+def test_classes_without_votes_change_no_figure_of_a_simulation(tmp_path, capsys) -> None:
+    """With more than a hundred classes, each sample keeps scores for only a few."""
+    names = [f"c{number:03}" for number in range(120)]
+    votes = np.random.default_rng(0).choice(names[:20], size=(60, 8))
+    pd.DataFrame(votes, columns=[*"abcdefg", "truth"]).to_csv(tmp_path / "votes.csv", index=False)
+    figures = []
+    for classes in names[:20], names:
+        options = "--profile", "paper", "--classes", ",".join(classes), "--json"
+        assert main(["evaluate", "--outputs", str(tmp_path / "votes.csv"), *options]) == 0
+        report = json.loads(capsys.readouterr().out)
+        assert report["classes"] == len(classes)
+        figures.append(report["accuracy"])
+    assert figures[0] == figures[1]
+    assert figures[0]["majority"] > 0
 
 
-def test_votes_whose_scores_would_not_fit_into_memory_are_refused_at_once(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(votes_as_scores, "_MOST_SCORES", 999)
+def test_votes_whose_scores_would_not_fit_into_memory_are_refused_at_once() -> None:
     with pytest.raises(ValueError, match="pass fewer samples at a time"):
-        poqi.agree(np.ones((5, 100), dtype=int), faulty=[0], attack="random")
+        poqi.agree(np.tile(np.arange(100), (5, 5400)), faulty=[0], attack="random")
 
 
 def test_texts_beside_numbers_name_the_samples_in_the_shortest_tables() -> None:

@@ -144,7 +144,7 @@ def _history_of_run(run: NodeRun, kept: Integers | None) -> tuple[Entry, ...]:
     if kept is None:
         return run.history
     # With many classes, each sample's classes were renumbered; restore the original numbers.
-    return tuple(Entry(one.sample, int(kept[one.sample, one.label])) for one in run.history)
+    return tuple(Entry(sample, int(kept[sample, label])) for sample, label in run.history)
 
 
 def _scores_of(answers: NodeAnswers, rules: Rules) -> VoteScores:

@@ -61,26 +61,26 @@ class Found(NamedTuple):
         return self.files.tables[0].is_file
 
 
-def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
+def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     """Turn the answers of each model into the input of a vote.
 
     Raises:
         DataError: half of the models are unusable, or the true labels do not fit.
     """
-    files, schema = found.files, next(iter(found.schemas), request.parts[0])
+    files, schema = selected.files, next(iter(selected.schemas), request.parts[0])
     classes = request.classes or schema.classes
-    chosen = _chosen(found, request)
-    models = [turned(one, len(classes)) for one in chosen]
+    chosen = _chosen(selected, request)
+    models = [turned(model, len(classes)) for model in chosen]
     complaints = Complaints(models)
     axis = align(complaints.usable(models), complaints, are_named=bool(request.samples))
-    axis = _with_names(axis, request, found.unread)
-    if found.is_guess and not axis.names:
-        axis = _with_usual_numbers(axis, models, found.used, complaints)
-    if found.unread and (
+    axis = _with_names(axis, request, selected.unread)
+    if selected.is_guess and not axis.names:
+        axis = _with_usual_numbers(axis, models, selected.used, complaints)
+    if selected.unread and (
         any(at is not None for at in axis.positions.values()) or models[0].role != "scores"
     ):
         raise DataError("all rows are needed")
-    total = axis.size + found.unread
+    total = axis.size + selected.unread
     count = total if request.first is None else request.first
     if not 1 <= count <= axis.size:
         raise DataError(f"--samples must be from 1 to {total}, not {count}")
@@ -97,33 +97,40 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
         complaints,
         kind,
         classes,
-        is_described=bool(found.schemas) and not found.is_guess,
+        is_described=bool(selected.schemas) and not selected.is_guess,
         finds_classes=request.finds_classes,
     )
-    if files.truth is not None and _has_header_as_row(files.truth, found.used):
+    if files.truth is not None and _has_header_as_row(files.truth, selected.used):
         files.truth = table_in(files.truth.path, schema.dialect._replace(header=0), set())
     search = TruthSearch(
-        files, request, schema, found.find_truth, complaints.usable(models), axis, total, found.used
+        files,
+        request,
+        schema,
+        selected.find_truth,
+        complaints.usable(models),
+        axis,
+        total,
+        selected.used,
     )
     name = "tags" if usual_role(job) == "tags" else "classes"
     reader = ANSWER_KINDS[kind if kind in ("numbers", "texts") else name]
-    reading = _first(reader.read(AlignedAnswers(job, search, bool(found.schemas))), count)
-    used, schemas, truth = {**found.used}, found.schemas, reading.truth
-    if truth is not None and found.is_files:
-        is_beside = any(truth.path == one.path for one in models)
+    reading = _first(reader.read(AlignedAnswers(job, search, bool(selected.schemas))), count)
+    used, schemas, truth = {**selected.used}, selected.schemas, reading.truth
+    if truth is not None and selected.is_files:
+        is_beside = any(truth.path == model.path for model in models)
         if is_beside:
             used[truth.column] = "truth"
         labels = None if is_beside else files.place_of(truth.path)
         column = path_of(truth.column) if is_beside or schema.truth else None
         schemas = tuple(
-            one._replace(
-                truth=column, labels=labels, ignore=tuple(p for p in one.ignore if p != column)
+            part._replace(
+                truth=column, labels=labels, ignore=tuple(p for p in part.ignore if p != column)
             )
-            for one in schemas
+            for part in schemas
         )
     elif (
-        found.is_guess
-        and not found.is_files
+        selected.is_guess
+        and not selected.is_files
         and schema.role == "answer"
         and len(files.models) == 1
         and not schema.model
@@ -143,15 +150,15 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
     )
     # A model was asked about a sample if its own list or file has a place for it.
     were_asked = most(at is None for at in axis.positions.values())
-    may_be_crowd = len(files.tables) < len(found.models) or not were_asked
+    may_be_crowd = len(files.tables) < len(selected.models) or not were_asked
     answers = reading.answers._replace(
         warnings=(*files.warnings, *complaints.warnings, *reading.answers.warnings),
         may_be_crowd=may_be_crowd,
         unreadable=reading.answers.unreadable + sum(model.unread for model in models),
     )
     left_out = (
-        [*files.left_out, *(one.name for one in found.models if one not in chosen)]
-        if len(models) < len(found.models)
+        [*files.left_out, *(model.name for model in selected.models if model not in chosen)]
+        if len(models) < len(selected.models)
         else files.left_out
     )
     return replace(
@@ -161,8 +168,8 @@ def assembled(found: Found, request: ReadRequest) -> LoadedAnswers:
         used=used,
         left_out=tuple(left_out),
         other_files=tuple(files.others),
-        layouts=found.layouts,
-        is_guess=found.is_guess,
+        layouts=selected.layouts,
+        is_guess=selected.is_guess,
     )
 
 
@@ -172,22 +179,22 @@ def _has_header_as_row(truth: Table, used: Mapping[str, str]) -> bool:
     With the header, a file that lacks one sample has as many lines as there are samples.
     """
     keys = {name for name, key in used.items() if key == "sample" and not name.isdecimal()} - {""}
-    first = {name for one in truth.scalars.values() for name in as_text(one.cells[:1])}
+    first = {name for column in truth.scalars.values() for name in as_text(column.cells[:1])}
     return not keys & {*truth.scalars} and bool(keys & first)
 
 
-def _chosen(found: Found, request: ReadRequest) -> Sequence[ModelAnswers]:
+def _chosen(selected: Found, request: ReadRequest) -> Sequence[ModelAnswers]:
     """Return the models that take part, in their order."""
-    if not found.models:
-        raise DataError(f"the schema selects no model in {found.files.root}")
-    if not found.is_files and request.wanted is request.unwanted is None:
-        return found.models
-    by_name = {one.name: one for one in found.models}
-    aliases = {one.name: one.alias for one in found.models}
+    if not selected.models:
+        raise DataError(f"the schema selects no model in {selected.files.root}")
+    if not selected.is_files and request.wanted is request.unwanted is None:
+        return selected.models
+    by_name = {model.name: model for model in selected.models}
+    aliases = {model.name: model.alias for model in selected.models}
     return [
         by_name[name]
         for name in choose_nodes(
-            [*by_name], request.wanted, request.unwanted, found.files.root, aliases
+            [*by_name], request.wanted, request.unwanted, selected.files.root, aliases
         )
     ]
 
@@ -223,7 +230,7 @@ def _with_usual_numbers(
     usable, first = complaints.usable(models), next(iter(used), None)
     if first is None or used[first] or any(at is not None for at in axis.positions.values()):
         return axis
-    columns = (one.field(path_of(first)) for one in usable)
+    columns = (model.field(path_of(first)) for model in usable)
     if not most(cells and text_of(cells.values[cells.codes[0]]) == "1" for cells in columns):
         return axis
     numbers, others = column_beside(usable, axis, path_of(first)) or (None, [])
@@ -234,9 +241,9 @@ def _with_usual_numbers(
         return axis
     complaints.warn(
         *(
-            f"{one.title} numbers its rows in another way than most models; they are matched by "
-            f"position, unless you use {setting('sample', first)}"
-            for one in others
+            f"{model.title} numbers its rows in another way than most models; they are matched "
+            f"by position, unless you use {setting('sample', first)}"
+            for model in others
         )
     )
     return axis._replace(names=names)
@@ -256,7 +263,7 @@ def _names_in_file(path: Path, options: TableOptions, samples: int) -> list[str]
         names = [*dict.fromkeys(lines[len(lines) == samples + 1 :])]
     else:
         table = table_in(path, options, {samples})
-        names = max(([*dict.fromkeys(as_text(one.cells))] for one in table.columns), key=len)
+        names = max(([*dict.fromkeys(as_text(column.cells))] for column in table.columns), key=len)
     if len(names) != samples:
         raise DataError(
             f"{path} has names of {len(names)} samples, but there are {samples}; give a file with "

@@ -36,64 +36,28 @@ class Source(NamedTuple):
     alias: str = ""
 
 
-@dataclass(frozen=True, eq=False)
-class Outputs:
-    """Probabilities that all networks give for all samples: the input of a simulation.
+class LabelledScores(NamedTuple):
+    """Probabilities that all models give for all samples, and the true classes.
 
     Attributes:
-        sources: the file of each node.
-        vectors: shape (nodes, samples, classes); each vector sums to 1.  The dtype is float64, or
-            float32 to save memory if all files contain float16.
-        left_out: the names of files and models that are not used.
-        class_names: the class names; empty if no file has them.
-        sample_names: the sample names; empty if no file has them.
-        columns: for each column name, what the column holds, such as the true labels.
-        warnings: messages about files that may have been misread.
-        layouts: how the tables are arranged, such as ``a column for each model``.
-        other_files: the names of files without data, such as ``README.md``.
+        names: the names of the models.
+        vectors: the ``vectors`` of :meth:`LoadedAnswers.scores`.
+        truth: the position of each sample's true class in its vectors.
     """
 
-    sources: tuple[Source, ...]
+    names: tuple[str, ...]
     vectors: NDArray[np.float64]
-    left_out: tuple[str, ...] = ()
-    class_names: tuple[str, ...] = ()
-    sample_names: tuple[str, ...] = ()
-    columns: Mapping[str, ColumnRole] = field(default_factory=dict)
-    warnings: tuple[str, ...] = ()
-    layouts: tuple[str, ...] = ()
-    other_files: tuple[str, ...] = ()
-
-    @property
-    def names(self) -> tuple[str, ...]:
-        """The names of the nodes."""
-        return tuple(source.name for source in self.sources)
+    truth: NDArray[np.int64]
 
     @property
     def nodes(self) -> int:
         """The number of nodes, N."""
-        return int(self.vectors.shape[0])
+        return len(self.names)
 
     @property
     def samples(self) -> int:
         """The number of samples."""
-        return int(self.vectors.shape[1])
-
-    @property
-    def classes(self) -> int:
-        """The number of classes."""
-        return int(self.vectors.shape[2])
-
-
-@dataclass(frozen=True, eq=False, kw_only=True)
-class VoteOutputs(Outputs):
-    """Outputs of models that give votes instead of scores, encoded as one-hot scores.
-
-    Attributes:
-        scores: the one-hot scores.  If there are many classes, a sample has scores for only a few:
-            its true class, the classes that received votes, and some spare ones for liars.
-    """
-
-    scores: VoteScores
+        return len(self.truth)
 
 
 @dataclass(frozen=True, eq=False)
@@ -217,47 +181,24 @@ class LoadedAnswers:
             "left out"
         )
 
-    def outputs(self) -> tuple[Outputs, TrueLabels | None]:
-        """Convert the answers to scores for a simulation, and the true labels to their columns.
+    def scores(self) -> VoteScores:
+        """Convert the answers to scores for a simulation; votes become one-hot scores.
+
+        Each vector sums to 1.  They are float32, to save memory, if all files contain float16.
 
         Raises:
             DataError: the scores would need too much memory.
         """
-        answers, truth = self.answers, self.truth
-        about = (
-            self.left_out,
-            tuple(map(str, answers.classes)),
-            tuple(map(str, answers.samples)),
-            self.columns,
-            answers.warnings,
-            self.layouts,
-            self.other_files,
-        )
-        if (vectors := answers.vectors) is not None:
-            if self.classes > vectors.shape[2]:  # No model knows some of the true classes.
-                vectors = np.pad(vectors, ((0, 0), (0, 0), (0, self.classes - vectors.shape[2])))
-                vectors[answers.labels < 0] = 1 / self.classes
-            return Outputs(self.sources, vectors, *about), truth
-        try:
-            scores = scores_of_votes(answers.labels, self.classes, truth and truth.values)
-        except ValueError as error:
-            raise DataError(str(error)) from None
-        outputs = VoteOutputs(self.sources, scores.vectors, *about, scores=scores)
-        return outputs, truth and truth._replace(values=scores.indexes_of(truth.values))
+        answers = self.answers
+        if (vectors := answers.vectors) is None:
+            return scores_of_votes(answers.labels, self.classes, self.truth and self.truth.values)
+        if self.classes > vectors.shape[2]:  # No model knows some of the true classes.
+            vectors = np.pad(vectors, ((0, 0), (0, 0), (0, self.classes - vectors.shape[2])))
+            vectors[answers.labels < 0] = 1 / self.classes
+        return VoteScores(vectors, None)
 
-    def scores(self) -> VoteScores:
-        """Return the scores of :meth:`outputs`, with the classes that they stand for."""
-        outputs, _ = self.outputs()
-        return (
-            outputs.scores
-            if isinstance(outputs, VoteOutputs)
-            else VoteScores(outputs.vectors, None)
-        )
-
-    def labelled_outputs(self) -> tuple[Outputs, TrueLabels]:
-        """Return :meth:`outputs` for a simulation that needs the true labels.
-
-        If it needs one for every sample, call :meth:`labelled` first.
+    def labelled_scores(self) -> LabelledScores:
+        """Return the scores with the true labels; for one of every sample, call :meth:`labelled`.
 
         Raises:
             DataError: there are none, or the answers are tags, numbers or masks.
@@ -268,11 +209,11 @@ class LoadedAnswers:
             raise DataError(
                 "this takes votes or scores; tags, numbers and masks can only be voted on"
             )
-        outputs, truth = self.outputs()
-        if truth is None:
+        if self.truth is None:
             raise DataError(
                 f"{self.sources[0].path} has outputs but no true labels; name a file of them with "
                 f"{setting('labels' if IN_COMMAND.get() else 'truth')}, or their column with "
                 f"{setting('truth')}"
             )
-        return outputs, truth
+        scores = self.scores()
+        return LabelledScores(self.names, scores.vectors, scores.indexes_of(self.truth.values))

@@ -39,12 +39,12 @@ def medians_of(numbers: NDArray[np.float64], faults: int | None, least: int = 1)
     """
     ascending = np.sort(numbers, axis=0)  # Missing answers, which are NaN, come last.
     answered = np.count_nonzero(~np.isnan(numbers), axis=0)
-    found = np.full((len(Medians._fields), *answered.shape), np.nan)
+    columns = np.full((len(Medians._fields), *answered.shape), np.nan)
     for count in np.unique(answered[answered >= Gate(faults, least).support(answered)]).tolist():
         items, liars = answered == count, most_faults(count) if faults is None else faults
         rows = list(ascending[:count, ..., items])
         honest = middle(rows[: count - liars], 1), middle(rows[liars:], 1)
         middles = [each for each in (middle(rows, liars + 1), *honest) if each is not None]
         medians = [each.low / 2 + each.high / 2 for each in middles]  # A sum could overflow.
-        found[..., items] = np.where(np.asarray(middles[0].is_supported), medians, np.nan)
-    return Medians(*found)
+        columns[..., items] = np.where(np.asarray(middles[0].is_supported), medians, np.nan)
+    return Medians(*columns)

@@ -8,7 +8,6 @@ import pytest
 
 import poqi
 from poqi.main import main
-from poqi_runner.simulation.attacks import ATTACKS
 
 
 @pytest.fixture
@@ -52,7 +51,7 @@ def test_no_attack_gets_below_the_guarantee(capsys: pytest.CaptureFixture[str]) 
     pair = result["rows"][-1]
     options = ["--profile", "hardened", "--network", "asynchronous", "--samples", "60", "--json"]
     liars = ",".join(map(str, pair["liars"]))
-    for attack in ATTACKS:
+    for attack in "random", "colluding", "equivocating", "experts":
         command = ["evaluate", *options, "--faulty-nodes", liars, "--attack", attack]
         assert main(command) == 0
         attained = json.loads(capsys.readouterr().out)["accuracy"]["poqi"]

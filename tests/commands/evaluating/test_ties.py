@@ -7,7 +7,6 @@ import numpy as np
 import pytest
 
 from poqi.main import main
-from poqi_runner.voting.baselines import aggregated, weighted_average
 
 
 @pytest.fixture
@@ -48,25 +47,3 @@ def test_accuracies_that_add_up_to_the_same_are_a_tie(
         return found
 
     assert average("1")["certified"] == 0
-
-
-def test_the_order_in_which_nodes_are_added_decides_nothing() -> None:
-    """Floating-point sums depend on the order of their terms.
-
-    Rounding must not break a tie such as 0.5 + 0.3 against 0.4 + 0.4.
-    """
-    for numbers in ([0.7, 0.2, 0.1], [0.6, 0.3, 0.1], [1 / 3, 0.4, 4 / 15]):
-        turned = np.array([np.roll(numbers, turn) for turn in range(3)])[:, None]
-        for order in ([0, 1, 2], [1, 2, 0], [2, 1, 0], [1, 0, 2]):
-            average, _, _, trimmed_mean, _ = aggregated(turned[order], np.full(3, 7.0), 0).tolist()
-            assert average == trimmed_mean == [0]
-    decimals = np.array([[[0.1, 0.4, 0.5]], [[0.2, 0.4, 0.3]]])
-    assert weighted_average(decimals, np.array([0.1, 0.1])).tolist() == [1]
-
-
-def test_two_against_two_are_a_tie_for_the_geometric_median() -> None:
-    for numbers in ([0.9, 0.1 / 3], [0.7, 0.1]):
-        high, low = numbers
-        answers = np.full((4, 1, 4), low)
-        answers[[0, 1, 2, 3], 0, [2, 2, 1, 1]] = high
-        assert aggregated(answers, np.ones(4), 1)[-1].tolist() == [1]

@@ -155,13 +155,13 @@ WRITERS = (
 
 def vectors_in(folder: Path, drawn: RandomOutputs) -> NDArray[np.float64]:
     """Read the outputs in ``folder``, and sort models, samples and classes as in ``drawn``."""
-    outputs, _ = read(folder).outputs()
+    outputs = read(folder)
     names = [next((n for n in drawn.models if n in one), "") for one in outputs.names]
     assert len(names) == len(drawn.models)
     models = [names.index(name) for name in drawn.models] if all(names) else [0]
-    samples = places(drawn.samples, outputs.sample_names)
-    classes = places(drawn.classes, outputs.class_names)
-    with_none = np.pad(outputs.vectors, ((0, 0), (0, 0), (0, 1)))
+    samples = places(drawn.samples, [*map(str, outputs.answers.samples)])
+    classes = places(drawn.classes, [*map(str, outputs.answers.classes)])
+    with_none = np.pad(outputs.scores().vectors, ((0, 0), (0, 0), (0, 1)))
     return with_none[np.ix_(models, samples, classes)]
 
 

@@ -3,14 +3,12 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
-from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from poqi_core import Config, Readings
-from poqi_runner.kinds.outputs import Outputs, Source
 from poqi_runner.simulation.attacks import NOBODY, Attack, AttackView
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import SimulatedRun, Simulation
@@ -43,16 +41,6 @@ def vectors_of(labels: Sequence[Sequence[int]], classes: int = 10) -> NDArray[np
     np.put_along_axis(vectors, indices[..., None], 0.6, axis=-1)
     vectors[indices < 0] = 1 / classes
     return vectors
-
-
-def outputs_of(labels: Sequence[Sequence[int]], classes: int = 10) -> Outputs:
-    """Return outputs with these labels, as if they came from files."""
-    vectors = vectors_of(labels, classes)
-    sources = tuple(
-        Source(f"node{node}", Path(f"node{node}.npy"), "probabilities")
-        for node in range(len(vectors))
-    )
-    return Outputs(sources, vectors)
 
 
 def attack_claiming(

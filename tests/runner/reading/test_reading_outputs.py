@@ -52,14 +52,14 @@ def refusal(folder: Path) -> str:
 def test_files_become_nodes_in_the_order_of_their_names_without_the_cross_validated_one(
     folder: Path,
 ) -> None:
-    outputs, _ = read(folder).outputs()
+    outputs = read(folder)
     assert outputs.names == ("a_vgg", "b_resnet")
     assert [source.kind for source in outputs.sources] == ["probabilities", "logits"]
     assert outputs.left_out == ("c_crossval_probs",)
-    assert outputs.vectors[0] == pytest.approx(PROBABILITIES, abs=1e-6)
+    assert outputs.answers.vectors[0] == pytest.approx(PROBABILITIES, abs=1e-6)
     # These are e^2, e^0 and e^-1 divided by their sum.
     row = np.array([7.38905609893065, 1.0, 0.36787944117144233])
-    assert outputs.vectors[1, 0] == pytest.approx(row / row.sum())
+    assert outputs.answers.vectors[1, 0] == pytest.approx(row / row.sum())
 
 
 def test_names_and_patterns_choose_the_nodes_and_their_order(folder: Path) -> None:
@@ -153,10 +153,10 @@ def test_logits_and_probabilities_are_told_apart(
         np.save(tmp_path / "b_decimals.npy", exact.round(decimals).astype(np.float32))
         np.save(tmp_path / "c_float16.npy", exact.astype(np.float16))
         np.save(tmp_path / "d_percent.npy", 100 * exact)
-        outputs, _ = read(tmp_path).outputs()
+        outputs = read(tmp_path)
         assert [source.kind for source in outputs.sources] == ["logits", *["probabilities"] * 3]
-        assert outputs.vectors.sum(axis=2) == pytest.approx(1)
-        assert abs(outputs.vectors - exact).max() < 0.1
+        assert outputs.answers.vectors.sum(axis=2) == pytest.approx(1)
+        assert abs(outputs.answers.vectors - exact).max() < 0.1
 
 
 def test_permuted_classes_and_chance_are_noticed(tmp_path: Path) -> None:
@@ -190,11 +190,11 @@ def test_twenty_thousand_classes_take_little_memory() -> None:
 
 @pytest.mark.parametrize("name", SHIPPED)
 def test_real_networks_give_no_warning_however_few_samples(name: str) -> None:
-    outputs, labels = read(shipped_outputs(name)).labelled_outputs()
-    answers = outputs.vectors.argmax(axis=2)
+    names, vectors, labels = read(shipped_outputs(name)).labelled_scores()
+    answers = vectors.argmax(axis=2)
     for samples in (1, 2, 5, 10, 30, 100, 1000, 10_000):
-        said, true = answers[:, :samples], labels.values[:samples]
-        assert warnings_about_accuracy(outputs.names, said, true, outputs.classes) == ()
+        said, true = answers[:, :samples], labels[:samples]
+        assert warnings_about_accuracy(names, said, true, 10) == ()
 
 
 def test_the_file_of_poqi_paper_outputs_is_read_as_it_was_written(tmp_path: Path) -> None:

@@ -41,7 +41,7 @@ def attacked(
     Returns:
         The number of decisions that were checked.
     """
-    outputs, _ = read(shipped_outputs("cifar10")).outputs()
+    outputs = read(shipped_outputs("cifar10")).scores()
     samples = list(disputed(count))
     vectors = outputs.vectors[:, samples]
     labels = vectors.argmax(axis=-1)

@@ -75,9 +75,9 @@ def read_boxes(matched: MatchedAnswers) -> BoxAnswers:
     warnings, misread = [], []
     for name, answers in matched.nodes.items():
         read = [*map(_detected, answers.tolist())]
-        models[name] = [_without_piles(found) for found, _ in read]
-        valid = sum(len(found.labels) for found, _ in read)
-        if piled := valid - sum(len(found.labels) for found in models[name]):
+        models[name] = [_without_piles(detected) for detected, _ in read]
+        valid = sum(len(detected.labels) for detected, _ in read)
+        if piled := valid - sum(len(detected.labels) for detected in models[name]):
             warnings.append(
                 f"{name} has more than {MOST_PILED} boxes of one size in one place; {piled:,} with "
                 "the lowest scores are left out"
@@ -102,13 +102,18 @@ def read_boxes(matched: MatchedAnswers) -> BoxAnswers:
 def _spelled_alike(models: Mapping[str, list[Detected]]) -> dict[str, list[Detected]]:
     """Make 1 and "1" one class, which is spelled as most models spell it."""
     users = Counter(
-        label for own in models.values() for label in {c for found in own for c in found.labels}
+        label
+        for own in models.values()
+        for label in {c for detected in own for c in detected.labels}
     )
     ranked = sorted(users, key=lambda label: (users[label], not isinstance(label, str), str(label)))
     usual = {text_of(label): label for label in ranked}
     spelled = {label: usual[text_of(label)] for label in users}
     return {
-        name: [found._replace(labels=[*map(spelled.__getitem__, found.labels)]) for found in own]
+        name: [
+            detected._replace(labels=[*map(spelled.__getitem__, detected.labels)])
+            for detected in own
+        ]
         for name, own in models.items()
     }
 
@@ -119,15 +124,17 @@ def tiles_of(edges: NDArray[np.float64]) -> NDArray[np.float64]:
     return np.hstack([sizes, np.floor((edges[:, 2:] + edges[:, :2]) / 2 / 2**sizes)])
 
 
-def _without_piles(found: Detected) -> Detected:
+def _without_piles(detected: Detected) -> Detected:
     """Keep the best boxes of each tile, as the pairs of two large piles would fill the memory."""
-    if len(found.labels) <= MOST_PILED:
-        return found
-    best_first = np.argsort(-found.scores, kind="stable")
-    _, tiles = np.unique(tiles_of(found.edges[best_first]), axis=0, return_inverse=True)
+    if len(detected.labels) <= MOST_PILED:
+        return detected
+    best_first = np.argsort(-detected.scores, kind="stable")
+    _, tiles = np.unique(tiles_of(detected.edges[best_first]), axis=0, return_inverse=True)
     kept = np.sort(best_first[occurrences(tiles.ravel()) < MOST_PILED])
-    labels = [found.labels[box] for box in kept]
-    return found._replace(edges=found.edges[kept], labels=labels, scores=found.scores[kept])
+    labels = [detected.labels[box] for box in kept]
+    return detected._replace(
+        edges=detected.edges[kept], labels=labels, scores=detected.scores[kept]
+    )
 
 
 def _detected(answer: object) -> tuple[Detected, list[str]]:
@@ -151,8 +158,10 @@ def _detected(answer: object) -> tuple[Detected, list[str]]:
     reasons, marks = [*wrong], np.array([*wrong.values()])
     is_invalid = marks.any(axis=0)
     kept = np.flatnonzero(~is_invalid)
-    found = Detected(edges[kept], [labels[box] for box in kept], scores[kept], not is_invalid.any())
-    return found, [reasons[first] for first in marks.argmax(axis=0)[is_invalid]]
+    detected = Detected(
+        edges[kept], [labels[box] for box in kept], scores[kept], not is_invalid.any()
+    )
+    return detected, [reasons[first] for first in marks.argmax(axis=0)[is_invalid]]
 
 
 def _parts_of(
@@ -163,7 +172,7 @@ def _parts_of(
     Raises:
         ValueError: the answer has no boxes, or too many, or its parts differ in length.
     """
-    if isinstance(answer, list | tuple) and all(isinstance(one, Mapping) for one in answer):
+    if isinstance(answer, list | tuple) and all(isinstance(row, Mapping) for row in answer):
         answer = _from_pipeline(answer)
     if not isinstance(answer, Mapping) or not {"boxes", "labels"} <= {*answer}:
         raise ValueError(f"has an answer without boxes; {_EXPECTED}")
@@ -174,8 +183,8 @@ def _parts_of(
     try:
         edges = as_cells(answer["boxes"]).astype(np.float64)
         labels = [_class(label) for label in np.atleast_1d(as_cells(answer["labels"])).tolist()]
-        given = answer.get("scores")
-        scores = None if given is None else np.atleast_1d(as_cells(given).astype(np.float64))
+        stated = answer.get("scores")
+        scores = None if stated is None else np.atleast_1d(as_cells(stated).astype(np.float64))
     except (ValueError, TypeError, OverflowError):
         raise ValueError(f"has boxes or scores that are not numbers; {_EXPECTED}") from None
     if edges.size != 4 * len(labels) or (edges.size and edges.shape[-1] != 4):
@@ -189,14 +198,14 @@ def _parts_of(
 
 def _from_pipeline(objects: Sequence[Mapping[str, object]]) -> dict[str, object]:
     """Convert a list with a dict for each object to a dict of lists."""
-    boxes = [one.get("box") for one in objects]
+    boxes = [row.get("box") for row in objects]
     edges = ("xmin", "ymin", "xmax", "ymax")
-    scores = [one.get("score") for one in objects]
+    scores = [row.get("score") for row in objects]
     return {
         "boxes": [
             [box.get(edge) if isinstance(box, Mapping) else None for edge in edges] for box in boxes
         ],
-        "labels": [one.get("label") for one in objects],
+        "labels": [row.get("label") for row in objects],
         "scores": None if all(score is None for score in scores) else scores,
     }
 
@@ -214,11 +223,11 @@ def _class(label: object) -> Hashable:
 def _warnings_about_names(models: Mapping[str, Sequence[Detected]]) -> Iterator[str]:
     """Yield a warning for each model that shares no picture, or no class, with the others."""
     pictures = {
-        name: {index for index, found in enumerate(own) if found.labels}
+        name: {index for index, detected in enumerate(own) if detected.labels}
         for name, own in models.items()
     }
     classes = {
-        name: {str(label) for found in own for label in found.labels}
+        name: {str(label) for detected in own for label in detected.labels}
         for name, own in models.items()
     }
     for name, own in classes.items():
@@ -226,7 +235,7 @@ def _warnings_about_names(models: Mapping[str, Sequence[Detected]]) -> Iterator[
         if not own or not others:
             continue
         if len(pictures[name]) > 1 and all(
-            pictures[name].isdisjoint(pictures[one]) for one in others
+            pictures[name].isdisjoint(pictures[other]) for other in others
         ):
             yield f"{name} has no picture in common with the other models; name them alike"
         if all(own.isdisjoint(classes[other]) for other in others):

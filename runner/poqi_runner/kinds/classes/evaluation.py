@@ -103,7 +103,7 @@ def _baselines(
         trimmed = most_faults(nodes) if faults is None else faults
         pieces = row_slices(samples, answers.scores(slice(0, 1)).size // 8)
         scores = (answers.scores(here).astype(np.float64) for here in pieces)
-        return np.hstack([aggregated(some, weights, trimmed) for some in scores])
+        return np.hstack([aggregated(piece, weights, trimmed) for piece in scores])
     # Of votes, each of these means favours the majority's label, unless it drops all of its votes.
     # Then all classes are tied, and the first wins.
     cast, support, *_ = certainty_of(Evidence(answers.votes, Gate()), majority)

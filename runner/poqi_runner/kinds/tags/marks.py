@@ -18,75 +18,79 @@ _MOST_OWN_TAGS = 100
 
 
 def tag_votes(
-    models: Sequence[ModelAnswers], given: Sequence[Hashable], complaints: Complaints
+    models: Sequence[ModelAnswers], chosen: Sequence[Hashable], complaints: Complaints
 ) -> tuple[dict[str, Indices], tuple[Hashable, ...]]:
     """Convert sets of tags, marks of 0 and 1, probabilities or logits to votes.
 
-    ``given`` has the user's names of the tags.
+    ``chosen`` has the user's names of the tags.
 
     Returns:
         ``(votes, tags)``.  The votes of a model have a last axis with 1 for each tag that it gives,
         0 for one that it does not, and -1 where it abstains.  ``tags`` can be empty.
     """
-    tags = _tag_names(models, given, complaints)
+    tags = _tag_names(models, chosen, complaints)
     columns = {text_of(tag): index for index, tag in enumerate(tags)}
-    arrays = [one for one in models if not isinstance(one.values, Coded)]
-    width = len(tags) or usual(one.array.shape[-1] for one in arrays or models)
-    are_logits = most(_share_outside(one.array) > 1 / 3 for one in arrays)
+    arrays = [model for model in models if not isinstance(model.values, Coded)]
+    width = len(tags) or usual(model.array.shape[-1] for model in arrays or models)
+    are_logits = most(_share_outside(model.array) > 1 / 3 for model in arrays)
     votes = {}
-    for one in models:
-        if isinstance(one.values, Coded):
-            marks = np.zeros((len(one.values.values), len(tags)), np.int64)
-            for row, own in zip(marks, one.values.values, strict=True):
+    for model in models:
+        if isinstance(model.values, Coded):
+            marks = np.zeros((len(model.values.values), len(tags)), np.int64)
+            for row, own in zip(marks, model.values.values, strict=True):
                 texts = map(text_of, cast("frozenset[Hashable]", own or ()))
                 row[[columns[text] for text in texts if text in columns]] = 1
                 row -= own is None
-            votes[one.name] = marks[one.values.codes]
-        elif not one.classes and one.array.shape[-1] != width:
-            complaints.fault(one, f"has {one.array.shape[-1]} tags, but there are {width}")
-        elif (marks := _marks(one, are_logits, complaints)).size and not one.classes:
-            votes[one.name] = marks
+            votes[model.name] = marks[model.values.codes]
+        elif not model.classes and model.array.shape[-1] != width:
+            complaints.fault(model, f"has {model.array.shape[-1]} tags, but there are {width}")
+        elif (marks := _marks(model, are_logits, complaints)).size and not model.classes:
+            votes[model.name] = marks
         elif marks.size:
-            places = {text_of(tag): index for index, tag in enumerate(one.classes)}
-            if lacking := [text for text in columns if text not in places and one.complete]:
-                complaints.problem(one, f"has no column for the tag {lacking[0]!r}")
-            rest = np.full((len(marks), 1), ABSTAINS if one.complete else 0)
+            places = {text_of(tag): index for index, tag in enumerate(model.classes)}
+            if lacking := [text for text in columns if text not in places and model.complete]:
+                complaints.problem(model, f"has no column for the tag {lacking[0]!r}")
+            rest = np.full((len(marks), 1), ABSTAINS if model.complete else 0)
             order = np.array([places.get(text, -1) for text in columns], np.int64)
-            votes[one.name] = np.hstack([marks, rest])[:, order]
+            votes[model.name] = np.hstack([marks, rest])[:, order]
     return votes, tags
 
 
 def _tag_names(
-    models: Sequence[ModelAnswers], given: Sequence[Hashable], complaints: Complaints
+    models: Sequence[ModelAnswers], chosen: Sequence[Hashable], complaints: Complaints
 ) -> tuple[Hashable, ...]:
     """Return all tags: in the order that most tables have, and else in alphabetic order."""
     named = {}
-    for one in models:
+    for model in models:
         sets = (
-            [one.values.values[n] for n in one.values.used] if isinstance(one.values, Coded) else []
+            [model.values.values[n] for n in model.values.used]
+            if isinstance(model.values, Coded)
+            else []
         )
         tags = {tag for own in sets for tag in cast("frozenset[Hashable]", own or ())}
-        named[one.name] = one.classes or tuple(sorted(tags, key=str))
-    if not most(one.classes or isinstance(one.values, Coded) for one in models):
-        widths = [one.array.shape[-1] for one in models if not isinstance(one.values, Coded)]
+        named[model.name] = model.classes or tuple(sorted(tags, key=str))
+    if not most(model.classes or isinstance(model.values, Coded) for model in models):
+        widths = [model.array.shape[-1] for model in models if not isinstance(model.values, Coded)]
         fitting = [names for names in named.values() if len(names) == usual(widths)]
-        if fitting and not given:
-            naming = [one for one in models if named[one.name] == usual(fitting)]
+        if fitting and not chosen:
+            naming = [model for model in models if named[model.name] == usual(fitting)]
             complaints.warn_of_names(naming, "tags", usual(fitting))
-        return tuple(given) or (usual(fitting) if fitting else ())
+        return tuple(chosen) or (usual(fitting) if fitting else ())
     counts = Counter(text for names in named.values() for text in {*map(text_of, names)})
-    found: dict[str, Hashable] = {}
-    for one in models:
-        own = [tag for tag in named[one.name] if counts[text_of(tag)] == 1]
+    spelled: dict[str, Hashable] = {}
+    for model in models:
+        own = [tag for tag in named[model.name] if counts[text_of(tag)] == 1]
         # Where a liar is tolerated, a tag of only one model cannot win.
         if most_faults(len(models)) and len(own) > (
-            0 if one.classes and one.complete else _MOST_OWN_TAGS
+            0 if model.classes and model.complete else _MOST_OWN_TAGS
         ):
-            complaints.warn(f"only {one.name} has the tag {own[0]!r}, which is left out")
-            named[one.name] = tuple(tag for tag in named[one.name] if counts[text_of(tag)] > 1)
-        found |= {text_of(tag): tag for tag in named[one.name] if text_of(tag) not in found}
-    first = [*map(text_of, usual(one.classes for one in models))]
-    return tuple(found[text] for text in dict.fromkeys([*first, *sorted(found)]) if text in found)
+            complaints.warn(f"only {model.name} has the tag {own[0]!r}, which is left out")
+            named[model.name] = tuple(tag for tag in named[model.name] if counts[text_of(tag)] > 1)
+        spelled |= {text_of(tag): tag for tag in named[model.name] if text_of(tag) not in spelled}
+    first = [*map(text_of, usual(model.classes for model in models))]
+    return tuple(
+        spelled[text] for text in dict.fromkeys([*first, *sorted(spelled)]) if text in spelled
+    )
 
 
 def _share_outside(numbers: AnyArray) -> float:
