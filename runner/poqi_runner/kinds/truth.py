@@ -299,7 +299,9 @@ def labels_in(table: Table, search: TruthSearch, known: Known, column: str | Non
             f"{table.path} has no column of labels, only {', '.join(shown).strip()}; labels must "
             "be whole numbers or names, one for each sample, or one-hot vectors"
         )
-    orders = dict(_orders(table, search))
+    # With one sample of each class, the labels look like the numbers of shuffled samples.
+    keys = [key for key in table.columns if key.cells.ndim == 1 and {key.name} != {*candidates}]
+    orders = dict(_orders(table, keys, search))
     # A file that was merely found nearby, and lacks samples, may belong to another test set.
     if not orders and search.files.truth is not None and search.files.is_truth_sure:
         orders = dict(_partial_orders(table, search))
@@ -347,10 +349,12 @@ def _without_inputs(table: Table, samples: int) -> Table:
     return table_of_arrays(table.path, fitting or named or flat) if flat else table
 
 
-def _orders(table: Table, search: TruthSearch) -> Iterator[tuple[str, LabelNumbers]]:
+def _orders(
+    table: Table, keys: Sequence[Column], search: TruthSearch
+) -> Iterator[tuple[str, LabelNumbers]]:
     """Yield each possible way to match the rows of a table to the samples.
 
-    Rows are matched by the sample names, or by their order.
+    Rows are matched by the sample names in one of the columns ``keys``, or by their order.
 
     Yields:
         ``(description, rows)``: a phrase such as ``by id``, and the row index of each sample.
@@ -360,17 +364,15 @@ def _orders(table: Table, search: TruthSearch) -> Iterator[tuple[str, LabelNumbe
             differently.
     """
     ours, counted, size = [*map(text_of, search.axis.names)], False, search.axis.size
-    for one in table.columns:
-        if one.cells.ndim > 1:
-            continue
-        theirs = as_text(one.cells)
+    for key in keys:
+        theirs = as_text(key.cells)
         if not ours:
             if (
                 len(theirs) == search.total > 1
                 and are_consecutive_in_any_order(theirs)
                 and not are_consecutive(theirs)
             ):
-                yield f" by {one.name}", np.argsort([*map(int, theirs)])[:size]
+                yield f" by {key.name}", np.argsort([*map(int, theirs)])[:size]
                 return
             continue
         counted |= (
@@ -382,8 +384,8 @@ def _orders(table: Table, search: TruthSearch) -> Iterator[tuple[str, LabelNumbe
         names = same_samples(unique, theirs) if len({*theirs}) == len(theirs) else None
         if names is not None:
             indices = {name: index for index, name in enumerate(theirs)}
-            yield f" by {one.name}", np.array([indices[names[name]] for name in ours])
-            if not counted or (one.name in search.used and not is_name(one.name)):
+            yield f" by {key.name}", np.array([indices[names[name]] for name in ours])
+            if not counted or (key.name in search.used and not is_name(key.name)):
                 return
     plain = [name for name in table.scalars if role_by_name(name) in (None, ColumnRole.SAMPLE)]
     inside = {
@@ -391,11 +393,11 @@ def _orders(table: Table, search: TruthSearch) -> Iterator[tuple[str, LabelNumbe
         for name in plain
         if name in search.used
     }
-    keys = {name: found[0] for name, found in inside.items() if found}
-    if len(keys) > 1:
-        joint = Coded.together([table.scalars[name].texts for name in keys])
+    shared = {name: found[0] for name, found in inside.items() if found}
+    if len(shared) > 1:
+        joint = Coded.together([table.scalars[name].texts for name in shared])
         rows = {joint.values[code]: row for row, code in enumerate(joint.codes.tolist())}
-        wanted = Coded.together([*keys.values()]).decoded().tolist()
+        wanted = Coded.together([*shared.values()]).decoded().tolist()
         if len(rows) == table.rows and rows.keys() >= {*wanted}:
             yield " by several columns", np.array([rows[name] for name in wanted])
             return
@@ -501,6 +503,7 @@ def _candidates(
             or len(texts) < 10
             or len(table.columns) == 1
             or column
+            or role_by_name(one.name) in TRUE_ROLES
             or (are_texts and not names_samples(one.name))
         ):
             found[one.name] = column_of_text(texts)

@@ -6,6 +6,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
+from read_files import report_on
 
 import poqi
 from poqi.main import main
@@ -142,3 +143,24 @@ def test_a_header_does_not_stand_in_for_a_missing_row(capsys: pytest.CaptureFixt
     assert main(["evaluate", *FILES, "--json"]) == 0
     report = json.loads(capsys.readouterr().out)
     assert (report["labelled"], report["accuracy"]["nodes"][0]) == (39, 1)
+
+
+@pytest.mark.parametrize("samples", [3, 100])
+@pytest.mark.parametrize("form", ["array", "counted", "shuffled", "named outputs"])
+def test_labels_with_one_sample_of_each_class_are_not_the_numbers_of_samples(
+    tmp_path: Path, samples: int, form: str
+) -> None:
+    truth, order = np.roll(np.arange(samples), 1), np.arange(samples)
+    for model in "abcd":
+        scores = pd.DataFrame(np.eye(samples + 5)[truth])
+        if form == "named outputs":
+            scores.to_csv(tmp_path / f"{model}.csv", index_label="sample")
+        else:
+            np.save(tmp_path / f"{model}.npy", scores)
+    if form in ("array", "named outputs"):
+        np.save(tmp_path / "labels.npy", truth)
+    else:
+        order = order[::-1] if form == "shuffled" else order
+        table = pd.DataFrame({"label": truth[order], "id": order})
+        table.to_csv(tmp_path / "labels.csv", index=False)
+    assert report_on(tmp_path)["accuracy"]["poqi"] == 1
