@@ -11,6 +11,7 @@ from enum import Enum
 from types import MappingProxyType
 from typing import NamedTuple
 
+from poqi_common.output import MARK
 from poqi_common.words import counted, joined
 from poqi_core.version import __version__, too_new_error
 from poqi_traces.itf.codec import AnyValue, Json, by_name, decode, encode, parse, written
@@ -199,7 +200,7 @@ def write_own(trace: OwnTrace) -> str:
     )
     meta: Json = {
         "format": "ITF",
-        "description": f"Created by PoQI: {trace.headline}",
+        "description": f"{MARK}: {trace.headline}",
         OWN: {**_encoded(header), "schema": SCHEMA},
     }
     return written(meta, _states(trace.run), len(trace.run.steps) if trace.run.for_ever else None)

@@ -11,6 +11,7 @@ from html import escape
 from pathlib import Path
 from typing import NamedTuple
 
+from poqi_common.output import MARK
 from poqi_common.words import counted
 from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import Received
@@ -307,7 +308,7 @@ def svg_document(drawn: SequenceDiagram, title: str, sentences: Iterable[str]) -
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
         f'viewBox="0 0 {width} {height}">\n'
-        f"<!-- Created by PoQI -->\n<title>{escape(title)}</title>\n"
+        f"<!-- {MARK} -->\n<title>{escape(title)}</title>\n"
         f"<style>\n{asset('drawing.css')}</style>\n"
         f'<rect class="paper" width="{width}" height="{height}"/>\n{above}'
         f'<g transform="translate({margin} {top})">\n{drawn.heads}{drawn.body}</g>\n</svg>\n'

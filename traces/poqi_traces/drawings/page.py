@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from hashlib import sha256
 from html import escape
 
+from poqi_common.output import MARK
 from poqi_core.history import Record
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.drawings.diagram import HEAD, Drawing, SequenceDiagram, as_html, asset
@@ -199,7 +200,7 @@ def page(title: str, body: Iterable[str], *, script: str = "", style: str = "") 
     )
     return "\n".join(
         [
-            '<!doctype html>\n<!-- Created by PoQI -->\n<html lang="en">\n<head>',
+            f'<!doctype html>\n<!-- {MARK} -->\n<html lang="en">\n<head>',
             '<meta charset="utf-8">',
             f'<meta http-equiv="Content-Security-Policy" content="{policy}">',
             '<meta name="viewport" content="width=device-width, initial-scale=1">',

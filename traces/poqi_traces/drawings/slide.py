@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from html import escape
 from typing import NamedTuple
 
+from poqi_common.output import MARK
 from poqi_common.words import counted
 from poqi_core.messages.events import Crash, Received, Sample
 from poqi_core.messages.message_types import ViewChange
@@ -189,7 +190,7 @@ class _Slide:
         return (
             f'<svg xmlns="http://www.w3.org/2000/svg" {size} '
             f'viewBox="0 0 {self._width} {self._height}">\n'
-            f"<!-- Created by PoQI -->\n<title>{escape(title)}</title>\n"
+            f"<!-- {MARK} -->\n<title>{escape(title)}</title>\n"
             f"<style>\n{asset('drawing.css')}{asset('slide.css')}</style>\n"
             f'<rect class="paper" {size}/>\n{tips}{"".join(shapes)}</svg>\n'
         )

@@ -11,6 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import BinaryIO, NamedTuple, TypeVar
 
+from poqi_common.output import MARK
 from poqi_core.config import Config
 from poqi_core.messages.prediction import Label
 from poqi_core.properties import EVERY_PROPERTY
@@ -99,7 +100,7 @@ def write(trace: Trace) -> str:
     meta: Json = {
         "format": "ITF",
         "format-description": _ADR,
-        "description": f"Created by PoQI: {headline(trace)}",
+        "description": f"{MARK}: {headline(trace)}",
         "poqi": json.loads(json.dumps(encode(Header, header)), object_hook=_with_json_number),
     }
     return written(meta, trace.snapshots)

@@ -15,14 +15,13 @@ from hashlib import sha256
 from inspect import signature
 from pathlib import Path
 from subprocess import DEVNULL, Popen
-from tempfile import NamedTemporaryFile
 from typing import Protocol, TypeAlias
 
 import llvmlite.binding as llvm
 import numpy as np
 
 from poqi_checker.engine.compiled.array_format import NO_MASKS, PENDING, Flags, Numbers, Words
-from poqi_common.fileio import cache_folder
+from poqi_common.fileio import cache_folder, write_file
 
 _MOST_WORDS_OF_SPECIALIZED = 4
 """The size limit, in 64-bit words, that decides between specialized and generic machine code.
@@ -276,9 +275,7 @@ def _machine_code(name: str, words: int, masks: int) -> bytes:
     for folder in _folders():
         with suppress(OSError):
             folder.mkdir(parents=True, exist_ok=True)
-            with NamedTemporaryFile(dir=folder, delete=False) as written:
-                written.write(sha256(code).digest() + code)
-            Path(written.name).replace(folder / file)
+            write_file(folder / file, sha256(code).digest() + code, private=True)
             break
     return code
 
