@@ -64,13 +64,6 @@ class NoFilesError(DataError):
     """Error for a folder in which no file can contain a network's outputs."""
 
 
-class AmbiguousFileError(DataError):
-    """Error for a file that can be read in several ways.
-
-    The message names the option with which the user chooses one of them.
-    """
-
-
 class AmbiguousKindError(DataError):
     """Error for answers that can be of several ``kinds``, such as ``multilabel``."""
 

@@ -30,7 +30,7 @@ from poqi_runner.models.tables import described, files_of
 from poqi_runner.reading.containers import by_model, table_of_all, tables_of_models
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.files import GivenFiles, files_in, options_for, root_of
-from poqi_runner.reading.request import ReadProgress, ReadRequest, unwatched
+from poqi_runner.reading.request import ReadProgress, ReadRequest, column_of_models, unwatched
 from poqi_runner.reading.schema import SCHEMA_FILE, GivenSchema, Schema, schemas_of
 
 Networks: TypeAlias = (
@@ -167,9 +167,9 @@ def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> Lo
         check_size_of_tables(files.models.values())
     if request.parts[0].role:
         schemas = tuple(_with_files(part, files, request) for part in request.parts)
-        failed = {place: str(error) for place, error in files.failed.items()}
         return assembled(
-            Found(*select(schemas, files.tables, failed), files, schemas, unread=unread), request
+            Found(*select(schemas, files.tables, files.failed), files, schemas, unread=unread),
+            request,
         )
 
     return guessed(files, request, unread)
@@ -177,8 +177,8 @@ def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> Lo
 
 def _with_files(schema: Schema, files: GivenFiles, request: ReadRequest) -> Schema:
     """Fill into a user's schema what she has left to the folder: the files, and the true labels."""
-    if schema.model == () and request.models_in not in (None, "files", "columns", "rows", "folder"):
-        schema = schema._replace(model=(str(request.models_in),))
+    if not schema.model and (column := column_of_models(request.models_in)) is not None:
+        schema = schema._replace(model=(column,))
     if files.truth is not None:
         schema = schema._replace(labels=files.place_of(files.truth.path))
     if schema.files or not files.folders:

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_runner.arrays import AnyArray
-from poqi_runner.errors import AmbiguousFileError, DataError, setting
+from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import without_zero_decimals
 from poqi_runner.formats.table import is_text
 
@@ -184,7 +184,7 @@ def _check_thousands(rows: Sequence[Sequence[str]], mark: str, path: Path) -> No
     """Check that a mark, such as the point in 3.412, separates decimals and not thousands.
 
     Raises:
-        AmbiguousFileError: a column mixes numbers such as 3.412 and 384, so 3.412 could mean 3412.
+        DataError: a column mixes numbers such as 3.412 and 384, so 3.412 could mean 3412.
     """
     marked = (
         cell for row in rows for cell in row if mark in cell and is_number_or_missing(cell, mark)
@@ -196,7 +196,7 @@ def _check_thousands(rows: Sequence[Sequence[str]], mark: str, path: Path) -> No
         below = next(filter(_BELOW.fullmatch, cells), None)
         if great and below:
             other, whole = "," if mark == "." else ".", great.replace(mark, "")
-            raise AmbiguousFileError(
+            raise DataError(
                 f"{path} has the numbers {great} and {below} in a column; use "
                 f"{setting('decimal', other)} if {great} means {whole}, or "
                 f"{setting('decimal', mark)} if it has three decimals"

@@ -6,10 +6,10 @@ from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import text_of
 from poqi_runner.guessing.evidence import checked
 from poqi_runner.guessing.guess import understood
-from poqi_runner.guessing.layout import Hints, LayoutError
+from poqi_runner.guessing.layout import Choice, Hints, LayoutError
 from poqi_runner.guessing.plain import plain_schemas
 from poqi_runner.guessing.proposal import propose
-from poqi_runner.guessing.questions import asked, with_other_kinds
+from poqi_runner.guessing.questions import Attempt, asked, with_other_kinds
 from poqi_runner.guessing.truth import find_truth
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -27,37 +27,38 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
         DataError: no schema fits, or only the user can choose one.
     """
 
-    def attempt(decided: LayoutError | None, kind: str | None) -> LoadedAnswers:
+    def attempt(choice: Choice | None, kind: str | None) -> LoadedAnswers:
         if kind is not None and request.kind is not None:
             raise DataError("the user has named the kind")
         settings = request.settings._replace(kind=kind or request.settings.kind)
-        return _inferred(files, request._replace(settings=settings), unread, decided)
+        return _inferred(files, request._replace(settings=settings), unread, choice)
 
+    try:
+        return _without_asking(files, attempt)
+    except LayoutError as question:
+        raise asked(question, files, attempt) from None
+    except DataError as error:
+        raise with_other_kinds(error, files, attempt) from None
+
+
+def _without_asking(files: GivenFiles, attempt: Attempt) -> LoadedAnswers:
+    """Read by the likeliest layout; in a data frame, that is a model in each column."""
     try:
         return attempt(None, None)
     except LayoutError as question:
-        is_frame = not question.table.is_file and len(files.models) == 1
-        if not (is_frame and question.layouts and question.layouts[0].models_in == "columns"):
-            raise asked(question, files, attempt) from None
-        first = question
-    except DataError as error:
-        raise with_other_kinds(error, files, attempt) from None
+        table, layouts = question.table, question.layouts
+        is_frame = not table.is_file and len(files.models) == 1
+        if not (is_frame and layouts and layouts[0].models_in == "columns"):
+            raise
     # By the convention of data frames each column is a variable, so the doubt is only a warning.
-    try:
-        reading = attempt(first, None)
-    except LayoutError as doubt:
-        raise asked(doubt, files, attempt) from None
-    except DataError as error:
-        raise with_other_kinds(error, files, attempt) from None
-    others = " or ".join(one.description for one in first.layouts[1:])
-    warning = (
+    others = " or ".join(layout.description for layout in layouts[1:])
+    return attempt(Choice(table, layouts[0]), None).with_warning(
         f"each column is a model, but the table could also have {others}; if so, give a schema"
     )
-    return reading.with_warning(warning)
 
 
 def _inferred(
-    files: GivenFiles, request: ReadRequest, unread: int = 0, decided: LayoutError | None = None
+    files: GivenFiles, request: ReadRequest, unread: int = 0, choice: Choice | None = None
 ) -> LoadedAnswers:
     """Read tables by the schemas that inference proposes.
 
@@ -93,14 +94,13 @@ def _inferred(
         tuple(map(text_of, request.classes or settings.classes)),
     )
     try:
-        proposal = propose(replace(files, models=rest), settings, hints, decided)
+        proposal = propose(replace(files, models=rest), settings, hints, choice)
     except DataError as error:
         if len(own) <= len(rest):
             raise
         # The few tables among the lists of most models cannot stop the vote.
         return _inferred(replace(files, failed=dict.fromkeys(rest, error) | files.failed), request)
-    failed = {place: str(error) for place, error in proposal.files.failed.items()}
-    models, used = select(proposal.schemas, proposal.files.tables, failed)
+    models, used = select(proposal.schemas, proposal.files.tables, proposal.files.failed)
     if own:
         own |= {model.name: [model] for model in models}
         for place in rest.keys() - own.keys():

@@ -19,6 +19,7 @@ from poqi_runner.guessing.layout import (
     TableLayout,
     paths_of,
     pattern_for,
+    with_model_in_each,
 )
 from poqi_runner.guessing.long import (
     layouts_with_number_in_each_row,
@@ -229,9 +230,7 @@ def _layouts_of_numbers_or_tags(table: Table, shared: SharedColumns) -> Iterator
         if paths:
             yield TableLayout("a column for each tag", (Schema(tags=paths, ignore=ignore),), "tags")
         elif is_wide and len(lists) > 1:
-            schema = Schema(
-                tags=("{model}",), ignore=paths_of(*(n for n in names if n not in lists))
-            )
+            schema = with_model_in_each("tags", lists, table)
             yield TableLayout("a column for each model", (schema,))
         else:
             yield from (

@@ -6,20 +6,24 @@ proposes a schema; :mod:`poqi_runner.reading.fields` does the reading.
 """
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile
 from typing import NamedTuple
 
 from poqi_runner.arrays import AnyArray
-from poqi_runner.errors import AmbiguousFileError
+from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import as_text, is_missing
 from poqi_runner.formats.table import Rows, Table, thinned
 from poqi_runner.guessing.groups import Grouping
 from poqi_runner.guessing.statistics import argmax_of, constant_sum
 from poqi_runner.reading.paths import captured, is_pattern, path_of
+from poqi_runner.reading.request import column_of_models
 from poqi_runner.reading.schema import Paths, Schema
 from poqi_runner.reading.spelling import classes_of_labels
+
+ROWS_SUM_UP = "rows sum up"
+"""Entry of ``TableLayout.facts`` for scores that have the same sum for every sample."""
 
 _MOST_LISTED = 8
 """Number of columns up to which a proposed schema lists them, and does not use a pattern."""
@@ -49,7 +53,7 @@ class Hints(NamedTuple):
     @property
     def model_col(self) -> str | None:
         """The column with the models' names."""
-        return None if self.models_in in ("files", "columns", "rows", "folder") else self.models_in
+        return column_of_models(self.models_in)
 
 
 class TableLayout(NamedTuple):
@@ -95,7 +99,14 @@ class TableLayout(NamedTuple):
         return self.description, self.schemas
 
 
-class LayoutError(AmbiguousFileError):
+class Choice(NamedTuple):
+    """Answer to a :class:`LayoutError`: the layout of its table, and of those like it."""
+
+    table: Table
+    layout: TableLayout
+
+
+class LayoutError(DataError):
     """Error for tables whose layout only the user can settle.
 
     Attributes:
@@ -159,6 +170,12 @@ def paths_of(*names: str) -> Paths:
     return tuple(map(path_of, names))
 
 
+def with_model_in_each(role: str, names: Collection[str], table: Table) -> Schema:
+    """Return the schema in which each of the columns ``names`` has a model's ``role``."""
+    others = [column.name for column in table.columns if column.name not in names]
+    return Schema(ignore=paths_of(*others)).with_values(role, ("{model}",))
+
+
 def pattern_for(
     names: Sequence[str], table: Table, placeholder: str, *, is_cut: bool = False
 ) -> tuple[Paths, Paths]:
@@ -186,6 +203,11 @@ def _common_start(texts: Sequence[str]) -> str:
     return "".join(marks[0] for marks in columns)
 
 
+def has_best_class(name: str) -> str:
+    """Return the entry of ``TableLayout.facts`` for a column that repeats what the scores say."""
+    return f"{name} has the class with the greatest number"
+
+
 def facts_about(
     rows: Rows, classes: Sequence[str], other_columns: Mapping[str, AnyArray], shared: SharedColumns
 ) -> frozenset[str]:
@@ -196,7 +218,7 @@ def facts_about(
     """
     found = set()
     if constant_sum(rows):
-        found.add("rows sum up")
+        found.add(ROWS_SUM_UP)
     if shared.labels and classes_of_labels(shared.labels, classes):
         found.add("the true labels are classes")
         if len(shared.labels) == len(classes):
@@ -208,7 +230,7 @@ def facts_about(
             continue
         indices = classes_of_labels({*labels}, classes) or _numbers(labels, rows.shape[1])
         if indices and (answers == [indices[label] for label in labels]).mean() > 0.995:
-            found.add(f"{name} has the class with the greatest number")
+            found.add(has_best_class(name))
     return frozenset(found)
 
 

@@ -16,7 +16,14 @@ from poqi_runner.formats.cells import as_numbers
 from poqi_runner.formats.coded import Coded, Indices, are_distinct, occurrences
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import ROWS_LOOKED_AT, Rows, Table, some_rows, thinned
-from poqi_runner.guessing.layout import SharedColumns, TableLayout, facts_about, paths_of
+from poqi_runner.guessing.layout import (
+    ROWS_SUM_UP,
+    SharedColumns,
+    TableLayout,
+    facts_about,
+    has_best_class,
+    paths_of,
+)
 from poqi_runner.guessing.statistics import argmax_of, common_variance, constant_sum, is_ranked
 from poqi_runner.guessing.votes import can_be_answers
 from poqi_runner.reading.names import ALL_LABELS, MODEL_LABELS, ColumnRole, is_model, role_by_name
@@ -67,8 +74,8 @@ def layouts_with_row_for_each_class(
                 grid = _Grid.of(keys, label, samples)
                 for name in fractional if grid else ():
                     layout = grid and _pivoted(grid, name, columns[name].cells, shared)
-                    if layout and ("rows sum up" in layout.facts or len(fractional) == 1):
-                        is_sure |= "rows sum up" in layout.facts
+                    if layout and (ROWS_SUM_UP in layout.facts or len(fractional) == 1):
+                        is_sure |= ROWS_SUM_UP in layout.facts
                         yield layout
         if is_sure:
             return
@@ -155,7 +162,7 @@ def _pivoted(grid: _Grid, name: str, scores: AnyArray, shared: SharedColumns) ->
         if are_models or common_variance(looked_at) > 0.8:
             return None
     facts = facts_about(looked_at, grid.classes, {}, shared)
-    if "rows sum up" not in facts and role_by_name(grid.label) is ColumnRole.SAMPLE:
+    if ROWS_SUM_UP not in facts and role_by_name(grid.label) is ColumnRole.SAMPLE:
         if any(map(is_model, grid.samples)):
             return None  # Each model has one number for each sample.
     hints = (role_by_name(grid.label) in ALL_LABELS) + (not grid.classes[0].isdigit())
@@ -256,7 +263,7 @@ def layouts_with_number_in_each_row(
         return
     rows = some_rows(values[:, np.newaxis])
     sides = {
-        f"{other} has the class with the greatest number"
+        has_best_class(other)
         for other in answers
         if len(values) > _FEW and _have_two_sides(thinned(other_columns[other]), rows)
     }
@@ -304,7 +311,7 @@ def _one_after_the_other(
         if constant_sum(some_rows(rows)) and not is_ranked(some_rows(rows), ()):
             what = "all classes of a sample one after the other"
             schema = Schema(scores=paths_of(name), width=classes)
-            yield TableLayout.of_scores(what, schema, [some_rows(rows)], {"rows sum up"})
+            yield TableLayout.of_scores(what, schema, [some_rows(rows)], {ROWS_SUM_UP})
             return
 
 
@@ -317,7 +324,7 @@ def _in_one_sample(schema: Schema, values: Rows, shared: SharedColumns) -> Itera
     # A few numbers can descend, or sum to 1, by chance.
     sure = shared.tables * len(values) >= 12
     what = "a row for each class of a single sample"
-    layout = TableLayout.of_scores(what, schema, [row], {"rows sum up"} if sure else ())
+    layout = TableLayout.of_scores(what, schema, [row], {ROWS_SUM_UP} if sure else ())
     yield layout._replace(is_one_sample=True)
 
 

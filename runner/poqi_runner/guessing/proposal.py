@@ -20,7 +20,7 @@ from poqi_runner.guessing.keys import (
     texts_of,
     with_model_column,
 )
-from poqi_runner.guessing.layout import Hints, LayoutError, SharedColumns, TableLayout
+from poqi_runner.guessing.layout import Choice, Hints, LayoutError, SharedColumns, TableLayout
 from poqi_runner.guessing.parts import (
     answer_same_samples,
     are_classes,
@@ -79,11 +79,11 @@ class _Group:
 
 
 def propose(
-    given: GivenFiles, settings: Schema, hints: Hints, decided: LayoutError | None = None
+    given: GivenFiles, settings: Schema, hints: Hints, choice: Choice | None = None
 ) -> ProposedSchemas:
     """Infer where models, samples and answers are; the keys in ``settings`` stay as they are.
 
-    ``decided`` answers an earlier question: its table has the first of its layouts.
+    ``choice`` answers an earlier question.
 
     Raises:
         LayoutError: only the user can settle the layout.
@@ -108,7 +108,7 @@ def propose(
             tables = [one for one in tables if one is not table]
     if not tables:
         raise DataError(f"{files.warnings[-1]}; save the outputs of models")
-    groups = _groups(tables, files, settings, hints, decided)
+    groups = _groups(tables, files, settings, hints, choice)
     if tables[0].is_file:
         _sort_out_files(groups, files)
     _fail_those_with_several(groups, files)
@@ -116,7 +116,7 @@ def propose(
     _add_failed(groups, files)
     schemas = [*_with_files(groups, files, hints)]
     schemas = [(group, _with_settings(settings, schema, files)) for group, schema in schemas]
-    found = _with_samples(schemas, files, hints, is_decided=decided is not None)
+    found = _with_samples(schemas, files, hints, is_decided=choice is not None)
     layouts = tuple(dict.fromkeys(group.layout.description for group in groups))
     return ProposedSchemas(
         tuple(_with_missing(one, group, files, hints) for group, one in found), files, layouts
@@ -156,7 +156,7 @@ def _groups(
     files: GivenFiles,
     settings: Schema,
     hints: Hints,
-    decided: LayoutError | None,
+    choice: Choice | None,
 ) -> list[_Group]:
     """Find the layout of each table.  One without any is left out, or becomes a failed model.
 
@@ -172,8 +172,8 @@ def _groups(
     groups, failed = [], []
     for own in alike.values():
         try:
-            if decided is not None and any(decided.table is one for one in own):
-                layout = decided.layouts[0]
+            if choice is not None and any(choice.table is table for table in own):
+                layout = choice.layout
             else:
                 layout = chosen_layout(replace(shared, group=own))
             if not settings.model and layout.schemas[0].model == ():

@@ -1,6 +1,6 @@
 """Ask the user where the evidence is thin.  Every schema that is offered has passed the check."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from itertools import islice
 from typing import TypeAlias
@@ -11,7 +11,7 @@ from poqi_runner.errors import AmbiguousKindError, DataError, setting
 from poqi_runner.formats.registry import stem_of
 from poqi_runner.formats.table import Table
 from poqi_runner.guessing.guess import first_samples, how_to_give, shortened, written
-from poqi_runner.guessing.layout import LayoutError
+from poqi_runner.guessing.layout import Choice, LayoutError
 from poqi_runner.guessing.parts import pattern_of
 from poqi_runner.kinds.classes.scores import ONE_NUMBER
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -19,8 +19,8 @@ from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.paths import values_by_path
 from poqi_runner.reading.schema import Schema
 
-Attempt: TypeAlias = Callable[[LayoutError | None, str | None], LoadedAnswers]
-"""Function that reads the data with the first layout of a question, or with a kind of answers."""
+Attempt: TypeAlias = Callable[[Choice | None, str | None], LoadedAnswers]
+"""Function that reads the data with a chosen layout, or as a kind of answers."""
 
 _MOST_FIELDS = 40
 """Maximum number of fields that a question lists."""
@@ -41,20 +41,24 @@ _KINDS = {
 }
 
 
-def _offer(title: str, reading: LoadedAnswers) -> Iterator[str]:
-    """Yield lines that show a schema and what it has read; none if that is a single model."""
+def _offer(option: Choice | str, attempt: Attempt) -> list[str]:
+    """Try a layout or a kind, and show its schema and what it reads.
+
+    The result is empty if it fails the check, or finds a single model.
+    """
+    try:
+        reading = attempt(None, option) if isinstance(option, str) else attempt(option, None)
+    except DataError:
+        return []
     if (models := len(reading.sources)) < 2:
-        return
-    yield ""
-    yield f"# {title}: {models:,} models, {reading.samples:,} samples"
-    yield from written(reading.schemas)
-    yield from (f"#   {line}" for line in first_samples(reading))
-
-
-def _offers_of_kinds(kinds: Sequence[str], attempt: Attempt) -> Iterator[str]:
-    for kind in kinds:
-        with suppress(DataError):
-            yield from _offer(f"if {_KINDS[kind]}", attempt(None, kind))
+        return []
+    title = f"if {_KINDS[option]}" if isinstance(option, str) else option.layout.description
+    return [
+        "",
+        f"# {title}: {models:,} models, {reading.samples:,} samples",
+        *written(reading.schemas),
+        *(f"#   {line}" for line in first_samples(reading)),
+    ]
 
 
 def _has_marks(table: Table) -> bool:
@@ -77,12 +81,11 @@ def _fields(table: Table) -> list[str]:
 def asked(question: LayoutError, files: GivenFiles, attempt: Attempt) -> DataError:
     """Complete a question with the schemas that work, and with one to fill in if they are few."""
     table = question.table
-    kinds = [*question.kinds, *["multilabel"] * (len(files.models) > 1 and _has_marks(table))]
-    offers = [lines for kind in kinds if (lines := [*_offers_of_kinds([kind], attempt)])]
-    for layout in question.layouts:
-        with suppress(DataError):
-            reading = attempt(LayoutError("", table, [layout]), None)
-            offers += filter(None, [[*_offer(layout.description, reading)]])
+    options: list[Choice | str] = [*question.kinds]
+    if len(files.models) > 1 and _has_marks(table):
+        options.append("multilabel")
+    options += [Choice(table, layout) for layout in question.layouts]
+    offers = [offer for option in options if (offer := _offer(option, attempt))]
     if len(offers) < 2:
         is_alone = len(files.models) == 1
         place = table.place if is_alone else pattern_of(table, stem_of(table.place), files)
@@ -103,8 +106,8 @@ def with_other_kinds(error: DataError, files: GivenFiles, attempt: Attempt) -> D
         advice = ", or ".join(f"{setting('kind', kind)} if {_KINDS[kind]}" for kind in error.kinds)
         has_fields = any(table.is_file or table.given_names for table in tables)
         # The other kind is the one that has raised the doubt.
-        offers = _offers_of_kinds(error.kinds[:1], attempt) if has_fields else ()
-        return DataError("\n".join([f"{error}; use {advice}", *offers]))
+        offer = _offer(error.kinds[0], attempt) if has_fields else []
+        return DataError("\n".join([f"{error}; use {advice}", *offer]))
     are_masks = all(table.is_file and len(table.columns[-1].shape) > 2 for table in tables)
     kind = "masks" if are_masks else "numbers" if ONE_NUMBER in str(error) else None
     with suppress(DataError):

@@ -12,12 +12,14 @@ from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import ROWS_LOOKED_AT, Column, Rows, Table, some_rows, thinned
 from poqi_runner.guessing.groups import ALL_USED, Grouping
 from poqi_runner.guessing.layout import (
+    ROWS_SUM_UP,
     LayoutError,
     SharedColumns,
     TableLayout,
     facts_about,
     paths_of,
     pattern_for,
+    with_model_in_each,
 )
 from poqi_runner.guessing.statistics import (
     agreement_of_models,
@@ -106,8 +108,7 @@ def _with_binary_models(
     table: Table, names: Sequence[str], scores: Sequence[Rows], grouping: Grouping
 ) -> TableLayout:
     """Return the layout in which each column is a model's score for the second of two classes."""
-    others = [one.name for one in table.columns if one.name not in names]
-    schema = Schema(scores=("{model}",), ignore=paths_of(*others))
+    schema = with_model_in_each("scores", names, table)
     what = "a column for each model"
     layout = TableLayout.of_scores(what, schema, scores, grouping.facts, grouping.hints)
     return layout._replace(models_in="columns")
@@ -191,7 +192,7 @@ def layouts_with_column_for_each_sample(
         ]
         paths, ignore = pattern_for(names, table, "sample")
         schema = Schema(answer=paths_of(*classes[:1]), scores=paths, ignore=ignore)
-        facts = ("rows sum up", ALL_USED)
+        facts = (ROWS_SUM_UP, ALL_USED)
         yield TableLayout.of_scores("a column for each sample", schema, [rows], facts)
 
 
@@ -243,8 +244,7 @@ def layouts_of_arrays(
         and not is_generic
         and (len(names) > 2 or len({found[n].width for n in names}) == 1)
     ):
-        others = [one.name for one in table.columns if one.name not in names]
-        schema = Schema(scores=("{model}",), ignore=paths_of(*others))
+        schema = with_model_in_each("scores", names, table)
         yield TableLayout.of_scores(
             "an array for each model", schema, [rows[n] for n in names], facts, 1
         )
@@ -258,8 +258,7 @@ def _with_labels_in_cells(table: Table, columns: Sequence[Column]) -> Iterator[T
     labels = [one.labels[:20] for one in columns if one.labels is not None]
     # The best classes of one model never repeat in a row, whereas the answers of several do.
     if any(len({*row} - {""}) < np.count_nonzero(row) for row in np.hstack(labels)):
-        others = [one.name for one in table.columns if one.name not in names]
-        schema = Schema(scores=("{model}",), ignore=paths_of(*others))
+        schema = with_model_in_each("scores", names, table)
     yield TableLayout("labels and numbers in a cell", (schema,))
 
 

@@ -27,7 +27,7 @@ from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.models import choose_nodes
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.request import ReadRequest
-from poqi_runner.reading.schema import Schema
+from poqi_runner.reading.schema import KIND_OF_ROLE, Schema
 from poqi_runner.votes import check_table
 
 
@@ -86,9 +86,7 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
         raise DataError(f"--samples must be from 1 to {total}, not {count}")
     if request.needs_table:
         check_table(len(models), count)
-    kind = request.kind or {"tags": "multilabel", "number": "numbers"}.get(
-        complaints.usable(models)[0].role
-    )
+    kind = request.kind or KIND_OF_ROLE.get(complaints.usable(models)[0].role)
     # A few samples would not show how the true labels are meant.
     size = count if kind == "numbers" else min(max(count, LEAST_ROWS_READ), axis.size)
     job = Encoding(

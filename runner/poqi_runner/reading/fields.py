@@ -107,7 +107,9 @@ def default_names(places: Iterable[str]) -> dict[str, str]:
 
 
 def select(
-    schemas: Sequence[Schema], tables: Sequence[Table], failed: Mapping[str, str] | None = None
+    schemas: Sequence[Schema],
+    tables: Sequence[Table],
+    failed: Mapping[str, DataError] | None = None,
 ) -> Selected:
     """Read each table by the schemas that are for it, and join the parts of each model.
 
@@ -130,7 +132,7 @@ def select(
             default = table.path.absolute().parent.name
         try:
             if failed and table.place in failed:
-                raise DataError(failed[table.place])
+                raise DataError(str(failed[table.place]))
             reader = _Reader(table, schema, place)
             found = [*reader.rows()]
             columns |= {name: key or columns.get(name, "") for name, key in reader.used.items()}

@@ -4,7 +4,7 @@ from collections.abc import Callable, Hashable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple, TypeAlias
 
-from poqi_runner.reading.schema import FORMS, Schema
+from poqi_runner.reading.schema import FORMS, KIND_OF_ROLE, Schema
 
 Options: TypeAlias = Sequence[str] | Sequence[Sequence[str]] | Mapping[Hashable, Sequence[str]]
 """Possible answers: one list shared by all questions, or one list per question (in question order,
@@ -19,6 +19,11 @@ ReadProgress: TypeAlias = Callable[[float, int], object]
 
 def unwatched(done: float, total: int) -> None:
     """Ignore a progress report."""
+
+
+def column_of_models(models_in: str | None) -> str | None:
+    """Return the column that ``--models-in`` names; None if it names another place."""
+    return None if models_in in ("files", "columns", "rows", "folder") else models_in
 
 
 class ReadRequest(NamedTuple):
@@ -78,4 +83,4 @@ class ReadRequest(NamedTuple):
             return "texts"
         if schema.kind in FORMS or any(part.box for part in self.parts):
             return "boxes"
-        return schema.kind or {"tags": "multilabel", "number": "numbers"}.get(schema.role)
+        return schema.kind or KIND_OF_ROLE.get(schema.role)

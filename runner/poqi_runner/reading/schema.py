@@ -25,6 +25,9 @@ ROLES = ("box", "scores", "tags", "number", "answer")
 
 KINDS = ("votes", "probabilities", "logits", "masks", "texts", "numbers", "multilabel", "boxes")
 
+KIND_OF_ROLE = {"tags": "multilabel", "number": "numbers"}
+"""Role -> kind, for the roles that leave no choice of the kind."""
+
 FORMS = ("xywh", "xyxy", "cxcywh")
 """Bounding box formats: ``xywh`` is (left, top, width, height), ``xyxy`` is (left, top, right,
 bottom), and ``cxcywh`` is the centre with width and height."""
