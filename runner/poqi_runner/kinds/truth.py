@@ -292,7 +292,7 @@ def labels_in(table: Table, search: TruthSearch, known: Known, column: str | Non
             classes of the outputs, or the table is ambiguous.
     """
     table = _without_inputs(table, search.total)
-    candidates = _candidates(table, column, are_texts=known.are_texts)
+    candidates = _candidates(table, column, known)
     if not candidates:
         shown = [f"{one.name} {one.cells.dtype} {one.cells.shape}" for one in table.columns[:5]]
         raise DataError(
@@ -473,9 +473,7 @@ def _unknown_order_error(table: Table, search: TruthSearch, known: Known) -> Dat
     )
 
 
-def _candidates(
-    table: Table, column: str | None, *, are_texts: bool = False
-) -> dict[str, AnyArray]:
+def _candidates(table: Table, column: str | None, known: Known) -> dict[str, AnyArray]:
     """Find the columns that could hold the true labels, and map each name to its cells as text.
 
     One-hot columns, such as ``cat`` and ``dog`` with 0 and 1, are decoded into a single column of
@@ -503,8 +501,9 @@ def _candidates(
             or len(texts) < 10
             or len(table.columns) == 1
             or column
-            or role_by_name(one.name) in TRUE_ROLES
-            or (are_texts and not names_samples(one.name))
+            or (known.are_texts and not names_samples(one.name))
+            # With one sample of each class no label repeats; but ids can be called target too.
+            or (role_by_name(one.name) in TRUE_ROLES and any(_meanings(np.array(texts), known)))
         ):
             found[one.name] = column_of_text(texts)
     if len(one_hot) > 1 and (np.sum([*one_hot.values()], axis=0) == 1).all():
@@ -643,7 +642,7 @@ def _best(
         if one not in guesses or right[one] > 1 / known.size + clear
     ]
     if not sure:
-        cells = _candidates(table, interpretations[0].column)[interpretations[0].column]
+        cells = _candidates(table, interpretations[0].column, known)[interpretations[0].column]
         raise _unknown_label_error(table.path, cells, known)
     if len(sure) == 1 or right[sure[0]] - right[sure[1]] > 2 * clear:
         return sure[0]

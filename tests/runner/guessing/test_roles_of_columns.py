@@ -104,6 +104,13 @@ def test_the_number_and_the_name_of_a_class_are_labels(tmp_path: Path) -> None:
     assert true_labels(outputs, truth=file) == TRUE.tolist()
 
 
+def test_a_column_that_is_only_called_like_true_labels_does_not_hide_them(tmp_path: Path) -> None:
+    outputs = tables(tmp_path, NAMES, lambda node, sample: [], PROBABILITIES)
+    rows = [[f"protein {sample}", NAMES[label]] for sample, label in enumerate(TRUE)]
+    file = save(tmp_path / "y.csv", ["target", "label"], rows)
+    assert true_labels(outputs, truth=file) == TRUE.tolist()
+
+
 def test_columns_and_rows_are_matched_by_their_names(tmp_path: Path) -> None:
     files = []
     for node in range(4):
