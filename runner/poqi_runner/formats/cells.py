@@ -143,6 +143,11 @@ def as_numbers(column: AnyArray) -> NDArray[np.float64]:
     return values
 
 
+def are_integers(numbers: NDArray[np.float64]) -> bool:
+    """Return whether no number has a fraction or is NaN."""
+    return bool((numbers == np.floor(numbers)).all())
+
+
 def decimals(rows: NDArray[np.float64]) -> int:
     """Return how many decimal places are needed to write all numbers exactly, capped at 9."""
     return next((n for n in range(9) if np.allclose(rows, rows.round(n), 0, 1e-9)), 9)

@@ -122,6 +122,11 @@ class Coded(NamedTuple):
         return objects_of(self.values)[self.codes]
 
 
+def texts_of(cells: Coded, most: int | None = None) -> list[str]:
+    """Return the first ``most`` cells as texts, or all."""
+    return [text_of(cells.values[code]) for code in cells.codes.ravel()[:most].tolist()]
+
+
 def objects_of(cells: Sequence[object]) -> AnyArray:
     """Put cells into a flat array of Python objects, without unpacking lists or tuples."""
     return np.fromiter(cells, np.object_, len(cells))

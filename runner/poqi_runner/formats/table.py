@@ -90,6 +90,11 @@ class Column:
                 return self.coded
         return self.coded.mapped(text_of)
 
+    @property
+    def is_distinct(self) -> bool:
+        """True if no two cells have the same text."""
+        return len(self.texts.values) == len(self.texts.codes)
+
 
 class Table(NamedTuple):
     """Table from a file, or from an object in Python.

@@ -12,13 +12,12 @@ from typing import cast
 import numpy as np
 
 from poqi_runner.errors import AmbiguousKindError, DataError, setting
-from poqi_runner.formats.cells import as_numbers, decimals
-from poqi_runner.formats.coded import Coded, Indices, objects_of, text_of
+from poqi_runner.formats.cells import are_integers, as_numbers, decimals
+from poqi_runner.formats.coded import Coded, Indices, objects_of, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Rows, Table, thinned
-from poqi_runner.guessing.keys import texts_of
 from poqi_runner.guessing.layout import LayoutError
-from poqi_runner.guessing.statistics import argmax_of, constant_sum, kind_of_cells
+from poqi_runner.guessing.statistics import argmax_of, compete, constant_sum, kind_of_cells
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.classes.scores import ONE_NUMBER, looked_at, sum_to
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -99,11 +98,7 @@ def _check_texts(models: Sequence[ModelAnswers], table: Table, kind: str | None)
     votes = [cast("Coded", model.values) for model in models if model.role == "answer"]
     if 2 * len(votes) < len(models):
         return
-    texts = [
-        text_of(cells.values[code])
-        for cells in votes[:5]
-        for code in cells.codes.flat[:50].tolist()
-    ]
+    texts = [text for cells in votes[:5] for text in texts_of(cells, 50)]
     are_long = 2 * sum(len(text.split()) >= _LONG_TEXT for text in {*texts}) > len(texts) > 10
     if kind is None and are_long:
         raise AmbiguousKindError(
@@ -137,13 +132,9 @@ def _votes_as_scores(found: Found, table: Table) -> str:
     if others or model.role != "scores" or _says(_SCORES, found.schemas[0].scores):
         return ""
     rows = looked_at(model.array.reshape(model.rows, -1))
-    if not _are_whole(rows) or constant_sum(rows):
+    if not are_integers(rows) or constant_sum(rows):
         return ""
     return f"{table.path} seems to have only one model, but its whole numbers can be votes"
-
-
-def _are_whole(rows: Rows) -> bool:
-    return bool((rows == np.floor(rows)).all())
 
 
 def _likelier_field(found: Found, models: Sequence[ModelAnswers]) -> str:
@@ -230,11 +221,11 @@ def _look_like_scores(model: ModelAnswers, fields: Sequence[str], *, is_long: bo
     are_shares = rows.min() >= 0 and np.quantile(rows, 0.9) <= 1
     if rows.shape[1] == 1:  # With a row for each answer, any measure can lie between 0 and 1.
         return bool(are_shares and not is_long and not _says(COSTS, fields))
-    if _are_whole(rows) or all(_says(COSTS, [name]) for name in fields):
+    if are_integers(rows) or all(_says(COSTS, [name]) for name in fields):
         return False
-    # Classes compete, so their sum varies less than they do apart.  Prices rise and fall together.
-    compete = rows.sum(axis=1).var() < 0.7 * rows.var(axis=0).sum()
-    return bool(rows.min() < 0 or (compete if len(rows) >= _FEWEST_SAMPLES else are_shares))
+    if rows.min() < 0:
+        return True
+    return compete(rows, 0.7) if len(rows) >= _FEWEST_SAMPLES else bool(are_shares)
 
 
 def _computed_model(models: Sequence[ModelAnswers]) -> str:
@@ -245,7 +236,7 @@ def _computed_model(models: Sequence[ModelAnswers]) -> str:
     numbers = numbers[(abs(numbers) < 1e100).all(axis=1)]
     for index, model in enumerate(models if len(numbers) >= 4 * len(models) else ()):
         own, others = numbers[:, [index]], np.delete(numbers, index, axis=1)
-        if _are_whole(own):
+        if are_integers(own):
             continue
         weights = np.linalg.lstsq(others, own, rcond=None)[0]
         rounding = 1.5 * 10.0 ** -min(decimals(own), decimals(others) or 6, 6)
@@ -260,11 +251,9 @@ def _computed_model(models: Sequence[ModelAnswers]) -> str:
 def _some_numbers(model: ModelAnswers) -> Rows:
     """Return a model's answers to some samples in a flat array, with NaN for words."""
     cells = thinned(model.array).flat[:_COMPARED]
-    if not isinstance(model.values, Coded):
-        return np.asarray(cells, np.float64)
-    return as_numbers(
-        objects_of([text_of(model.values.values[int(code)]) for code in cells.tolist()])
-    )
+    if isinstance(model.values, Coded):
+        return as_numbers(objects_of(texts_of(Coded(model.values.values, cells.astype(np.int64)))))
+    return np.asarray(cells, np.float64)
 
 
 def _compared_votes(reading: LoadedAnswers) -> tuple[Indices, Indices]:

@@ -12,7 +12,7 @@ from typing import NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.formats.cells import decimals
+from poqi_runner.formats.cells import are_integers, decimals
 from poqi_runner.formats.table import Rows
 from poqi_runner.guessing.statistics import (
     agreement_of_models,
@@ -177,7 +177,7 @@ def _with_common_sums(names: Names, rows: Rows) -> list[Names]:
     some = rows[:: max(1, len(rows) * len(names) ** 2 // _MOST_ADDITIONS)]
     possible = (some.min(axis=0) >= 0).tolist()  # Negative numbers are not probabilities.
     sums = np.pad(some.cumsum(axis=1), ((0, 0), (1, 0)))
-    is_whole = bool((some == np.floor(some)).all())
+    is_whole = are_integers(some)
     found, start = [], 0
     while start < len(names) - 1:
         until = next((n for n in range(start, len(names)) if not possible[n]), len(names))

@@ -25,7 +25,13 @@ from poqi_runner.guessing.long import (
     layouts_with_number_in_each_row,
     layouts_with_row_for_each_class,
 )
-from poqi_runner.guessing.statistics import are_ranks, constant_sum, is_descending, kind_of_cells
+from poqi_runner.guessing.statistics import (
+    are_ranks,
+    constant_sum,
+    is_descending,
+    kind_of_cells,
+    rows_of,
+)
 from poqi_runner.guessing.votes import have_votes, layouts_of_labels
 from poqi_runner.guessing.wide import (
     layouts_of_arrays,
@@ -163,7 +169,7 @@ def _refuse_counts(table: Table, names: Sequence[str]) -> None:
     Raises:
         LayoutError: it seems to have them.
     """
-    rows = np.stack([as_numbers(thinned(table.scalars[name].cells)) for name in names], axis=1)
+    rows = rows_of(table.scalars[name] for name in names)
     if 1 < (total := constant_sum(rows) or 0) <= _FEW_VOTERS and not any(
         map(is_model, table.scalars)
     ):
@@ -267,8 +273,8 @@ def _is_mostly_numbers(column: Column) -> bool:
 
 def _is_near_others(table: Table, name: str, others: Sequence[str]) -> bool:
     """Return whether in most rows a column differs by less than 1 from one of some others."""
-    own, *rest = (as_numbers(thinned(table.scalars[one].cells)) for one in (name, *others))
-    return bool(rest) and bool((abs(np.array(rest) - own) < 1).any(axis=0).mean() > 0.5)
+    rows = rows_of(table.scalars[column] for column in (name, *others))
+    return bool((abs(rows[:, 1:] - rows[:, :1]) < 1).any(axis=1).mean() > 0.5)
 
 
 def _with_groupings(shared: SharedColumns) -> SharedColumns:
@@ -313,8 +319,7 @@ def _with_groupings(shared: SharedColumns) -> SharedColumns:
             is_key = is_model(name) or names_samples(name) or (are_named and is_unnamed(name))
             numbers += [] if is_key else [name]
     if len(fractional) == 1 and not chosen and COSTS.search(words_of(fractional[0])):
-        texts = [one.texts for one in columns if cell_kinds[one.name] == "text"]
-        if any(len(values) < len(codes) for values, codes in texts):
+        if any(cell_kinds[column.name] == "text" and not column.is_distinct for column in columns):
             numbers, fractional = [], []  # The fractions are a time or price, not scores.
     if fractional and not chosen and _describe_votes(columns, cell_kinds, fractional, shared):
         numbers, fractional = [], []  # The fractions describe the samples, such as a latitude.
@@ -387,8 +392,7 @@ def _numbers_of_all_tables(tables: Sequence[Mapping[str, Column]], names: Sequen
 
     Rows with a missing value are dropped.  If none would remain, missing values become 0 instead.
     """
-    columns = [[as_numbers(thinned(each[name].cells)) for name in names] for each in tables]
-    rows = np.concatenate([np.stack(one, axis=1) for one in columns])
+    rows = np.concatenate([rows_of(columns[name] for name in names) for columns in tables])
     sound = rows[~np.isnan(rows).any(axis=1)]
     return np.asarray(sound if len(sound) else np.nan_to_num(rows))
 

@@ -7,7 +7,7 @@ import numpy as np
 
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
-from poqi_runner.formats.coded import Coded, are_distinct, text_of
+from poqi_runner.formats.coded import Coded, are_distinct, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Table
 from poqi_runner.guessing.layout import Hints, LayoutError, TableLayout, paths_of
@@ -114,11 +114,6 @@ def with_model_column(
         table,
         options,
     )
-
-
-def texts_of(cells: Coded, most_rows: int | None = None) -> list[str]:
-    """Return the first cells as texts."""
-    return [text_of(cells.values[code]) for code in cells.codes[:most_rows].tolist()]
 
 
 def _agreement(scores: AnyArray, name: str, keys: Mapping[str, Coded]) -> float | None:

@@ -13,7 +13,7 @@ import numpy as np
 
 from poqi_runner.arrays import AnyArray
 from poqi_runner.formats.cells import as_numbers
-from poqi_runner.formats.coded import Coded, Indices, are_distinct, occurrences
+from poqi_runner.formats.coded import Coded, Indices, are_distinct, occurrences, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import ROWS_LOOKED_AT, Rows, Table, some_rows, thinned
 from poqi_runner.guessing.layout import (
@@ -24,7 +24,13 @@ from poqi_runner.guessing.layout import (
     has_best_class,
     paths_of,
 )
-from poqi_runner.guessing.statistics import argmax_of, common_variance, constant_sum, is_ranked
+from poqi_runner.guessing.statistics import (
+    argmax_of,
+    common_variance,
+    compete,
+    constant_sum,
+    is_ranked,
+)
 from poqi_runner.guessing.votes import can_be_answers
 from poqi_runner.reading.names import ALL_LABELS, MODEL_LABELS, ColumnRole, is_model, role_by_name
 from poqi_runner.reading.schema import Schema
@@ -37,13 +43,6 @@ In a smaller table, all rows labelled ``yes`` could happen to score higher than 
 """
 
 
-class _Key(NamedTuple):
-    """Dictionary-encoded column: its distinct texts, and the index of each row's text."""
-
-    texts: list[str]
-    indices: Indices
-
-
 def layouts_with_row_for_each_class(
     table: Table, other_columns: Collection[str], shared: SharedColumns
 ) -> Iterator[TableLayout]:
@@ -52,13 +51,15 @@ def layouts_with_row_for_each_class(
     ``other_columns`` contains the candidates for the sample and class names.
     """
     columns, fractional = table.scalars, shared.fractional
-    coded = {name: columns[name].texts for name in other_columns}
-    keys = {name: _Key([*map(str, one.values)], one.codes) for name, one in coded.items()}
-    for name, key in keys.items():
-        if len(key.texts) == len(key.indices) and role_by_name(name) is ColumnRole.SAMPLE:
-            if not are_consecutive(key.texts):
+    for name in other_columns:
+        if columns[name].is_distinct and role_by_name(name) is ColumnRole.SAMPLE:
+            if not are_consecutive(texts_of(columns[name].texts)):
                 return  # Each row is a different sample, so the table is not in long format.
-    keys = {name: one for name, one in keys.items() if 1 < len(one.texts) < len(one.indices)}
+    keys = {
+        name: columns[name].texts
+        for name in other_columns
+        if len(columns[name].texts.values) > 1 and not columns[name].is_distinct
+    }
     labels = [name for name in keys if not is_model(name)]
     labels = [name for name in labels if role_by_name(name) is not ColumnRole.SAMPLE] or labels
     for others in (0, 1):
@@ -100,7 +101,7 @@ class _Grid(NamedTuple):
     width: int
 
     @classmethod
-    def of(cls, keys: Mapping[str, _Key], label: str, samples: tuple[str, ...]) -> "_Grid | None":
+    def of(cls, keys: Mapping[str, Coded], label: str, samples: tuple[str, ...]) -> "_Grid | None":
         """Find the sample and the class of each row.
 
         Args:
@@ -115,9 +116,9 @@ class _Grid(NamedTuple):
         """
         classes, columns = keys[label]
         sample_keys = [keys[name] for name in samples if name]
-        rows = sample_keys[0].indices if sample_keys else np.zeros_like(columns)
+        rows = sample_keys[0].codes if sample_keys else np.zeros_like(columns)
         for key in sample_keys[1:]:
-            rows = rows * len(key.texts) + key.indices
+            rows = rows * len(key.values) + key.codes
         if "" in samples:  # The order of the rows tells the samples apart.
             pairs = rows * len(classes) + columns
             if not _repeats_regularly(pairs):
@@ -137,7 +138,7 @@ class _Grid(NamedTuple):
             or not are_distinct(rows * len(classes) + columns)
         ):
             return None
-        return cls(label, samples, classes, columns, rows, width)
+        return cls(label, samples, [*map(str, classes)], columns, rows, width)
 
     def first_samples(self, scores: AnyArray) -> Rows:
         """Arrange the column ``scores`` as an array of shape (first samples, classes)."""
@@ -182,9 +183,8 @@ def _has_true_labels(grid: _Grid, rows: Rows, shared: SharedColumns) -> bool:
     """Return whether the column ``grid.label`` holds true labels, and each row is a sample.
 
     A balanced test set that is sorted by class has the same pattern as a table with a row for each
-    class.  But the classes of one sample compete, so that their scores vary less in sum than
-    apart, whereas the scores of different samples are independent.  ``rows`` contains the scores as
-    arranged by ``grid``.
+    class.  But the classes of one sample compete, whereas the scores of different samples are
+    independent.  ``rows`` contains the scores as arranged by ``grid``.
     """
     if grid.label == shared.options.label_col:
         return True
@@ -194,9 +194,8 @@ def _has_true_labels(grid: _Grid, rows: Rows, shared: SharedColumns) -> bool:
     rows = rows[np.isfinite(rows).all(axis=1)]
     if len(rows) < 2:
         return False
-    apart, in_sum = rows.var(axis=0).sum(), rows.sum(axis=1).var()
     # By chance, the ratio of the two variances deviates from 1 by about 1 / sqrt(samples).
-    return bool(in_sum >= apart * max(1 - 4 / len(rows) ** 0.5, 0.01))
+    return not compete(rows, max(1 - 4 / len(rows) ** 0.5, 0.01))
 
 
 def _repeats_regularly(keys: Indices) -> bool:
@@ -233,8 +232,7 @@ def layouts_with_number_in_each_row(
         ]
         yield from _one_after_the_other(name, values, true)
     for other in labels:
-        is_distinct = len(columns[other].texts.values) == len(values)
-        if is_distinct and role_by_name(other) is not ColumnRole.SAMPLE:
+        if columns[other].is_distinct and role_by_name(other) is not ColumnRole.SAMPLE:
             yield from _in_one_sample(
                 Schema(answer=paths_of(other), scores=paths_of(name)), values, shared
             )

@@ -11,9 +11,10 @@ from pathlib import Path
 import numpy as np
 
 from poqi_runner.formats.cells import as_text, to_numbers
+from poqi_runner.formats.coded import texts_of
 from poqi_runner.formats.registry import stem_of
 from poqi_runner.formats.table import Table, some_rows, thinned
-from poqi_runner.guessing.keys import possible_samples, texts_of
+from poqi_runner.guessing.keys import possible_samples
 from poqi_runner.guessing.statistics import agreement_of_models, constant_sum, scores_of
 from poqi_runner.kinds.checks import SIGNIFICANT
 from poqi_runner.reading.answers import ModelAnswers

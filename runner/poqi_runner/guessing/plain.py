@@ -7,7 +7,7 @@ import numpy as np
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.table import Column, Table
-from poqi_runner.kinds.classes.scores import axes_of_probabilities, sum_to
+from poqi_runner.kinds.classes.scores import are_mostly_tied, axes_of_probabilities, sum_to
 from poqi_runner.reading.answers import most, usual
 from poqi_runner.reading.containers import FIRST_ROWS, is_whole
 from poqi_runner.reading.paths import path_of
@@ -122,7 +122,6 @@ def _role_of(column: Column, kind: str | None) -> str:
         return "answer"
     if rows.min() < 0 or np.isin(totals, (0, totals.max(initial=1))).all():
         return "scores"
-    tied = (rows == rows.max(axis=1, keepdims=True)).sum(axis=1) > 1
-    if rows.max() <= 1 or tied.mean() > 0.5:
+    if rows.max() <= 1 or are_mostly_tied(rows):
         return "answer"
     return "scores" if is_float or held.ndim == 2 else ""

@@ -9,7 +9,7 @@ import numpy as np
 
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import POSSIBLE_LABELS
-from poqi_runner.formats.coded import Coded
+from poqi_runner.formats.coded import Coded, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Table, some_rows, thinned
 from poqi_runner.guessing.infer import chosen_layout
@@ -17,7 +17,6 @@ from poqi_runner.guessing.keys import (
     key_columns,
     possible_samples,
     sample_columns,
-    texts_of,
     with_model_column,
 )
 from poqi_runner.guessing.layout import Choice, Hints, LayoutError, SharedColumns, TableLayout

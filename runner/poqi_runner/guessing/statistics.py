@@ -1,6 +1,6 @@
 """Statistical tests on a table: ranks, descending rows, agreement between models."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import chain
 from math import lgamma
 
@@ -8,8 +8,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_runner.arrays import AnyArray
-from poqi_runner.formats.cells import as_numbers, to_numbers
-from poqi_runner.formats.coded import Coded, Indices, objects_of, text_of
+from poqi_runner.formats.cells import are_integers, as_numbers, to_numbers
+from poqi_runner.formats.coded import Coded, Indices, objects_of, texts_of
 from poqi_runner.formats.table import Column, Rows, thinned
 from poqi_runner.kinds.classes.scores import sum_to
 from poqi_runner.reading.answers import ModelAnswers
@@ -28,6 +28,11 @@ _MOST_TEXTS = 20_000
 """Number of distinct texts of a column that decide whether it has numbers."""
 
 
+def rows_of(columns: Iterable[Column]) -> Rows:
+    """Return up to 1,000 rows of some columns as numbers, with NaN for other cells."""
+    return np.stack([as_numbers(thinned(column.cells)) for column in columns], axis=1)
+
+
 def argmax_of(rows: Rows) -> Indices:
     """Return the best class of each row.
 
@@ -43,10 +48,7 @@ def argmax_of(rows: Rows) -> Indices:
 
 def one_hot(votes: Sequence[Coded]) -> list[AnyArray]:
     """Encode the first votes of several models as scores, to measure how well they agree."""
-    heads = [
-        [text_of(one.values[n]).casefold() for n in one.codes[:_MOST_ROWS].tolist()]
-        for one in votes
-    ]
+    heads = [[text.casefold() for text in texts_of(cells, _MOST_ROWS)] for cells in votes]
     numbers = {text: n for n, text in enumerate(sorted({*chain(*heads)} - {""}))}
     marks = np.eye(min(max(len(numbers), 2), _MOST_COLUMNS))
     marks = np.vstack([marks, 0 * marks[0]])
@@ -78,7 +80,7 @@ def constant_sum(rows: Rows) -> float | None:
     total = float(np.median(rows.sum(axis=1)))
     if not np.isfinite(total):
         return None
-    if (rows == np.floor(rows)).all():
+    if are_integers(rows):
         if total <= 0 or len(rows) < 5 - 3 * (total == 1) or np.ptp(rows, axis=0).max() == 0:
             return None
     else:
@@ -169,6 +171,14 @@ def common_variance(rows: Rows) -> float:
     return between / (between + within) if between > 0 else 0.0
 
 
+def compete(rows: Rows, share: float) -> bool:
+    """Return whether the sum of columns varies less than ``share`` of what they vary apart.
+
+    The classes of a sample do so.  Prices, and the scores of different samples, do not.
+    """
+    return bool(rows.sum(axis=1).var() < share * rows.var(axis=0).sum())
+
+
 def agreement_of_models(models: Sequence[AnyArray]) -> float:
     """Return how much models agree with each other, in standard deviations above chance."""
     models = models[:: max(1, len(models) // 20)]  # Twenty models are enough.
@@ -212,4 +222,4 @@ def kind_of_cells(columns: Sequence[Column]) -> str:
 
 def _has_fractions(values: NDArray[np.float64]) -> bool:
     """Return whether any value is fractional or infinite, ignoring NaN."""
-    return bool(((values != np.floor(values)) & ~np.isnan(values)).any() or np.isinf(values).any())
+    return not are_integers(values[~np.isnan(values)]) or bool(np.isinf(values).any())

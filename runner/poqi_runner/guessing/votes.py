@@ -481,9 +481,7 @@ def _samples_in_columns(table: Table, shared: SharedColumns) -> list[str]:
 def _with_rows_of_models(table: Table, names: Sequence[str], shared: SharedColumns) -> TableLayout:
     """Return the layout with a model in each row, and a sample in each of the columns ``names``."""
     others = [
-        name
-        for name, one in table.scalars.items()
-        if name not in names and len(one.texts.values) == table.rows
+        name for name, column in table.scalars.items() if name not in names and column.is_distinct
     ]
     others.sort(
         key=lambda name: (name != shared.options.index_col, not (is_model(name) or is_name(name)))

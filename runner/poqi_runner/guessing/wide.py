@@ -28,6 +28,7 @@ from poqi_runner.guessing.statistics import (
     is_descending,
     is_ranked,
     rank_alike,
+    rows_of,
 )
 from poqi_runner.kinds.checks import SIGNIFICANT
 from poqi_runner.reading.names import (
@@ -63,10 +64,7 @@ def layouts_with_row_for_each_sample(
             f"{groups[0][0]} and others are called {min(worse)}, where lower is better; save them "
             "with the opposite sign, or rename them"
         )
-    scores = [
-        np.stack([as_numbers(thinned(columns[name].cells)) for name in names], axis=1)
-        for names in groups
-    ]
+    scores = [rows_of(columns[name] for name in names) for names in groups]
     if len(groups[0]) == 1:
         if not is_descending(np.hstack(scores)):
             yield _with_binary_models(table, [name for (name,) in groups], scores, grouping)
@@ -187,8 +185,8 @@ def layouts_with_column_for_each_sample(
     if constant_sum(some_rows(rows)):
         classes = [
             name
-            for name, one in columns.items()
-            if shared.cell_kinds[name] != "fraction" and len(one.texts.values) == table.rows
+            for name, column in columns.items()
+            if shared.cell_kinds[name] != "fraction" and column.is_distinct
         ]
         paths, ignore = pattern_for(names, table, "sample")
         schema = Schema(answer=paths_of(*classes[:1]), scores=paths, ignore=ignore)

@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import AnyArray, row_slices
 from poqi_runner.errors import DataError, setting
-from poqi_runner.formats.cells import decimals
+from poqi_runner.formats.cells import are_integers, decimals
 from poqi_runner.formats.coded import Indices
 from poqi_runner.formats.table import Rows
 from poqi_runner.votes import labels_or_abstentions
@@ -78,7 +78,7 @@ def kind_of(scores: AnyArray, given: str | None, *, are_scores: bool = False) ->
     least, greatest = rows.min(), rows.max()
     if rows.shape[1] > 1 and sum_to(1, rows) and (rows >= -_ROUNDING).all(axis=1).mean() >= 0.5:
         return _SHARES
-    whole = bool((rows == np.floor(rows)).all())
+    whole = are_integers(rows)
     labels = DataError(
         "has whole numbers that look like labels, but a node needs a number for each class; "
         "create them with numpy.eye(classes)[labels]"
@@ -95,8 +95,7 @@ def kind_of(scores: AnyArray, given: str | None, *, are_scores: bool = False) ->
                 f"logits? Divide them by 100, or use {setting('kind', 'logits')}"
             )
         return ScoreKind("logits")
-    tied = (rows == rows.max(axis=1, keepdims=True)).sum(axis=1) > 1
-    if whole and least >= 0 and tied.mean() > 0.5 and not are_scores:
+    if whole and least >= 0 and are_mostly_tied(rows) and not are_scores:
         raise labels
     if greatest <= 0 and sum_to(1, np.exp(rows)):
         return ScoreKind("log-probabilities")
@@ -118,6 +117,11 @@ def kind_of(scores: AnyArray, given: str | None, *, are_scores: bool = False) ->
         return ScoreKind(given)
     doubt = "no number is negative, and rows do not sum up to 1"
     return ScoreKind("probabilities" if greatest <= 1 else "logits", doubt)
+
+
+def are_mostly_tied(rows: Rows) -> bool:
+    """Return whether most rows have their highest number twice, as votes have and scores not."""
+    return bool(((rows == rows.max(axis=1, keepdims=True)).sum(axis=1) > 1).mean() > 0.5)
 
 
 def look_like_tags(scores: AnyArray) -> bool:
