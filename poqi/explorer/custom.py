@@ -1,18 +1,19 @@
-"""Runs of a custom protocol in ``poqi explore``: initial states, next steps and saved trace."""
+"""Runs of a custom protocol in ``poqi explore``: initial states, picture and saved trace."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from functools import partial
 from itertools import islice, product
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import TypeAlias
 
 from poqi.checking.loading import Own
-from poqi.explorer.pages import NOT_BEGUN, ListedStep, Pages, Picture
+from poqi.explorer.pages import Beginning, Pages, Picture, Result
 from poqi_checker.actors.protocol import Protocol
-from poqi_checker.actors.replay import events_of
+from poqi_checker.actors.replay import first_that_fits, replayed
 from poqi_checker.actors.run import RunSetup, SingleRun
-from poqi_checker.system import LearnedError, ProcessDelivery
+from poqi_checker.system import LearnedError
 from poqi_core.runs.possible_events import DepartureError
-from poqi_traces import OwnTrace, write_own
+from poqi_traces import OwnTrace, ToldRun, write_own
 from poqi_traces.custom.drawing import own_cards, own_diagram
 from poqi_traces.custom.trace import AT_REST
 from poqi_traces.drawings.page import diagram
@@ -20,11 +21,9 @@ from poqi_traces.drawings.page import diagram
 MOST_INITIAL_STATES = 1_000
 """Maximum number of initial states that a page offers for each choice of faulty processes."""
 
-Result = TypeVar("Result")
-
 # Only the author of the protocol knows the types of its states and messages.
 OwnSetup: TypeAlias = RunSetup
-OwnDelivery: TypeAlias = ProcessDelivery
+OwnRun: TypeAlias = SingleRun[object, object, object, object, object]
 
 
 class _Case:
@@ -47,7 +46,7 @@ class _Case:
             except LearnedError:
                 self._setup = None
 
-    def beginnings(self, setup: OwnSetup) -> list["_Beginning"]:
+    def beginnings(self, setup: OwnSetup) -> list["_OwnBeginning"]:
         """List the initial states."""
         system, beginnings = setup.system, []
         states = [system.initial(process) for process in system.processes]
@@ -58,12 +57,13 @@ class _Case:
                 if len(possible) > 1
             ]
             beginnings.append(
-                _Beginning(self, first, "; ".join(filter(None, (self._faults, *told))))
+                _OwnBeginning(self, first, "; ".join(filter(None, (self._faults, *told))))
             )
         return beginnings
 
 
-class _Beginning(NamedTuple):
+@dataclass
+class _OwnBeginning(Beginning[OwnRun]):
     """An initial state, from which a run can begin.
 
     Attributes:
@@ -74,73 +74,39 @@ class _Beginning(NamedTuple):
     case: _Case
     first: tuple[object, ...]
     told: str = ""
+    _start: tuple[OwnSetup, OwnRun] | None = None
 
+    def with_start(self, work: Callable[[OwnRun], Result]) -> Result:
+        def with_current_start(setup: OwnSetup) -> Result:
+            if self._start is None or self._start[0] is not setup:
+                self._start = setup, SingleRun(setup, self.first)
+            return work(self._start[1])
 
-class _OwnRun:
-    """The state of a run after the steps that the user has chosen (:class:`.ExploredRun`)."""
+        return self.case.with_setup(with_current_start)
 
-    def __init__(self, beginning: _Beginning, deliveries: Sequence[OwnDelivery] = ()) -> None:
-        self._beginning, self._deliveries, self.steps = beginning, deliveries, len(deliveries)
-        beginning.case.with_setup(self._follow)
-
-    def _follow(self, setup: OwnSetup) -> None:
-        run = SingleRun(setup, self._beginning.first)
-        told = run.told([*filter(None, map(run.deliver, self._deliveries))])
-        self._offered = list(run.next_steps())
-        # A liveness property counts as violated only if the run can end here.
-        resting = not any(step.progress for step in self._offered) and run.is_in_scope()
-        self._broken = [*run.broken(), *(run.violated_at_end() if resting else ())]
-        reason = run.reason(self._broken[0]) if self._broken else ""
-        self._told = told._replace(resting=resting, values=run.values(), reason=reason)
-
-    def next_steps(self) -> Iterator[ListedStep]:
-        for number, (_, told, _) in enumerate(self._offered):
-            outcome = [*told.changes, *(f"sends {sent}" for sent in told.sent)]
-            outcome += [] if told.shows is None else [f"shows {told.shows}"]
-            yield ListedStep(number, f"at {told.process}", told.event, outcome)
-
-    def after(self, choice: int) -> "_OwnRun | None":
-        if not 0 <= choice < len(self._offered):
-            return None
-        return _OwnRun(self._beginning, [*self._deliveries, self._offered[choice].delivery])
-
-    def picture(self, address_of_step: Callable[[int], str]) -> Picture:
-        drawn = own_diagram(
-            OwnTrace(self._told, None, self._beginning.case.file, ""), address_of_step
-        )
-        remarks = (AT_REST, *self._told.in_vain()) if self._told.resting else ()
+    def picture(self, run: OwnRun, address_of_step: Callable[[int], str]) -> Picture:
+        told, violated = _told(run)
+        drawn = own_diagram(OwnTrace(told, None, self.case.file, ""), address_of_step)
+        remarks = (AT_REST, *told.in_vain()) if told.resting else ()
         return Picture(
-            diagram(drawn) if self.steps else (),
-            own_cards(self._told),
-            [(name, "") for name in self._broken],
+            diagram(drawn) if run.length else (),
+            own_cards(told),
+            [(name, "") for name in violated],
             [f"{remark[0].upper()}{remark[1:]}." for remark in remarks],
         )
 
-    def file(self) -> str:
-        file, violated = self._beginning.case.file, next(iter(self._broken), None)
-        return write_own(OwnTrace(self._told, violated, file, f"poqi explore {file}"))
+    def file(self, run: OwnRun) -> str:
+        file, (told, violated) = self.case.file, _told(run)
+        return write_own(OwnTrace(told, next(iter(violated), None), file, f"poqi explore {file}"))
 
 
-class _NotBegun:
-    """A run whose next step is the choice of its initial state (:class:`.ExploredRun`)."""
-
-    steps = NOT_BEGUN
-
-    def __init__(self, beginnings: Sequence[_Beginning]) -> None:
-        self._beginnings = beginnings
-
-    def next_steps(self) -> Iterator[ListedStep]:
-        for number, beginning in enumerate(self._beginnings):
-            yield ListedStep(number, "choose one", beginning.told, ())
-
-    def after(self, choice: int) -> _OwnRun | None:
-        return _OwnRun(self._beginnings[choice]) if 0 <= choice < len(self._beginnings) else None
-
-    def picture(self, address_of_step: Callable[[int], str]) -> Picture:
-        return Picture()
-
-    def file(self) -> str:
-        raise ValueError("no initial state is chosen")
+def _told(run: OwnRun) -> tuple[ToldRun, list[str]]:
+    """Return the description of a run so far, and the properties that it violates."""
+    # A liveness property counts as violated only if the run can end here.
+    resting = run.is_resting()
+    violated = [*run.violated(), *(run.violated_at_end() if resting else ())]
+    reason = run.reason(violated[0]) if violated else ""
+    return run.told()._replace(resting=resting, values=run.values(), reason=reason), violated
 
 
 def _cases(own: Own, file: str) -> list[_Case]:
@@ -149,10 +115,8 @@ def _cases(own: Own, file: str) -> list[_Case]:
 
 def own_pages(own: Own, file: str) -> Pages:
     """Return pages that begin in an initial state of the protocol ``own`` from ``file``."""
-    beginnings = [first for case in _cases(own, file) for first in case.with_setup(case.beginnings)]
-    if len(beginnings) > 1:
-        return Pages(lambda _: _NotBegun(beginnings), 0)
-    return Pages(lambda _: _OwnRun(beginnings[0]), 0)
+    cases = _cases(own, file)
+    return Pages([beginning for case in cases for beginning in case.with_setup(case.beginnings)])
 
 
 def pages_from(trace: OwnTrace, own: Own, file: str) -> Pages:
@@ -171,14 +135,8 @@ def pages_from(trace: OwnTrace, own: Own, file: str) -> Pages:
 
 
 def _continuing(trace: OwnTrace, cases: Sequence[_Case]) -> Pages:
-    departures = list[DepartureError]()
-    for case in cases:
-        try:
-            run = case.with_setup(partial(events_of, run=trace.run, name=""))
-            break
-        except DepartureError as error:
-            departures.append(error)
-    else:
-        raise max(departures, key=lambda error: error.step)
-    beginning, deliveries = _Beginning(case, run.initial), (*run.deliveries, *run.for_ever)
-    return Pages(lambda steps: _OwnRun(beginning, deliveries[:steps]), len(deliveries))
+    def pages(case: _Case) -> Pages:
+        run = case.with_setup(partial(replayed, run=trace.run, name=""))
+        return Pages([_OwnBeginning(case, run.initial)], (*run.deliveries, *run.for_ever))
+
+    return first_that_fits(partial(pages, case) for case in cases)

@@ -1,19 +1,26 @@
-"""The pages of ``poqi explore``, for any protocol whose runs are an :class:`ExploredRun`.
+"""The pages of ``poqi explore``, for any protocol whose runs are an :class:`.OngoingRun`.
 
 A URL holds the whole run.  For example, ``/?walk=3.0.7`` means the first 3 steps of the trace file,
 then entry 0 in the list of next steps, and then entry 7 in the following list.  So the server is
 stateless, and the browser's back button works.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from html import escape
 from itertools import groupby, islice
-from typing import NamedTuple, Protocol, TypeAlias
+from typing import Any, Generic, NamedTuple, TypeAlias, TypeVar
 
 from poqi_common.words import counted
 from poqi_traces.drawings.diagram import as_html
 from poqi_traces.drawings.page import page
+from poqi_traces.ongoing import OngoingRun, StepText
+
+# The pages hand steps from a run back to it, whatever their type is.
+AnyRun: TypeAlias = OngoingRun[Any, Any]  # type: ignore[explicit-any]
+Explored = TypeVar("Explored", bound=AnyRun)
+Result = TypeVar("Result")
 
 Choices: TypeAlias = tuple[int, ...]
 """The user's choices that make up a run, such as (3, 0, 7) for ``walk=3.0.7``."""
@@ -23,25 +30,6 @@ MOST_CHOICES = 500
 
 MOST_LISTED = 300
 """Maximum number of next steps that a page lists."""
-
-NOT_BEGUN = -1
-"""The number of steps of a run whose initial state the user has yet to choose."""
-
-
-class ListedStep(NamedTuple):
-    """An entry in a page's list of possible next steps.
-
-    Attributes:
-        number: the index of the step in the list, which identifies it in URLs.
-        where: the heading above the step, such as the name of the node.
-        what: the event, such as the arrival of a message.
-        outcome: the effects of the event, one sentence each.
-    """
-
-    number: int
-    where: str
-    what: str
-    outcome: Iterable[str]
 
 
 class Picture(NamedTuple):
@@ -62,33 +50,60 @@ class Picture(NamedTuple):
     settings: Iterable[str] = ()
 
 
-class ExploredRun(Protocol):
-    """A run that the user extends step by step; a step gives a new run and leaves this one."""
+class Beginning(ABC, Generic[Explored]):
+    """An initial state of a protocol, and how the runs from it are drawn and saved."""
 
-    @property
-    def steps(self) -> int:
-        """The number of steps so far, or :data:`NOT_BEGUN`."""
-        ...
+    told: str = ""
+    """What tells this beginning from the others, if the user chooses among several."""
 
-    def next_steps(self) -> Iterator[ListedStep]:
-        """Yield the steps that can come next, those with the same heading together."""
-        ...
+    @abstractmethod
+    def with_start(self, work: Callable[[Explored], Result]) -> Result:
+        """Return ``work(start)``, where ``start`` is the run without steps, which must stay so.
 
-    def after(self, choice: int) -> "ExploredRun | None":
-        """Return the run after the next step with the number ``choice``; None if there is none."""
-        ...
-
-    def picture(self, address_of_step: Callable[[int], str]) -> Picture:
-        """Return what a page shows of the run; each step in the diagram links to its address."""
-        ...
-
-    def file(self) -> str:
-        """Return the run as a trace file, which is a counterexample if it violates a property.
-
-        Raises:
-            ValueError: the run has not begun.
+        If that run becomes outdated, ``work`` is called again with a new one.
         """
-        ...
+
+    @abstractmethod
+    def picture(self, run: Explored, address_of_step: Callable[[int], str]) -> Picture:
+        """Return what a page shows of ``run``; each step in the diagram links to its address."""
+
+    @abstractmethod
+    def file(self, run: Explored) -> str:
+        """Return ``run`` as a trace file, which is a counterexample if it violates a property."""
+
+
+AnyBeginning: TypeAlias = Beginning[Any]  # type: ignore[explicit-any]
+
+
+class _Position:
+    """The place that a user has reached.
+
+    Attributes:
+        length: the number of steps that the run counts.
+        offered: the steps that can come next.
+    """
+
+    def __init__(
+        self, beginning: AnyBeginning, steps: Sequence[object], before: "_Position | None" = None
+    ) -> None:
+        """Take ``steps``; ``before`` is the position before the last of them, if it is known."""
+        self.beginning, self.steps, self._before = beginning, steps, before
+        self._runs: dict[AnyRun, AnyRun] = {}
+        """Start -> the run after the steps.  There is another start if one was outdated."""
+        self.length, self.offered = self.with_run(lambda run: (run.length, [*run.next_steps()]))
+
+    def with_run(self, work: Callable[[AnyRun], Result]) -> Result:
+        """Return ``work(run)`` for the run up to here."""
+        return self.beginning.with_start(lambda start: work(self._run_from(start)))
+
+    def _run_from(self, start: AnyRun) -> AnyRun:
+        if start not in self._runs:
+            earlier = None if self._before is None else self._before._runs.get(start)
+            run = (earlier or start).fork()
+            for step in self.steps if earlier is None else self.steps[-1:]:
+                run.take(step)
+            self._runs[start] = run
+        return self._runs[start]
 
 
 class Pages:
@@ -98,28 +113,31 @@ class Pages:
         first_steps: the number of steps that come from a trace file.  The user starts after them.
     """
 
-    def __init__(self, begin: Callable[[int], ExploredRun], first_steps: int) -> None:
-        """Create the pages; ``begin(k)`` returns the run after k steps of the trace file."""
-        self._begin, self.first_steps = begin, first_steps
-        self._run = lru_cache(maxsize=MOST_CHOICES)(self._explore)
+    def __init__(self, beginnings: Sequence[AnyBeginning], recorded: Sequence[object] = ()) -> None:
+        """Create the pages; ``recorded`` are the steps of a trace file from the only beginning."""
+        self._beginnings, self._recorded, self.first_steps = beginnings, recorded, len(recorded)
+        self._position = lru_cache(maxsize=MOST_CHOICES)(self._explore)
 
-    def _explore(self, chosen: Choices) -> ExploredRun:
+    def _explore(self, chosen: Choices) -> _Position | None:
+        """Return where ``chosen`` leads; None if the user has yet to choose a beginning."""
+        choice, beginnings = chosen[-1], self._beginnings
         if len(chosen) == 1:
-            if not 0 <= chosen[0] <= self.first_steps:
+            if not 0 <= choice <= self.first_steps:
                 raise ValueError(f"the run to start from has {counted(self.first_steps, 'step')}")
-            return self._begin(chosen[0])
-        before = self._run(chosen[:-1])
-        run = before.after(chosen[-1])
-        if run is None:
-            steps = counted(max(before.steps, 0), "step")
-            raise ValueError(f"there is no choice {chosen[-1]} after {steps}")
-        return run
+            return None if beginnings[1:] else _Position(beginnings[0], self._recorded[:choice])
+        before = self._position(chosen[:-1])
+        if before is None and 0 <= choice < len(beginnings):
+            return _Position(beginnings[choice], ())
+        if before is not None and 0 <= choice < len(before.offered):
+            return _Position(before.beginning, (*before.steps, before.offered[choice]), before)
+        steps = counted(0 if before is None else before.length, "step")
+        raise ValueError(f"there is no choice {choice} after {steps}")
 
-    def _runs(self, chosen: Choices) -> list[ExploredRun]:
-        """Return the run after each of the user's choices."""
+    def _positions(self, chosen: Choices) -> list[_Position | None]:
+        """Return the position after each of the user's choices."""
         if len(chosen) > MOST_CHOICES:
             raise ValueError(f"it has more than {MOST_CHOICES} choices")
-        return [self._run(chosen[:length]) for length in range(1, len(chosen) + 1)]
+        return [self._position(chosen[:length]) for length in range(1, len(chosen) + 1)]
 
     def file(self, chosen: Choices) -> str:
         """Return the content of a trace file with the run that the user has chosen.
@@ -127,7 +145,10 @@ class Pages:
         Raises:
             ValueError: no page has offered one of these choices, or the run has not begun.
         """
-        return self._runs(chosen)[-1].file()
+        position = self._positions(chosen)[-1]
+        if position is None:
+            raise ValueError("no initial state is chosen")
+        return position.with_run(position.beginning.file)
 
     def html(self, chosen: Choices, search: str = "") -> str:
         """Return the page on which the user chooses the next step.
@@ -137,10 +158,11 @@ class Pages:
         Raises:
             ValueError: no page has offered one of these choices.
         """
-        runs = self._runs(chosen)
-        run, lengths = runs[-1], [earlier.steps for earlier in runs]
-        choices = _list_of_steps(run.next_steps(), chosen, search, run.steps)
-        if run.steps == NOT_BEGUN:
+        positions = self._positions(chosen)
+        position, lengths = positions[-1], [earlier and earlier.length for earlier in positions]
+        if position is None:
+            offered = (StepText("choose one", beginning.told) for beginning in self._beginnings)
+            choices = list(_list_of_steps(offered, chosen, search, -1))
             head = "<header><h1>How does it begin?</h1></header><main><div><section>"
             return page("PoQI explorer", [head, *choices, "</section></div></main>"])
 
@@ -148,7 +170,12 @@ class Pages:
             walk = (number,) if number <= chosen[0] else chosen[: lengths.index(number) + 1]
             return _address(walk, number)
 
-        picture = run.picture(address_of_step)
+        def shown(run: AnyRun) -> tuple[Picture, list[str]]:
+            offered = map(run.describe, position.offered)
+            choices = list(_list_of_steps(offered, chosen, search, run.length))
+            return position.beginning.picture(run, address_of_step), choices
+
+        picture, choices = position.with_run(shown)
         violations = [
             f"<p><strong>{as_html(name)} is violated</strong>{why and ': '}{as_html(why)}</p>"
             for name, why in picture.violations
@@ -163,7 +190,7 @@ class Pages:
             "<section><h2>What can happen next</h2>",
             *(f"<p>{as_html(remark)}</p>" for remark in picture.remarks),
             *choices,
-            f"</section></div><aside><h2>After {counted(run.steps, 'step')}</h2>",
+            f"</section></div><aside><h2>After {counted(position.length, 'step')}</h2>",
             *(violations or ["<p>Nothing is violated so far.</p>"]),
             f"<p>{_link('/walk.itf.json?' + _query(chosen), 'Save as a trace file')}, or ",
             f"{_link('/?walk=0', 'start again')}</p>",
@@ -187,12 +214,12 @@ def _link(to: str, html: str) -> str:
 
 
 def _list_of_steps(
-    listed_steps: Iterable[ListedStep], chosen: Choices, search: str, steps: int
+    offered: Iterable[StepText], chosen: Choices, search: str, steps: int
 ) -> Iterator[str]:
     """Yield the HTML of the list of possible next steps, with a search field.
 
     Only steps whose description contains ``search`` are listed.  ``steps`` is the length of the run
-    so far.
+    so far, or -1 if it has not begun.
     """
     yield (
         f'<form action="/#step-{steps}">'
@@ -200,18 +227,18 @@ def _list_of_steps(
         f'<input type="search" name="only" value="{escape(search)}" aria-label="only those with">'
         ' <button>Filter</button></form><div class="choices">'
     )
-    found = (step for step in listed_steps if search.lower() in step.what.lower())
-    shown = list(islice(found, MOST_LISTED))
-    for where, offered in groupby(shown, lambda step: step.where):
+    matching = (pair for pair in enumerate(offered) if search.lower() in pair[1].what.lower())
+    shown = list(islice(matching, MOST_LISTED))
+    for where, together in groupby(shown, lambda pair: pair[1].where):
         yield f"<ul><li><h3>{escape(where)}</h3></li>"
-        for step in offered:
+        for number, step in together:
             html = f"<b>{as_html(step.what)}</b><br>{as_html('; '.join(step.outcome))}"
-            yield f"<li>{_link(_address((*chosen, step.number), steps + 1), html)}</li>"
+            yield f"<li>{_link(_address((*chosen, number), steps + 1), html)}</li>"
         yield "</ul>"
     yield "</div>"
     if search and not shown:
         yield "<p>No step matches the filter.</p>"
     elif not shown:
         yield "<p>Nothing can happen that would change a state.</p>"
-    elif next(found, None) is not None:
+    elif next(matching, None) is not None:
         yield f"<p>Only the first {MOST_LISTED} are shown; use the filter to find others.</p>"

@@ -1,27 +1,26 @@
-"""Runs of the PoQI protocol in ``poqi explore``: next steps, text and saved trace."""
+"""Runs of the PoQI protocol in ``poqi explore``: next steps, picture and saved trace."""
 
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import islice
 
 import poqi_traces
-from poqi.explorer.pages import ListedStep, Pages, Picture
+from poqi.explorer.pages import Beginning, Pages, Picture, Result
 from poqi_checker.instance import Instance, QuestionError
 from poqi_checker.poqi_protocol.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem
 from poqi_checker.question import Question
-from poqi_core.history import Record
+from poqi_core.messages.events import RoundEnded
 from poqi_core.node.step_outputs import Send
-from poqi_core.properties import Property, properties_for
-from poqi_core.runs.possible_events import ExecutedStep, Execution
-from poqi_core.runs.run import Delivery, Run
+from poqi_core.properties import Violation, properties_for
+from poqi_core.runs.run import Delivery
 from poqi_traces.drawings.diagram import Drawing
 from poqi_traces.drawings.page import cards, diagram, settings
-from poqi_traces.recording import violation_now
+from poqi_traces.ongoing import StepText
+from poqi_traces.poqi_run import PoqiRun
 from poqi_traces.text.run import with_letters
-from poqi_traces.text.steps import Step, describe_step
 
 MOST_NODES = 16
 """Maximum number of nodes that ``poqi explore`` accepts; more would make a page too long."""
@@ -33,12 +32,92 @@ More messages would be too many to explore by hand.  The user must then allow fe
 with ``--views``.
 """
 
-END_ROUND = -1
-"""The number of the choice that ends the current round instead of selecting a step."""
+END_OF_ROUND = Delivery(-1, RoundEnded(-1, -1))
+"""The choice that ends the current round.  It happens at no node."""
+
+
+class ScenarioRun(PoqiRun):
+    """A run in which the user also chooses the messages of liars, and ends the rounds."""
+
+    def __init__(self, scenario: "Scenario") -> None:
+        instance = scenario.instance
+        super().__init__(instance.run(scenario.network, ()), properties_for(instance.config))
+        self._system = scenario.system
+
+    @property
+    def round(self) -> int:
+        """The current round of the network."""
+        return 0 if self.rounds is None else self.rounds.number
+
+    @property
+    def can_end_round(self) -> bool:
+        """True if the network has rounds, and all messages of the current round have arrived."""
+        return self.rounds is not None and next(self.pending(), None) is None
+
+    def next_steps(self) -> Iterator[Delivery]:
+        """Yield the end of the round if it is due, and then the steps of each node."""
+        if self.can_end_round:
+            yield END_OF_ROUND
+        for delivery in dict.fromkeys(self._possible()):
+            if self.effect(delivery)[0] != self.states[delivery.node]:
+                yield delivery
+
+    def describe(self, step: Delivery) -> StepText:
+        """Say what ``step`` would change."""
+        if step is END_OF_ROUND:
+            return StepText("in the network", f"round {self.round} ends")
+        return super().describe(step)
+
+    def take(self, step: Delivery) -> bool:
+        """Take one of the next steps."""
+        if step is END_OF_ROUND:
+            self.advance_to(self.round + 1)
+            return True
+        return super().take(step)
+
+    def _possible(self) -> Iterator[Delivery]:
+        """Yield all enabled steps, including those without effect."""
+        sent = dict.fromkeys(
+            HonestMessage(executed.delivery.node, output.recipients, output.message)
+            for executed in self.executed_steps
+            for output in executed.outputs
+            if isinstance(output, Send)
+        )
+        system = self._system
+        for node, state in self.states.items():
+            if not self.run.is_within_limits(state):
+                continue
+            slots = system.slots(node, state)
+            for happening in system.events(node, sent):
+                if slots is not None and system.slot(happening) not in slots:
+                    continue
+                delivery = Delivery(node, happening.event, self.round)
+                if self.why_impossible(delivery) is None:
+                    yield delivery
+
+    def violations(self) -> dict[str, Violation]:
+        """Return how the run violates each property; it is not stuck if only a bound stops it."""
+        violations = super().violations()
+        if self._beyond_bounds():
+            for entry in self.properties:
+                if entry.when_stuck:
+                    violations.pop(entry.name, None)
+        return violations
+
+    def _beyond_bounds(self) -> bool:
+        """Return whether a node has stopped only because it has used up its views or ballots.
+
+        If the protocol uses ballots and the network is lock-step, the result is always False.  The
+        protocol then promises a decision before the ballots run out, so an undecided node is a real
+        violation.
+        """
+        if self.rounds is not None and self.run.config.has_ballots:
+            return False
+        return not all(map(self.run.is_within_limits, self.states.values()))
 
 
 @dataclass(frozen=True)
-class Scenario:
+class Scenario(Beginning[ScenarioRun]):
     """Nodes, predictions, faults and network of a run that the user explores step by step.
 
     Attributes:
@@ -82,13 +161,44 @@ class Scenario:
         """The honest nodes as a transition system, which lists the messages they can receive."""
         return PoqiSystem(self.instance)
 
-    def run(self, deliveries: tuple[Delivery, ...]) -> Run:
-        """Return the run with the steps ``deliveries``."""
-        return self.instance.run(self.network, deliveries)
-
     def pages(self) -> Pages:
         """Return the pages on which the user explores this scenario."""
-        return Pages(lambda steps: PoqiRun(self, self.start[:steps]), len(self.start))
+        return Pages([self], self.start)
+
+    def with_start(self, work: Callable[[ScenarioRun], Result]) -> Result:
+        """Return ``work(start)`` for the run without steps."""
+        return work(self._start)
+
+    @cached_property
+    def _start(self) -> ScenarioRun:
+        return ScenarioRun(self)
+
+    def picture(self, run: ScenarioRun, address_of_step: Callable[[int], str]) -> Picture:
+        """Return what a page shows of ``run``; each step in the diagram links to its address."""
+        trace, remarks = self._trace(run, None), []
+        if run.rounds is not None:
+            due = " It can end when no node has anything left to do in it."
+            remarks.append(f"This is round {run.round}.{'' if run.can_end_round else due}")
+        return Picture(
+            diagram(Drawing(trace, run.executed_steps, address=address_of_step)),
+            cards(trace, run.executed_steps),
+            [(name, with_letters(how.conjunct)) for name, how in run.violations().items()],
+            remarks,
+            settings(trace),
+        )
+
+    def file(self, run: ScenarioRun) -> str:
+        """Return ``run`` as a trace file: a counterexample if its last step violates a property."""
+        for name in run.violated():
+            # Recording fails if the property was violated before the last step; try the next.
+            with suppress(poqi_traces.TraceError):
+                return poqi_traces.write(self._trace(run, name))
+        return poqi_traces.write(self._trace(run, None))
+
+    def _trace(self, run: ScenarioRun, violated: str | None) -> poqi_traces.Trace:
+        deliveries = tuple(executed.delivery for executed in run.executed_steps)
+        whole = replace(run.run, deliveries=deliveries)
+        return poqi_traces.record(whole, violated, profile=self.profile)
 
 
 def scenario_of_question(question: Question, profile: str) -> Scenario:
@@ -123,134 +233,3 @@ def scenario_of_trace(trace: poqi_traces.Trace) -> Scenario:
         fault=run.fault,
     )
     return Scenario(instance, run.network, trace.origin.profile, run.deliveries)
-
-
-class PoqiRun:
-    """The state of a run after the steps that the user has chosen so far (:class:`.ExploredRun`).
-
-    Attributes:
-        deliveries: the steps so far: which message or timeout reached which node.
-        executed_steps: what each step changed.
-        execution: the state of all nodes after the last step.
-        round: the current round of the network.
-    """
-
-    def __init__(
-        self, scenario: Scenario, deliveries: tuple[Delivery, ...], round_number: int = 0
-    ) -> None:
-        """Execute the steps ``deliveries`` in order.
-
-        ``round_number`` is the current round of the network.  By default it is the round of the
-        last step.
-
-        Raises:
-            DepartureError: a step is not possible at its position, or an earlier round cannot end
-                yet.
-        """
-        self.scenario = scenario
-        self.deliveries, self.steps = deliveries, len(deliveries)
-        self.execution = Execution(scenario.run(deliveries))
-        self.executed_steps = [self.execution.perform(delivery) for delivery in deliveries]
-        self.round = max(round_number, deliveries[-1].round if deliveries else 0)
-        self.execution.advance_to(self.round)
-
-    @cached_property
-    def possible_steps(self) -> tuple[Delivery, ...]:
-        """The enabled steps that would change a node's state, ordered by node."""
-        return tuple(
-            delivery
-            for delivery in dict.fromkeys(self._possible())
-            if self.execution.effect(delivery)[0] != self.execution.states[delivery.node]
-        )
-
-    def next_steps(self) -> Iterator[ListedStep]:
-        """Yield the end of the round if it is due, and then the steps of each node."""
-        if self.can_end_round:
-            yield ListedStep(END_ROUND, "in the network", f"round {self.round} ends", ())
-        for number, step in enumerate(map(self.described, self.possible_steps)):
-            outcome = [*step.changes, *(f"sends {sent}" for sent in step.sent)]
-            yield ListedStep(number, f"at node {step.node}", step.what, outcome)
-
-    def after(self, choice: int) -> "PoqiRun | None":
-        """Return the run after the next step with the number ``choice``; None if there is none."""
-        if choice == END_ROUND and self.can_end_round:
-            return PoqiRun(self.scenario, self.deliveries, self.round + 1)
-        if 0 <= choice < len(self.possible_steps):
-            return PoqiRun(self.scenario, (*self.deliveries, self.possible_steps[choice]))
-        return None
-
-    def picture(self, address_of_step: Callable[[int], str]) -> Picture:
-        """Return what a page shows of the run; each step in the diagram links to its address."""
-        trace, remarks = self._trace(None), []
-        if self.execution.rounds is not None:
-            due = " It can end when no node has anything left to do in it."
-            remarks.append(f"This is round {self.round}.{'' if self.can_end_round else due}")
-        return Picture(
-            diagram(Drawing(trace, self.executed_steps, address=address_of_step)),
-            cards(trace, self.executed_steps),
-            [(entry.name, why) for entry, why in self.violations()],
-            remarks,
-            settings(trace),
-        )
-
-    def file(self) -> str:
-        """Return the run as a trace file: a counterexample if its last step violates a property."""
-        for entry, _ in self.violations():
-            # Recording fails if the property was violated before the last step; try the next.
-            with suppress(poqi_traces.TraceError):
-                return poqi_traces.write(self._trace(entry.name))
-        return poqi_traces.write(self._trace(None))
-
-    def _trace(self, violated: str | None) -> poqi_traces.Trace:
-        run = self.scenario.run(self.deliveries)
-        return poqi_traces.record(run, violated, profile=self.scenario.profile)
-
-    def described(self, delivery: Delivery) -> Step:
-        """Describe in words what the step ``delivery`` would change if it came next."""
-        before = self.execution.states[delivery.node]
-        executed = ExecutedStep(delivery, before, *self.execution.effect(delivery), Record())
-        return describe_step(self.execution.run, len(self.deliveries), executed, needed=True)
-
-    def _possible(self) -> Iterator[Delivery]:
-        """Yield all enabled steps, including those without effect."""
-        sent = dict.fromkeys(
-            HonestMessage(executed.delivery.node, output.recipients, output.message)
-            for executed in self.executed_steps
-            for output in executed.outputs
-            if isinstance(output, Send)
-        )
-        system = self.scenario.system
-        for node, state in self.execution.states.items():
-            if not self.execution.run.is_within_limits(state):
-                continue
-            slots = system.slots(node, state)
-            for happening in system.events(node, sent):
-                if slots is not None and system.slot(happening) not in slots:
-                    continue
-                delivery = Delivery(node, happening.event, self.round)
-                if self.execution.why_impossible(delivery) is None:
-                    yield delivery
-
-    @property
-    def can_end_round(self) -> bool:
-        """True if the network has rounds, and all messages of the current round have arrived."""
-        return self.execution.rounds is not None and next(self.execution.pending(), None) is None
-
-    def violations(self) -> Iterator[tuple[Property, str]]:
-        """Yield each violated property, with the reason."""
-        for entry in properties_for(self.scenario.instance.config):
-            found = violation_now(entry, self.execution)
-            if found is not None and not (entry.when_stuck and self._beyond_bounds()):
-                yield entry, with_letters(found.conjunct)
-
-    def _beyond_bounds(self) -> bool:
-        """Return whether a node has stopped only because it has used up its views or ballots.
-
-        If the protocol uses ballots and the network is lock-step, the result is always False.  The
-        protocol then promises a decision before the ballots run out, so an undecided node is a real
-        violation.
-        """
-        execution = self.execution
-        if execution.rounds is not None and self.scenario.instance.config.has_ballots:
-            return False
-        return not all(map(execution.run.is_within_limits, execution.states.values()))

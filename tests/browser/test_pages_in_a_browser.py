@@ -1,16 +1,14 @@
 """Tests of the ``poqi show --html`` page and the explorer, in Debian's chromium, offline."""
 
-import threading
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, Page, expect
+from served_explorer import exploring
 from trace_runs import by_name
 
 import poqi_traces
-from poqi.explorer.poqi_protocol import scenario_of_trace
-from poqi.explorer.server import ExplorerServer
 
 CONTRASTS = """
 () => {
@@ -172,10 +170,9 @@ def test_what_a_hostile_file_says_is_shown_and_not_run(browser: Browser, tmp_pat
 
 def test_one_explores_by_choosing_and_goes_back(page: Page, tmp_path: Path) -> None:
     trace = by_name()["forged final"].trace()
-    with ExplorerServer(scenario_of_trace(trace).pages(), 0) as server:
-        thread = threading.Thread(target=server.serve_forever, args=(0.05,))
-        thread.start()
-        page.goto(server.url)
+    (tmp_path / "run.itf.json").write_text(poqi_traces.write(trace), encoding="utf-8")
+    with exploring(str(tmp_path / "run.itf.json")) as explorer:
+        page.goto(f"{explorer.url}#step-{trace.steps}")
         expect(page.get_by_text("decided-validity is violated")).to_be_visible()
         page.locator("#step-9").click()
         expect(page.get_by_role("heading", name="After 9 steps")).to_be_visible()
@@ -190,8 +187,6 @@ def test_one_explores_by_choosing_and_goes_back(page: Page, tmp_path: Path) -> N
         download.value.save_as(tmp_path / "walk.itf.json")
         page.go_back()
         expect(page.get_by_role("heading", name="After 9 steps")).to_be_visible()
-        server.shutdown()
-        thread.join()
     saved = poqi_traces.read(tmp_path / "walk.itf.json")
     assert saved.run.deliveries == trace.run.deliveries[:10]
     poqi_traces.replay(saved)

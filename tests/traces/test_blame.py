@@ -17,7 +17,7 @@ from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
 from poqi_core.runs.possible_events import Execution, execute
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.blame import signed_messages
-from poqi_traces.recording import violation_now
+from poqi_traces.poqi_run import violation_now
 
 FATAL = {"double-commit", "hidden-lock", "commit-against-prepare"}
 """The misbehaviours that can make honest nodes disagree on evidence."""

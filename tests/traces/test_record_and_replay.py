@@ -9,9 +9,9 @@ import pytest
 from trace_runs import Found, at_random, by_name, forged_final, two_words
 
 import poqi_traces
-from poqi.explorer.poqi_protocol import scenario_of_trace
+from poqi.main import main
 from poqi_checker.answer import answer
-from poqi_checker.instance import QuestionError, parse_patterns
+from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Commit, Decision, PrePrepare
@@ -19,7 +19,6 @@ from poqi_core.properties import property_named
 from poqi_core.runs.faults_and_networks import CRASH, SILENCE, parse_partition
 from poqi_core.runs.possible_events import DepartureError
 from poqi_core.runs.run import Delivery, Run
-from poqi_traces.itf.file import from_text
 
 
 def survives(trace: poqi_traces.Trace, folder: Path) -> None:
@@ -60,7 +59,7 @@ FAULTS = {
 
 @pytest.mark.parametrize("told", FAULTS)
 def test_a_counterexample_of_each_fault_and_network_survives_and_is_told(
-    told: str, tmp_path: Path
+    told: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     question = replace(FAULTS[told], views=1, properties=(property_named("termination"),))
     (result,) = answer(question).results
@@ -70,19 +69,19 @@ def test_a_counterexample_of_each_fault_and_network_survives_and_is_told(
     assert told in " ".join(poqi_traces.show(trace).split())
     assert poqi_traces.blame(trace) == ()
     assert poqi_traces.shrink(trace).steps == trace.steps
-    with pytest.raises(QuestionError, match="can be explored, not"):
-        scenario_of_trace(trace)
+    assert main(["explore", str(tmp_path / "trace.itf.json")]) == 2
+    assert "can be explored, not" in capsys.readouterr().err
     if result.run.losses or result.run.partition:
         run = replace(result.run, losses=0, partition=None)
         with pytest.raises(DepartureError):
             poqi_traces.replay(replace(trace, run=run))
 
 
-def test_where_a_trace_comes_from_is_kept_in_one_line() -> None:
+def test_where_a_trace_comes_from_is_kept_in_one_line(tmp_path: Path) -> None:
     command = "poqi --trace 'a\nb\udcffé'"
     trace = poqi_traces.record(forged_final(), "decided-validity", scope="All.", command=command)
     assert trace.origin.command == r"poqi --trace 'a\nb\udcffé'"
-    assert from_text(poqi_traces.write(trace)) == trace
+    survives(trace, tmp_path)
 
 
 def test_a_run_that_begins_in_the_middle_is_told_but_fits_into_no_file() -> None:

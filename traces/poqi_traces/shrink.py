@@ -1,127 +1,105 @@
-"""Shrink a trace by delta debugging: remove needless steps, and reorder the rest.
+"""Shrink a run of any protocol by delta debugging: remove the steps that a violation does not need.
 
-A step is removed if the run stays possible without it and still violates the same property.  No
-step is added or changed.  Large chunks are tried first, then smaller ones, down to single steps (A.
-Zeller and R. Hildebrandt, "Simplifying and isolating failure-inducing input", 2002).  The remaining
-steps are reordered to switch between nodes as rarely as possible.  Shrinking is deterministic and
-idempotent.
-
-Drawings and texts do not shrink a trace, but omit the steps that did not lead to its violation.
+A step is removed if the run still violates the same property without it.  No step is added or
+changed.  Large chunks are tried first, then smaller ones, down to single steps (A. Zeller and R.
+Hildebrandt, "Simplifying and isolating failure-inducing input", 2002).  In a run of PoQI, the
+remaining steps are reordered to switch between nodes as rarely as possible.  Shrinking is
+deterministic and idempotent.
 """
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from itertools import takewhile
-from typing import NamedTuple, TypeAlias, TypeVar
+from operator import is_
+from typing import Generic, NamedTuple, TypeAlias
 
-from poqi_core.history import Record, extend_record
-from poqi_core.messages.events import Received
-from poqi_core.messages.message_types import Message
-from poqi_core.messages.quoted_signatures import Statement, quoted, statements
-from poqi_core.node.step_outputs import (
-    Send,
-)
 from poqi_core.properties import Property, property_named
-from poqi_core.runs.possible_events import DepartureError, ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
-from poqi_traces.recording import record, replay, violation_now
+from poqi_traces.ongoing import OngoingRun, Recorded, Step
+from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.recording import record, replay
 from poqi_traces.trace import Trace, TraceError
-
-
-class Causes(NamedTuple):
-    """The causes of a step: the earlier steps without which it could not have happened.
-
-    Steps are numbered from 0.
-    """
-
-    sending: int | None
-    """The step that sent the arriving message.
-
-    None if a Byzantine node sent the message, or if no message arrives.
-    """
-    others: tuple[int, ...]
-    """The causes of the step other than :attr:`sending`.
-
-    One cause is the latest earlier step that changed the state of the same node.  If the arriving
-    message quotes statements, the steps that signed those statements are causes too.
-    """
-
-
-def causes(executed_steps: Sequence[ExecutedStep], network: str) -> list[Causes]:
-    """Find for each step the earlier steps without which it could not have happened.
-
-    If a message was sent several times, only one send counts as the cause of its arrival.  In an
-    asynchronous network, that is the first send.  In a lock-step network, it is the last send in a
-    round before the arrival.
-    """
-    found: list[Causes] = []
-    changed: dict[int, int] = {}
-    signed: dict[Statement, int] = {}
-    sent: dict[tuple[int, int, Message], list[int]] = {}
-    for index, (delivery, before, after, outputs, _) in enumerate(executed_steps):
-        node, event = delivery.node, delivery.event
-        sendings: list[int] = []
-        others = [changed[node]] if node in changed else []
-        if isinstance(event, Received):
-            sendings = sent.get((event.sender, node, event.message), [])
-            if network != "asynchronous":
-                sendings = [
-                    at for at in sendings if executed_steps[at].delivery.round < delivery.round
-                ][-1:]
-            others += [signed[quote] for quote in quoted(event.message) if quote in signed]
-        found.append(Causes(sendings[0] if sendings else None, tuple(others)))
-        if after != before:
-            changed[node] = index
-        for output in outputs:
-            if isinstance(output, Send):
-                for recipient in output.recipients:
-                    sent.setdefault((node, recipient, output.message), []).append(index)
-                for statement in statements(output.message):
-                    if statement.node == node:
-                        signed.setdefault(statement, index)
-    return found
-
-
-def steps_behind_violation(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> Collection[int]:
-    """Return the causal past of the violation: the steps that led to it, numbered from 0.
-
-    For example, if nodes 1 and 3 decided different labels, the result contains their two deciding
-    steps and, transitively, all causes of those.
-
-    For a stuck run, every step that changed a node is returned, since each such step may have
-    helped to block the run.  All steps are returned if the trace has no violation, or has settings
-    unknown to this version of PoQI.
-    """
-    if trace.breach is None or trace.unknown_settings:
-        return range(len(executed_steps))
-    entry = property_named(trace.breach.property).for_protocol(trace.run.config)
-    if entry.when_stuck:
-        return {index for index, step in enumerate(executed_steps) if step.after != step.before}
-    # For each node, the last step that changed anything on which the property depends.
-    last: dict[int, int] = {}
-    for index, step in enumerate(executed_steps):
-        shown = extend_record(Record(), step.outputs, step.after, entry.facets)
-        if entry.of_signed is not None or shown != Record():
-            last[step.delivery.node] = index
-    past: set[int] = set()
-    wanted = [last[node] for node in trace.breach.nodes if node in last]
-    every = causes(executed_steps, trace.run.network)
-    while wanted:
-        index = wanted.pop()
-        if index not in past:
-            past.add(index)
-            sending, others = every[index]
-            wanted += others if sending is None else (sending, *others)
-    return past
-
 
 Deliveries: TypeAlias = tuple[Delivery, ...]
 
-Step = TypeVar("Step")
-"""The type of a step, which differs between PoQI and a custom protocol."""
-
 MOST_ATTEMPTS = 20_000
 """The number of steps that :func:`with_fewest_switches` tries before it gives up reordering."""
+
+
+class Shrinker(Generic[Step, Recorded]):
+    """A search for fewer steps that violate the same property.
+
+    Attributes:
+        steps: the shortest violating run so far, also if an exception has ended the search.
+    """
+
+    def __init__(
+        self,
+        start: OngoingRun[Step, Recorded],
+        steps: tuple[Step, ...],
+        violated: str,
+        cycle: Sequence[Step] = (),
+        *,
+        skips: bool = False,
+    ) -> None:
+        """Begin with ``steps``, which lead from ``start`` to a violation of ``violated``.
+
+        ``cycle`` repeats forever after the steps, and is kept as it is.  With ``skips``, a step
+        that a removal makes impossible is removed too; otherwise the attempt fails there.  That
+        leaves a tenth fewer steps of a custom protocol, but takes half as long again for PoQI.
+        """
+        self.steps, self._violated, self._cycle, self._skips = steps, violated, cycle, skips
+        self._taken: list[Step] = []
+        """The steps of the last attempt that were possible."""
+        self._reached = [start]
+        """The initial state, and the state after each of these steps."""
+
+    def remove_needless(
+        self, after_attempt: Callable[[], object] = lambda: None, *, one_by_one: bool = False
+    ) -> None:
+        """Remove steps until the violation needs every remaining step.
+
+        The last steps are tried first, so that the effects of a message go before the message.
+
+        Args:
+            after_attempt: called after each replay; it can end the search with an exception.
+            one_by_one: True to try only single steps.  Faster if larger chunks can rarely go.
+        """
+        if self._violated in self._reached[0].violated():
+            self.steps = ()
+            return
+        self._attempt(self.steps)
+        size = 1 if one_by_one else max(len(self.steps) // 2, 1)
+        while True:
+            length = end = len(self.steps)
+            while end > 0:
+                after_attempt()
+                start = max(end - size, 0)
+                self._attempt((*self.steps[:start], *self.steps[end:]))
+                end = min(start, len(self.steps))
+            if size == 1 and len(self.steps) == length:
+                return
+            size = max(size // 2, 1)
+
+    def _attempt(self, steps: tuple[Step, ...]) -> None:
+        """Replay ``steps``, and keep those up to the violation, if there is one.
+
+        The states of the last attempt are reused, up to the first step that differs.
+        """
+        same = sum(takewhile(bool, map(is_, steps, self._taken[:-1])))
+        del self._taken[same:], self._reached[same + 1 :]
+        for step in steps[same:]:
+            run = self._reached[-1].fork()
+            if run.take(step):
+                self._taken.append(step)
+                self._reached.append(run)
+                if self._violated in run.violated():
+                    self.steps = tuple(self._taken)
+                    return
+            elif not self._skips:
+                return
+        if self._reached[-1].violates_in_the_end(self._violated, self._cycle):
+            self.steps = tuple(self._taken)
 
 
 def shrink(trace: Trace) -> Trace:
@@ -153,72 +131,10 @@ def shortened(run: Run, entry: Property) -> Run:
     left = run.deliveries
     while left != deliveries:
         deliveries = left
-        needed = without_needless(deliveries, ReplayedDeliveries(run, entry).up_to_violation)
-        left = with_fewest_switches(run, needed, entry)
+        shrinker = Shrinker(PoqiRun(run, [entry]), deliveries, entry.name)
+        shrinker.remove_needless()
+        left = with_fewest_switches(run, shrinker.steps, entry)
     return replace(run, deliveries=left)
-
-
-def without_needless(
-    steps: tuple[Step, ...],
-    up_to_violation: Callable[[tuple[Step, ...]], tuple[Step, ...] | None],
-    *,
-    one_by_one: bool = False,
-) -> tuple[Step, ...]:
-    """Remove steps until the violation needs every remaining step.
-
-    The last steps are tried first, so that the effects of a message are removed before the message.
-
-    Args:
-        steps: the steps of a run with a violation.
-        up_to_violation: a function that replays candidate steps and returns their prefix up to the
-            violation, or None if they are impossible or violate nothing.
-        one_by_one: True to try only single steps.  Faster if larger chunks can rarely be removed.
-    """
-    size = 1 if one_by_one else max(len(steps) // 2, 1)
-    while True:
-        left, end = steps, len(steps)
-        while end > 0:
-            start = max(end - size, 0)
-            smaller = up_to_violation((*left[:start], *left[end:]))
-            left = left if smaller is None else smaller
-            end = min(start, len(left))
-        if size == 1 and left == steps:
-            return left
-        steps, size = left, max(size // 2, 1)
-
-
-class ReplayedDeliveries:
-    """An incremental replayer for many similar runs.
-
-    Each replay reuses the states of the previous one, up to the first event that differs.
-    """
-
-    def __init__(self, run: Run, entry: Property) -> None:
-        self._entry = entry
-        self._played: Deliveries = ()
-        self._reached = [Execution(replace(run, deliveries=()))]
-        """The initial state, and the state after each event of the last replay."""
-
-    def up_to_violation(self, deliveries: Deliveries) -> Deliveries | None:
-        """Replay ``deliveries``, and return their prefix up to the first violation.
-
-        Return None if an event is impossible, or if there is no violation.
-        """
-        pairs = zip(deliveries, self._played[:-1], strict=False)
-        same = sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], pairs))
-        del self._reached[same + 1 :]
-        self._played = deliveries[:same]
-        for delivery in deliveries[same:]:
-            execution = self._reached[-1].fork()
-            try:
-                execution.perform(delivery)
-            except DepartureError:
-                return None
-            self._reached.append(execution)
-            self._played = (*self._played, delivery)
-            if violation_now(self._entry, execution) is not None:
-                return self._played
-        return None
 
 
 class _Beginning(NamedTuple):
@@ -228,7 +144,7 @@ class _Beginning(NamedTuple):
     """The number of times that consecutive events happen at different nodes."""
     nodes: tuple[int, ...]
     deliveries: Deliveries
-    execution: Execution
+    reached: PoqiRun
 
 
 def with_fewest_switches(run: Run, deliveries: Deliveries, entry: Property) -> Deliveries:
@@ -244,7 +160,7 @@ def with_fewest_switches(run: Run, deliveries: Deliveries, entry: Property) -> D
     nodes = sorted({delivery.node for delivery in deliveries})
     own = [[delivery for delivery in deliveries if delivery.node == node] for node in nodes]
     # (events done at each node, index of the node that moved last) -> the best such prefix.
-    level = {((0,) * len(nodes), -1): _Beginning(0, (), (), Execution(replace(run, deliveries=())))}
+    level = {((0,) * len(nodes), -1): _Beginning(0, (), (), PoqiRun(run, [entry]))}
     tried = 0
     for length in range(1, len(deliveries) + 1):
         following: dict[tuple[tuple[int, ...], int], _Beginning] = {}
@@ -255,18 +171,16 @@ def with_fewest_switches(run: Run, deliveries: Deliveries, entry: Property) -> D
                 tried += 1
                 if tried > MOST_ATTEMPTS:
                     return deliveries
-                execution, delivery = beginning.execution.fork(), own[index][done[index]]
-                try:
-                    execution.perform(delivery)
-                except DepartureError:
+                reached, delivery = beginning.reached.fork(), own[index][done[index]]
+                if not reached.take(delivery):
                     continue
                 longer = _Beginning(
                     beginning.switches + (last not in (-1, index)),
                     (*beginning.nodes, node),
                     (*beginning.deliveries, delivery),
-                    execution,
+                    reached,
                 )
-                if length < len(deliveries) and violation_now(entry, execution) is not None:
+                if length < len(deliveries) and reached.violated():
                     return longer.deliveries
                 key = (*done[:index], done[index] + 1, *done[index + 1 :]), index
                 known = following.get(key)

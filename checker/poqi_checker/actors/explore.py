@@ -11,7 +11,6 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Generic, NamedTuple, TypeAlias, cast
 
-from poqi_checker.actors.common import TransitAndHistory, TransitAndHistoryRules
 from poqi_checker.actors.coupling import GuardedProcesses, ProtocolCells
 from poqi_checker.actors.diagnostics.errors import NO_ERROR, possible_error
 from poqi_checker.actors.diagnostics.growth import what_grows
@@ -45,6 +44,7 @@ from poqi_checker.actors.run import RunSetup, repeat_while_learning, tell
 from poqi_checker.actors.scheduler import EngineError, ReducedSearch, explored_by
 from poqi_checker.actors.state import ProcessEvent, ProcessState
 from poqi_checker.actors.step import HandlerSystem, MethodFacts
+from poqi_checker.actors.transit_and_history import TransitAndHistory, TransitAndHistoryRules
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.hybrid import FastSearch
 from poqi_checker.engine.transition_table import Tables

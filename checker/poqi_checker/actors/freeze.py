@@ -122,6 +122,13 @@ class StrictNumbering(Numbering[Value]):
         self.values.append(value)
         return twins[-1]
 
+    def copied(self) -> "StrictNumbering[Value]":
+        """Return a copy, which numbers further values by itself."""
+        numbering: StrictNumbering[Value] = StrictNumbering()
+        numbering.values, numbering._numbers = self.values.copy(), self._numbers.copy()
+        numbering._twins = {value: numbers.copy() for value, numbers in self._twins.items()}
+        return numbering
+
     def equals(self, value: Value) -> list[int]:
         """Return the indices in :attr:`values` of all values that compare equal to ``value``."""
         first = self._numbers.get(value)

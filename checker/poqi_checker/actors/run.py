@@ -5,7 +5,8 @@ The steps can come from a search, from random choices, from a trace file or from
 
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from copy import copy
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from operator import eq
+from typing import Generic, NamedTuple, Protocol, Self, TypeVar
 
 from poqi_checker.actors.diagnostics.guard import GuardedObserver, GuardedSystem
 from poqi_checker.actors.freeze import StrictNumbering, same_types
@@ -27,8 +28,10 @@ from poqi_checker.system import (
     System,
     ViolatingRun,
 )
+from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.custom.trace import ToldRun, ToldStep, itf_value
-from poqi_traces.itf.codec import AnyValue
+from poqi_traces.itf.codec import AnyValue, encode
+from poqi_traces.ongoing import OngoingRun, StepText
 
 Result = TypeVar("Result")
 
@@ -111,23 +114,14 @@ class RunSetup(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
     common: CommonPart[State, Event, Message, Shown, Seen] | None = None
 
 
-class NextStep(NamedTuple, Generic[Event]):
-    """A possible next step of a run.
-
-    Attributes:
-        progress: whether weak fairness requires the step if it stays enabled.
-    """
-
-    delivery: ProcessDelivery[Event]
-    told: ToldStep
-    progress: bool
-
-
-class SingleRun(Generic[State, Event, Message, Shown, Seen]):
+class SingleRun(
+    OngoingRun[ProcessDelivery[Event], ToldStep], Generic[State, Event, Message, Shown, Seen]
+):
     """A run of a protocol, which the caller extends step by step.
 
     Attributes:
         seen: what the properties can see of each process, such as its attributes.
+        told_steps: the description of each step so far.
     """
 
     def __init__(
@@ -153,13 +147,18 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         self._sent_in: dict[int, int] = {}
         """Message number -> number of the first step that sent the message."""
         self._lies: dict[int, tuple[list[Event], Listener[State, Event] | None]] = {}
-        self._count = 0
+        self.told_steps: tuple[ToldStep, ...] = ()
         self._past = [self.states]
         """The states of all processes, initially and after each step."""
 
     def _seen_at_first(self, process: int, state: State) -> Seen:
         seen, shown = self._observer.start(), self._system.shown_at_first(process, state)
         return seen if shown is None else self._observer.observe(seen, shown)
+
+    @property
+    def length(self) -> int:
+        """The number of steps so far."""
+        return len(self.told_steps)
 
     @property
     def sent(self) -> Sequence[Message]:
@@ -186,29 +185,51 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         heeded = {lies[number] for number in listener.heeded(state, range(len(lies)))}
         return (event for event in events if event in heeded or event not in known)
 
-    def deliver(self, delivery: ProcessDelivery[Event]) -> ToldStep | None:
-        """Execute an event, and return a description of the step; None if it is not possible."""
-        told = self._take(delivery)
-        if told is not None:
-            self._pending.see(self.seen)
-        return told
+    def take(self, step: ProcessDelivery[Event]) -> bool:
+        """Take ``step``, and return whether it was possible; if not, the run is unchanged."""
+        if self._take(step) is None:
+            return False
+        self._pending = self._pending.after(self.seen)
+        return True
 
-    def copied(self) -> "SingleRun[State, Event, Message, Shown, Seen]":
-        """Return an independent copy of the run."""
-        further = copy(self)
-        further._sent_in, further._pending = dict(self._sent_in), self._pending.copied()
-        return further
+    def repeat(self, recorded: ToldStep) -> ProcessDelivery[Event]:
+        """Take the step that best matches the text ``recorded``, and return it."""
+        letters = _letters(recorded)
+        matches = [pair for pair in self.steps_at(recorded.process) if _letters(pair[1]) == letters]
+        if not matches:
+            raise DepartureError(self.length + 1, f"{recorded.process} does something else")
+        delivery, _ = max(matches, key=lambda pair: sum(map(eq, pair[1], recorded)))
+        self.take(delivery)
+        return delivery
 
-    def tried(
-        self, delivery: ProcessDelivery[Event]
-    ) -> tuple["SingleRun[State, Event, Message, Shown, Seen]", ToldStep | None]:
-        """Try an event on a copy of the run, and return ``(copy, description of the step)``.
+    def steps_at(self, name: str) -> Iterator[tuple[ProcessDelivery[Event], ToldStep]]:
+        """Yield the possible steps of the process ``name`` with their texts, to match a file."""
+        for process in self._places:
+            if self._system.name(process) != name:
+                continue
+            for event in self.events_at(process):
+                delivery = ProcessDelivery(process, event)
+                try:
+                    told = self.fork()._take(delivery)
+                except ModelError:
+                    continue  # The candidate may not be in the recorded run, so ignore its error.
+                if told is not None:
+                    yield delivery, told
 
-        The description is None if the event is not possible.
-        """
-        further = copy(self)
-        further._sent_in = dict(self._sent_in)
-        return further, further._take(delivery)
+    def fork(self) -> Self:
+        """Return a copy of the run, which can continue with other steps."""
+        forked = copy(self)
+        # The numbers decide the order of the next steps, which must not depend on other forks.
+        forked._sent_in, forked._messages = dict(self._sent_in), self._messages.copied()
+        return forked
+
+    def describe(self, step: ProcessDelivery[Event]) -> StepText:
+        """Say what ``step`` would change, send and show."""
+        told = self.fork()._take(step)
+        assert told is not None, "it is one of the next steps"
+        outcome = [*told.changes, *(f"sends {sent}" for sent in told.sent)]
+        outcome += [] if told.shows is None else [f"shows {told.shows}"]
+        return StepText(f"at {told.process}", told.event, outcome)
 
     def _take(self, delivery: ProcessDelivery[Event]) -> ToldStep | None:
         system, (process, event) = self._system, delivery
@@ -242,17 +263,17 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         if outcome.shown is not None:
             shows = system.tell_shown(outcome.shown)
             records = tuple(system.tell_recorded(outcome.shown))
-        self._count += 1
+        count = self.length + 1
         self._past = [*self._past, self.states]
         new, again = list[str](), list[str]()
         sends = {self._messages.number(message): message for message in outcome.sends}
         for number, message in sends.items():
             if number not in waiting:
                 self._sent_in.pop(number, None)
-            is_new = self._sent_in.setdefault(number, self._count) == self._count
+            is_new = self._sent_in.setdefault(number, count) == count
             (new if is_new else again).extend(filter(None, [system.tell_message(message)]))
         progress = system.is_progress(event)
-        return ToldStep(
+        told = ToldStep(
             system.name(process),
             system.tell(process, before, event),
             tuple(new),
@@ -264,6 +285,8 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
             system.tell_state(process, outcome.state),
             tuple(again),
         )
+        self.told_steps = (*self.told_steps, told)
+        return told
 
     def deliver_all(
         self, deliveries: Sequence[ProcessDelivery[Event]], *, grouped: bool = True
@@ -299,24 +322,30 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
                 )
         return tuple(steps)
 
-    def next_steps(self) -> Iterator[NextStep[Event]]:
+    def next_steps(self) -> Iterator[ProcessDelivery[Event]]:
         """Yield each possible next step that changes something."""
-        return (one for one, has_effect in self._possible_steps() if has_effect)
+        return (delivery for delivery, has_effect in self._possible_steps() if has_effect)
 
-    def _possible_steps(self) -> Iterator[tuple[NextStep[Event], bool]]:
+    def _possible_steps(self) -> Iterator[tuple[ProcessDelivery[Event], bool]]:
         """Yield each possible next step, and whether it changes something."""
-        system = self._system
         for process, state in zip(self._places, self.states, strict=True):
-            if not system.in_scope(process, state):
+            if not self._system.in_scope(process, state):
                 continue
             for event in self.events_at(process):
-                delivery = ProcessDelivery(process, event)
-                further, told = self.tried(delivery)
+                delivery, further = ProcessDelivery(process, event), self.fork()
+                told = further._take(delivery)
                 if told is None:
                     continue
                 has_effect = further._whole_state != self._whole_state
-                step = NextStep(delivery, told, system.is_progress(event))
-                yield step, has_effect or (self._common is None and bool(told.sends))
+                yield delivery, has_effect or (self._common is None and bool(told.sends))
+
+    def _is_progress(self, delivery: ProcessDelivery[Event]) -> bool:
+        """Return whether weak fairness requires the step if it stays enabled."""
+        return self._system.is_progress(delivery.event)
+
+    def is_resting(self) -> bool:
+        """Return whether a fair run can end here, as only a fault could change anything."""
+        return not any(map(self._is_progress, self.next_steps())) and self.is_in_scope()
 
     @property
     def _whole_state(self) -> tuple[object, ...]:
@@ -331,12 +360,15 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         For example, a process tosses a coin and acts only on heads.  The coin can show tails every
         time, so the tails step is in the list.
         """
-        several = [(self._occurrence(one.delivery), one, it) for one, it in self._possible_steps()]
-        effective = {occurrence for occurrence, _, has_effect in several if has_effect}
+        possible = [
+            (self._occurrence(delivery), delivery, has_effect)
+            for delivery, has_effect in self._possible_steps()
+        ]
+        effective = {occurrence for occurrence, _, has_effect in possible if has_effect}
         idle = {
-            occurrence: one.delivery
-            for occurrence, one, has_effect in several
-            if one.progress and not has_effect and occurrence in effective
+            occurrence: delivery
+            for occurrence, delivery, has_effect in possible
+            if self._is_progress(delivery) and not has_effect and occurrence in effective
         }
         return list(idle.values())
 
@@ -348,9 +380,9 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         since a fair run can take that branch every time.
         """
         owed, idle = set[int](), set[int]()
-        for one, has_effect in self._possible_steps():
-            if one.progress:
-                (owed if has_effect else idle).add(self._occurrence(one.delivery))
+        for delivery, has_effect in self._possible_steps():
+            if self._is_progress(delivery):
+                (owed if has_effect else idle).add(self._occurrence(delivery))
         return owed - idle
 
     def _occurrence(self, delivery: ProcessDelivery[Event]) -> int:
@@ -365,7 +397,7 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         """Return whether all processes are within the user's bounds, such as ``term <= 2``."""
         return all(map(self._system.in_scope, self._places, self.states))
 
-    def broken(self) -> Sequence[str]:
+    def violated(self) -> Sequence[str]:
         """Return the properties that the run violates, whatever happens later."""
         broken = self._observer.broken(self.seen, stuck=False)
         return broken if self._common is None else [*broken, *self._common.broken]
@@ -387,35 +419,30 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         - the cycle does not return to the current state, or sends new messages;
         - the ending is unfair: a weakly fair event stays enabled but never happens; or
         - a process is outside the user's bounds.
-
-        The method appends the events of ``cycle`` to this run.  To leave the run unchanged, call
-        the method on a copy.
         """
-        begin = self._whole_state
-        made = set(map(self._occurrence, cycle))
+        run, made = self.fork(), set(map(self._occurrence, cycle))
         owed: set[int] | None = None
         for number, delivery in enumerate(cycle or (None,)):
-            is_judged = not number or not self._pending.must_settle(name)
-            if (is_judged and name not in self.violated_at_end()) or not self.is_in_scope():
+            is_judged = not number or not run._pending.must_settle(name)
+            if (is_judged and name not in run.violated_at_end()) or not run.is_in_scope():
                 return False
             if owed is None or owed - made:
-                here = self._due_events()
+                here = run._due_events()
                 owed = here if owed is None else owed & here
             if delivery is not None:
-                told = self.deliver(delivery)
-                if told is None or (self._common is None and told.sends):
+                if not run.take(delivery) or (run._common is None and run.told_steps[-1].sends):
                     return False
-        return not (owed or set()) - made and self._whole_state == begin
+        return not (owed or set()) - made and run._whole_state == self._whole_state
 
-    def told(self, steps: Sequence[ToldStep]) -> ToldRun:
-        """Return a description of the run so far, given the descriptions of its ``steps``."""
+    def told(self) -> ToldRun:
+        """Return a description of the run so far."""
         begins = self._named(self._begins)
         initial = [
             pair
             for pair, process in zip(begins, self._places, strict=True)
             if len(self._system.initial(process)) > 1
         ]
-        return ToldRun(tuple(initial), tuple(steps), self._named(self.states), (), begins)
+        return ToldRun(tuple(initial), self.told_steps, self._named(self.states), (), begins)
 
     def values(self) -> tuple[Mapping[str, AnyValue], ...]:
         """Return the attributes of all processes in each state of the run."""
@@ -435,6 +462,17 @@ class SingleRun(Generic[State, Event, Message, Shown, Seen]):
         )
 
 
+def _letters(step: ToldStep) -> list[str]:
+    """Return the sorted characters of a step's text, as a key for comparing steps.
+
+    Sorting makes the key independent of the order in which sets are printed.
+    """
+    # Normalize for older trace files, which omit resent messages and say "time out" instead of
+    # "runs time_out".
+    event = step.event.removeprefix("runs ").replace("_", " ").strip()
+    return sorted(repr(encode(ToldStep, step._replace(event=event, again=()))))
+
+
 @bounded_by(None)  # A violation that was found must not be lost to a limit.
 def tell(
     setup: RunSetup[State, Event, Message, Shown, Seen],
@@ -448,8 +486,9 @@ def tell(
     steps as it can.
     """
     run = SingleRun(setup._replace(liveness={}), found.initial)
-    told = run.told(run.deliver_all(found.deliveries, grouped=grouped))
-    seen, at_once = run.seen, found.property_name in run.broken()
+    run.deliver_all(found.deliveries, grouped=grouped)
+    told = run.told()
+    seen, at_once = run.seen, found.property_name in run.violated()
     repeated = found.for_ever or (() if at_once else run.idle_steps())
     for_ever = run.deliver_all(repeated, grouped=grouped)
     # With neither a safety violation nor a cycle, the violation is that the run ends here.

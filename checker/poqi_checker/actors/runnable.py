@@ -5,14 +5,14 @@ import time
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from typing import TypeAlias, TypeVar
 
 from poqi_checker.actors.diagnostics.errors import method_timeout
-from poqi_checker.actors.replay import replayed, shorten_told_run
+from poqi_checker.actors.replay import first_that_fits, replayed, shorten_told_run
 from poqi_checker.actors.result import ModelResult
 from poqi_checker.actors.run import RunSetup, repeat_while_learning
 from poqi_checker.actors.simulation import STEPS, RandomRunSettings, make_random_runs
-from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.custom.trace import ToldRun
 
 Result = TypeVar("Result")
@@ -95,20 +95,11 @@ def _first_of(
 ) -> Result:
     """Try ``work`` with each choice of faulty processes until it succeeds; return its result.
 
-    For example, replaying a run in which voter 2 lies fails until voter 2 is the chosen liar.
-
     Raises:
-        DepartureError: ``work`` fails with every choice.  The error is from the attempt that
-            got furthest in the run.
+        DepartureError: ``work`` fails with every choice.
     """
-    departures = list[DepartureError]()
-    for make_setup in setups:
 
-        def done(make_setup: Callable[[], AnySetup] = make_setup) -> Result:
-            return work(make_setup())
+    def attempt(make_setup: Callable[[], AnySetup]) -> Result:
+        return repeat_while_learning(lambda: work(make_setup()))
 
-        try:
-            return repeat_while_learning(done)
-        except DepartureError as error:
-            departures.append(error)
-    raise max(departures, key=lambda error: error.step)
+    return first_that_fits(partial(attempt, make_setup) for make_setup in setups)

@@ -37,7 +37,8 @@ from poqi_core.node.step_outputs import Decided, Undecided
 from poqi_core.properties import properties_for
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Delivery, Run
-from poqi_traces.recording import record, violation_now
+from poqi_traces.poqi_run import violation_now
+from poqi_traces.recording import record
 from poqi_traces.text.words import letter, node_names
 from poqi_traces.trace import Trace
 

@@ -1,11 +1,13 @@
 """Tests of the ``Protocol`` options network, loses, capacity, restarts and history."""
 
+import re
+from pathlib import Path
+
 import pytest
+from served_explorer import exploring, words
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors.run import SingleRun
 from poqi_checker.model import EngineError, ModelError
-from poqi_checker.verdict import Verdict
 
 
 class Counter(Process):
@@ -51,13 +53,13 @@ def heard(*words):
 def test_a_network_keeps_the_order_or_repeats_messages(network, late, twice) -> None:
     never = {"late": heard(2, 1), "twice": heard(1, 1)}
     found = Protocol([Counter, Speaker], never=never, network=network).check()
-    expected = [Verdict.VIOLATED if it else Verdict.HOLDS for it in (late, twice)]
-    assert [result.verdict for result in found.results] == expected
+    expected = ["violated" if it else "holds" for it in (late, twice)]
+    assert [result.verdict.value for result in found.results] == expected
 
 
 def test_a_lost_message_never_arrives_unless_it_is_sent_again() -> None:
     wanted = {"two is heard": lambda all: all[0].knows_two}
-    assert Protocol([Counter, Speaker], in_the_end=wanted).check().verdict is Verdict.HOLDS
+    assert Protocol([Counter, Speaker], in_the_end=wanted).check().verdict.value == "holds"
 
     protocol = Protocol([Counter, Speaker], in_the_end=wanted, loses=True)
     (result,) = protocol.check().results
@@ -66,7 +68,7 @@ def test_a_lost_message_never_arrives_unless_it_is_sent_again() -> None:
     assert str(protocol.shrink(result.run, "two is heard")) == str(result.run)
 
     insistent = Protocol([Counter, Insistent], in_the_end=wanted, loses=True)
-    assert insistent.check().verdict is Verdict.HOLDS
+    assert insistent.check().verdict.value == "holds"
 
 
 def test_whoever_crashes_for_good_does_nothing_more() -> None:
@@ -79,8 +81,8 @@ def test_whoever_crashes_for_good_does_nothing_more() -> None:
     assert "up to 1 crashes for good" in protocol.check().scope
 
     wanted = {"two is heard": lambda all: all[0].knows_two or any(one.crashed for one in all)}
-    assert Protocol([Counter, Speaker], in_the_end=wanted, **crashes).check().verdict is (
-        Verdict.HOLDS
+    assert (
+        Protocol([Counter, Speaker], in_the_end=wanted, **crashes).check().verdict.value == "holds"
     )
 
 
@@ -94,11 +96,11 @@ def test_more_messages_than_there_is_room_for_are_beyond_the_bounds() -> None:
     found = Protocol(
         [Counter, Chatterbox], in_the_end={"quiet": lambda all: False}, network="fifo", capacity=2
     ).check()
-    assert found.verdict is Verdict.VIOLATED
+    assert found.verdict.value == "violated"
     found = Protocol(
         [Counter, Chatterbox], in_the_end={"hello": lambda all: all[0].heard}, network="fifo"
     ).check()
-    assert [result.verdict for result in found.results] == [Verdict.UNDETERMINED]
+    assert [result.verdict.value for result in found.results] == ["undetermined"]
     assert any("5 messages are in transit" in note for note in found.notes)
 
 
@@ -152,17 +154,23 @@ def test_a_run_that_was_found_beside_a_history_replays() -> None:
     protocol.replay(run, "late")
 
 
-def test_a_message_to_several_or_sent_twice_can_arrive_in_one_way() -> None:
-    protocol = Protocol([Counter, Chatterbox, Counter], network="once", capacity=3)
-    setup = protocol.run_setups()[""]()
-    run = SingleRun(setup, [setup.system.initial(one)[0] for one in range(3)])
-    for _ in range(2):
-        chatters = next(choice for choice in run.next_steps() if choice.told.event == "chatters")
-        run.deliver(chatters.delivery)
-    assert sorted(choice.told.event for choice in run.next_steps()) == [
-        "chatters",
-        'receives "hello" from chatterbox 1',
-    ]
+CHATTER = """
+from poqi import Protocol
+from test_network_and_history import Chatterbox, Counter
+
+protocol = Protocol([Counter, Chatterbox, Counter], network="once", capacity=3)
+"""
+
+
+def test_a_message_to_several_or_sent_twice_can_arrive_in_one_way(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("chatter.py").write_text(CHATTER)
+    with exploring("chatter.py") as explorer:
+        _, page = explorer.get(f"/?walk={explorer.choose('chatters', 'chatters')}")
+    events = sorted(map(words, re.findall("<b>(.*?)</b><br>", page)))
+    assert events == ["chatters", 'receives "hello" from chatterbox 1']
 
 
 class Clock(Process):

@@ -1,15 +1,16 @@
 """The checker can replay and shrink a saved run of a user's own protocol."""
 
 from collections.abc import Sequence
+from pathlib import Path
 
 import pytest
+from served_explorer import exploring
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors.run import SingleRun
 from poqi_checker.examples.two_phase_commit import TwoPhaseCommit
 from poqi_checker.model import Model
 from poqi_checker.system import EverShown
-from poqi_traces.custom.trace import OwnTrace, ToldRun, ToldStep, own_from_text, write_own
+from poqi_traces import ToldRun, own_from_text
 
 
 class Speaker(Process):
@@ -33,30 +34,33 @@ def heard_both(speakers: Sequence[Speaker]) -> bool:
     return any({word[0] for _, word in one.heard} >= {"yes", "no"} for one in speakers)
 
 
-def long_run(speakers: Protocol[Speaker], monkeypatch: pytest.MonkeyPatch) -> ToldRun:
-    """Return a counterexample from random simulation, after a round trip through a trace file.
-
-    The run still contains steps that the violation does not need.
-    """
-    with monkeypatch.context() as patch:
-        patch.setattr(
-            "poqi_checker.actors.simulation.shorter_run",
-            lambda setup, found: found,
-        )
-        finding, _ = speakers.simulate(50)
-    assert finding is not None
-    assert finding.run is not None
-    read = own_from_text(write_own(OwnTrace(finding.run, finding.name, "speakers.py", "")))
-    assert read is not None
-    return read.run
+@pytest.fixture(autouse=True)
+def in_a_new_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
 
 
-@pytest.mark.parametrize("liars", [0, 1])
-def test_steps_that_a_violation_does_not_need_are_left_out(
-    liars: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    speakers = Protocol([Speaker] * 3, never={"heard both": heard_both}, liars=liars)
-    run = long_run(speakers, monkeypatch)
+def walked(protocol: str, *choices: str) -> ToldRun:
+    """Return the run that a user saves after ``choices`` in the explorer of a protocol."""
+    source = f"from test_shrinking_of_runs import *\nprotocol = {protocol}"
+    Path("walked.py").write_text(source)
+    with exploring("walked.py") as explorer:
+        trace = own_from_text(explorer.file(explorer.choose(*choices)))
+    assert trace is not None
+    return trace.run
+
+
+def speakers_with(liars: int) -> Protocol[Speaker]:
+    return Protocol([Speaker] * 3, never={"heard both": heard_both}, liars=liars)
+
+
+@pytest.mark.parametrize(
+    ("liars", "beginning"),
+    [(0, "speaker 1: said = 'no', heard = set(); speaker 2: said = 'yes'"), (1, "speaker 1 can")],
+)
+def test_steps_that_a_violation_does_not_need_are_left_out(liars: int, beginning: str) -> None:
+    speakers = speakers_with(liars)
+    chatter = ["mumbles", "mumbles", *["speaks"] * (3 - liars), 'receives "hm"']
+    run = walked(f"speakers_with({liars})", beginning, *chatter, "receives no", "receives yes")
     less = speakers.shrink(run, "heard both")
     assert len(less.steps) < len(run.steps)
     assert not any("mumbles" in step.event for step in less.steps)
@@ -73,18 +77,16 @@ class Lamp(Process):
         self.on = not self.on
 
 
+def flipping_lamps() -> Protocol[Lamp]:
+    return Protocol([Lamp] * 2, in_the_end={"nobody flips": lambda all: False}, crashes=1)
+
+
 def test_a_shortened_run_without_an_end_still_has_none() -> None:
-    lamps = Protocol([Lamp] * 2, in_the_end={"nobody flips": lambda all: False}, crashes=1)
+    lamps = flipping_lamps()
     (result,) = lamps.check().results
     assert result.run is not None
     assert result.run.for_ever
-    setup = lamps.run_setups()["lamp 0 can crash"]()
-    run = SingleRun(setup, [setup.system.initial(lamp)[0] for lamp in (0, 1)])
-    before = list[ToldStep]()
-    for event in ("flips", "crashes and restarts"):
-        chosen = next(one for one in run.next_steps() if one.told.event == event)
-        run.deliver(chosen.delivery)
-        before.append(chosen.told)
+    before = walked("flipping_lamps()", "lamp 0 can crash", "flips", "crashes and restarts").steps
     longer = result.run._replace(steps=(*before, *result.run.steps))
     assert lamps.shrink(longer, "nobody flips") == result.run
 

@@ -5,7 +5,6 @@ from collections import Counter
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.verdict import Verdict
 
 
 class Counted(Process):
@@ -45,7 +44,7 @@ def test_random_runs_find_a_violation_that_takes_many_steps() -> None:
     protocol = Protocol([Counted, Disturber], never=reached(14))
     found, runs = protocol.simulate(5_000, steps=40)
     assert found is not None
-    assert found.verdict is Verdict.VIOLATED
+    assert found.verdict.value == "violated"
     assert found.length == 14
     assert protocol.simulate(5_000, steps=40) == (found, runs)
 

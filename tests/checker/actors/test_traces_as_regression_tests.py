@@ -7,7 +7,7 @@ import pytest
 
 from poqi import Process, Protocol, timer
 from poqi_core.runs.possible_events import DepartureError
-from poqi_traces.custom.trace import OwnTrace, own_from_text, write_own
+from poqi_traces import OwnTrace, own_from_text, write_own
 
 
 class Door(Process):

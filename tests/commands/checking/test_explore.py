@@ -1,6 +1,5 @@
 """``poqi explore`` offers exactly the events that are possible."""
 
-import http.client
 import os
 import random
 import re
@@ -8,102 +7,93 @@ import signal
 import socket
 import subprocess
 import sys
-import threading
 from collections.abc import Iterator
 from dataclasses import replace
 from html import unescape
+from io import BytesIO
+from pathlib import Path
 from urllib.request import urlopen
 
 import pytest
+from served_explorer import Explorer, exploring, words
 from trace_runs import by_name
 
 import poqi_traces
-from poqi.explorer.poqi_protocol import (
-    END_ROUND,
-    PoqiRun,
-    Scenario,
-    scenario_of_question,
-    scenario_of_trace,
-)
-from poqi.explorer.server import ExplorerServer
-from poqi_checker.instance import QuestionError, parse_patterns
+from poqi.explorer.poqi_protocol import ScenarioRun, scenario_of_question
+from poqi.main import main
+from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.readings import PROFILES
-from poqi_core.runs.run import Delivery
-from poqi_traces.itf.file import from_text
 
 
-def scenario(
-    predictions: str = "?AAB",
-    *,
-    faults: int = 1,
-    network: str = "asynchronous",
-    profile: str = "paper",
-) -> Scenario:
-    patterns = parse_patterns(predictions)
-    question = Question(
-        len(patterns[0]),
-        faults,
-        PROFILES[profile],
-        network=network,
-        predictions=patterns,
-        samples=len(patterns),
-    )
-    return scenario_of_question(question, profile)
+def options(predictions: str, more: str = "", faults: int = 1) -> list[str]:
+    nodes = len(predictions.partition(",")[0])
+    return f"-n {nodes} -f {faults} --predictions {predictions} {more}".split()
 
 
-def random_steps(where: Scenario, seed: int, most: int = 25) -> Iterator[tuple[PoqiRun, Delivery]]:
-    """Choose up to ``most`` random events; yield ``(run before the event, event)`` for each."""
-    chance = random.Random(seed)
-    explored = PoqiRun(where, ())
-    for _ in range(most - 1):
-        if explored.can_end_round and (not explored.possible_steps or chance.random() < 0.3):
-            explored = explored.after(END_ROUND)
-        elif explored.possible_steps:
-            chosen = chance.randrange(len(explored.possible_steps))
-            yield explored, explored.possible_steps[chosen]
-            explored = explored.after(chosen)
-        else:
-            return
+def saved(trace: poqi_traces.Trace, folder: Path) -> str:
+    path = folder / "run.itf.json"
+    path.write_text(poqi_traces.write(trace), encoding="utf-8")
+    return str(path)
+
+
+def trace_of(explorer: Explorer, walk: str) -> poqi_traces.Trace:
+    return poqi_traces.read_stream(BytesIO(explorer.file(walk).encode()), "walk")
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Explorer]:
+    trace = by_name()["forged final"].trace()
+    with exploring(saved(trace, tmp_path_factory.mktemp("explored"))) as explorer:
+        yield explorer
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
 @pytest.mark.parametrize("profile", ["paper", "literal", "hardened"])
 def test_a_choice_leads_to_the_step_that_its_text_describes(network: str, profile: str) -> None:
-    where = scenario(
-        "?AAB" if profile == "literal" else "?AAB,?ABA", network=network, profile=profile
-    )
-    for seed in range(3):
-        for explored, chosen in random_steps(where, seed):
-            described = explored.described(chosen)
-            deliveries = (*explored.deliveries, chosen)
-            trace = poqi_traces.record(where.run(deliveries), None, profile=profile)
-            assert poqi_traces.story(trace)[-1] == described
-            assert not described.changes[0].startswith("ignores it")
+    predictions = "?AAB" if profile == "literal" else "?AAB,?ABA"
+    with exploring(*options(predictions, f"--network {network} --profile {profile}")) as explorer:
+        for seed in range(3):
+            chance, walk = random.Random(seed), "0"
+            while walk.count(".") < 24 and (offered := list(explorer.offered(walk).items())):
+                ends = [link for link in offered if re.fullmatch(r"round \d+ ends", link[1])]
+                walk, text = chance.choice(ends if ends and chance.random() < 0.3 else offered)
+                if (walk, text) not in ends:
+                    step = poqi_traces.story(trace_of(explorer, walk))[-1]
+                    outcome = "; ".join([*step.changes, *(f"sends {sent}" for sent in step.sent)])
+                    assert text == f"{step.what} {outcome}".replace("->", "→")
+                    assert not step.changes[0].startswith("ignores it")
 
 
 @pytest.mark.parametrize("profile", ["paper", "hardened"])
 @pytest.mark.parametrize("predictions", ["?AAB", "?AAB,?ABA"])
 def test_every_honest_step_is_offered_and_no_forged_name(predictions: str, profile: str) -> None:
-    for explored, _ in random_steps(scenario(predictions, profile=profile), 3):
+    """The explorer lists steps as the checker does; the core lists the honest ones by itself."""
+    patterns = parse_patterns(predictions)
+    question = Question(4, 1, PROFILES[profile], predictions=patterns, samples=len(patterns))
+    run, chance = ScenarioRun(scenario_of_question(question, profile)), random.Random(3)
+    while run.length < 24 and (offered := list(run.next_steps())):
         lies = {
             delivery
-            for delivery in explored.possible_steps
+            for delivery in offered
             if isinstance(delivery.event, Received) and delivery.event.sender == 0
         }
-        assert {*explored.possible_steps} - lies == set(explored.execution.honest_steps())
+        assert {*offered} - lies == set(run.honest_steps())
+        run.take(chance.choice(offered))
 
 
-def test_a_violated_property_is_shown_at_the_step_that_breaks_it() -> None:
-    where = scenario_of_trace(by_name()["forged final"].trace())
-    assert list(PoqiRun(where, where.start[:10]).violations()) == []
-    ((entry, why),) = PoqiRun(where, where.start).violations()
-    assert entry.name == "decided-validity"
-    assert why == "node 2 decided label C for sample 0, which no honest node predicted"
-    stuck = scenario_of_trace(by_name()["dead zone"].trace())
-    assert [entry.name for entry, _ in PoqiRun(stuck, stuck.start).violations()] == ["termination"]
+def test_a_violated_property_is_shown_at_the_step_that_breaks_it(
+    server: Explorer, tmp_path: Path
+) -> None:
+    assert "Nothing is violated so far" in server.page("10")
+    assert re.findall(r"\S+ is violated.*?(?= Save as)", server.page("11")) == [
+        "decided-validity is violated : node 2 decided label C for sample 0, which no honest node "
+        "predicted"
+    ]
+    with exploring(saved(by_name()["dead zone"].trace(), tmp_path)) as stuck:
+        assert re.findall(r"(\S+) is violated", words(stuck.get("/")[1])) == ["termination"]
 
 
 def test_a_node_beyond_the_last_ballot_is_not_called_stuck() -> None:
@@ -111,87 +101,69 @@ def test_a_node_beyond_the_last_ballot_is_not_called_stuck() -> None:
 
     The bound only limits the search; the node itself could continue.
     """
-    where = scenario("AAAB", profile="hardened")
-    deliveries: tuple[Delivery, ...] = ()
-    while alone := [
-        delivery
-        for delivery in PoqiRun(where, deliveries).possible_steps
-        if not isinstance(delivery.event, Received)
-    ]:
-        deliveries = (*deliveries, alone[0])
-    assert list(PoqiRun(where, deliveries).violations()) == []
+    with exploring(*options("AAAB", "--profile hardened")) as explorer:
+        walk = "0"
+        while alone := [
+            longer
+            for longer, text in explorer.offered(walk).items()
+            if not re.match(r"node \d →", text)
+        ]:
+            walk = alone[0]
+        assert walk.count(".") > 4
+        assert "Nothing is violated so far" in explorer.page(walk)
 
 
-def test_questions_too_large_to_explore_by_hand_are_refused() -> None:
-    with pytest.raises(QuestionError, match="17 nodes are too many to explore by hand"):
-        scenario("?" + "A" * 16)
-    with pytest.raises(QuestionError, match="more than 50,000 messages"):
-        scenario("??AABBAABB", faults=2, profile="hardened")
+def test_questions_too_large_to_explore_by_hand_are_refused(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     run = replace(by_name()["two words"].run, deliveries=(), views=10**15)
-    with pytest.raises(QuestionError, match="more than 50,000 messages"):
-        scenario_of_trace(poqi_traces.record(run, None))
+    for arguments, complaint in (
+        (options("?" + "A" * 16), "17 nodes are too many to explore by hand"),
+        (options("??AABBAABB", "--profile hardened", faults=2), "more than 50,000 messages"),
+        ([saved(poqi_traces.record(run, None), tmp_path)], "more than 50,000 messages"),
+    ):
+        assert main(["explore", *arguments]) == 2
+        assert complaint in capsys.readouterr().err
 
 
-@pytest.fixture(scope="module")
-def server() -> Iterator[ExplorerServer]:
-    trace = by_name()["forged final"].trace()
-    with ExplorerServer(scenario_of_trace(trace).pages(), 0) as running:
-        thread = threading.Thread(target=running.serve_forever, args=(0.05,))
-        thread.start()
-        yield running
-        running.shutdown()
-        thread.join()
-
-
-def get(server: ExplorerServer, path: str, host: str | None = None) -> tuple[int, str]:
-    connection = http.client.HTTPConnection("127.0.0.1", server.server_port, timeout=240)
-    connection.request("GET", path, headers={} if host is None else {"Host": host})
-    response = connection.getresponse()
-    status, text = response.status, response.read().decode()
-    connection.close()
-    return status, text
-
-
-def test_links_lead_on_and_back(server: ExplorerServer) -> None:
-    status, page = get(server, "/")
+def test_links_lead_on_and_back(server: Explorer) -> None:
+    status, page = server.get("/")
     assert status == 200
     assert "After 11 steps" in page
     assert 'href="/?walk=3#step-3"' in page
-    assert "No step matches the filter" in get(server, "/?walk=3&only=nonsense")[1]
-    _, earlier = get(server, "/?walk=3&only=CLASSIFIES")
+    assert "No step matches the filter" in server.get("/?walk=3&only=nonsense")[1]
+    _, earlier = server.get("/?walk=3&only=CLASSIFIES")
     (choice,) = re.findall(r'<li><a href="(/\?walk=3\.[^"#]*)', earlier)
-    _, further = get(server, unescape(choice))
+    _, further = server.get(unescape(choice))
     assert "After 4 steps" in further
     assert 'href="/?walk=3#step-3"' in further
     assert f'href="{choice}#step-4"' in further
 
 
 def test_a_round_ends_by_a_link_once_nothing_is_left_in_it() -> None:
-    pages, walk = scenario("AAAA", network="rounds").pages(), (0,)
-    while "round 0 ends" not in (page := pages.html(walk).replace("\xa0", " ")):
-        assert "It can end when" in page
-        walk = (*walk, 0)
-    assert f".{END_ROUND}#" in page
-    assert "This is round 1." in pages.html((*walk, END_ROUND)).replace("\xa0", " ")
+    with exploring(*options("AAAA", "--network rounds")) as explorer:
+        walk = "0"
+        while "round 0 ends" not in (page := explorer.page(walk)):
+            assert "It can end when" in page
+            walk += ".0"
+        (end,) = (to for to, text in explorer.offered(walk).items() if text == "round 0 ends")
+        assert "This is round 1." in explorer.page(end)
 
 
-def test_a_saved_run_is_a_trace_with_or_without_a_violation(server: ExplorerServer) -> None:
+def test_a_saved_run_is_a_trace_with_or_without_a_violation(server: Explorer) -> None:
     trace = by_name()["forged final"].trace()
-    _, whole = get(server, "/walk.itf.json?walk=11")
-    assert from_text(whole).breach == trace.breach
-    _, half = get(server, "/walk.itf.json?walk=5")
-    assert from_text(half).breach is None
-    assert from_text(half).run.deliveries == trace.run.deliveries[:5]
+    assert trace_of(server, "11").breach == trace.breach
+    half = trace_of(server, "5")
+    assert half.breach is None
+    assert half.run.deliveries == trace.run.deliveries[:5]
 
 
 @pytest.mark.parametrize(
     "walk", ["", "x", "12", "-1", "0.-1", "0.99999", "1e9", "9" * 5000, "0" + ".0" * 600]
 )
-def test_an_invalid_run_in_the_address_is_refused_in_one_line(
-    server: ExplorerServer, walk: str
-) -> None:
+def test_an_invalid_run_in_the_address_is_refused_in_one_line(server: Explorer, walk: str) -> None:
     for path in ("/", "/walk.itf.json"):
-        status, reason = get(server, f"{path}?walk={walk or '.'}")
+        status, reason = server.get(f"{path}?walk={walk or '.'}")
         assert status == 400
         assert reason.startswith("there is no such run: ")
         assert "\n" not in reason
@@ -201,15 +173,15 @@ def test_an_invalid_run_in_the_address_is_refused_in_one_line(
     "host",
     ["", "evil.example", "evil.example:{port}", "127.0.0.1", "127.0.0.1:{port}.evil.example"],
 )
-def test_requests_for_another_host_name_are_refused(server: ExplorerServer, host: str) -> None:
+def test_requests_for_another_host_name_are_refused(server: Explorer, host: str) -> None:
     """A web page can try to reach the explorer by DNS rebinding.
 
     The name ``evil.example`` then resolves to this machine, and the browser sends this name as
     ``Host``.
     """
-    assert get(server, "/", host.format(port=server.server_port))[0] == 403
-    assert get(server, "/", f"localhost:{server.server_port}")[0] == 200
-    assert server.server_address[0] == "127.0.0.1"
+    assert server.get("/", host.format(port=server.port))[0] == 403
+    assert server.get("/", f"localhost:{server.port}")[0] == 200
+    assert server.host == "127.0.0.1"
 
 
 @pytest.mark.parametrize(
@@ -217,11 +189,11 @@ def test_requests_for_another_host_name_are_refused(server: ExplorerServer, host
     [b"", b"GET\r\n\r\n", b"\x16\x03\x01\x02", b"GET /" + b"a" * 100_000, b"POST / HTTP/1.1\r\n"],
 )
 def test_a_client_that_sends_nonsense_does_not_block_others(
-    server: ExplorerServer, data: bytes, capfd: pytest.CaptureFixture[str]
+    server: Explorer, data: bytes, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    with socket.create_connection(("127.0.0.1", server.server_port)) as connection:
+    with socket.create_connection(("127.0.0.1", server.port)) as connection:
         connection.sendall(data)
-        assert get(server, "/?walk=0")[0] == 200
+        assert server.get("/?walk=0")[0] == 200
     assert capfd.readouterr().err == ""
 
 

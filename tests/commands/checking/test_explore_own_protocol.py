@@ -1,16 +1,11 @@
 """Tests of ``poqi explore`` on a user's own protocol: offered events and violated properties."""
 
-import re
-from html import unescape
 from pathlib import Path
 
 import pytest
+from served_explorer import exploring
 
-from poqi.checking.loading import load_protocol
-from poqi.explorer.custom import own_pages, pages_from
-from poqi.explorer.pages import Pages
 from poqi.main import main
-from poqi_traces import own_from_text
 
 PROTOCOL = """
 from poqi import Process, Protocol, timer
@@ -39,61 +34,77 @@ protocol = Protocol(
 )
 """
 
+WORDS = """
+from poqi import Process, Protocol, timer
+
+class Speaker(Process):
+    @timer
+    def says_a(self):
+        self.send(0, "a")
+
+    @timer
+    def says_b(self):
+        self.send(0, "b")
+
+    def receive(self, sender, message):
+        self.heard = message
+
+    def start(self):
+        self.heard = None
+
+protocol = Protocol([Speaker], never={"c": lambda all: all[0].heard == "c"}, network="once")
+"""
+
 MODEL = "from poqi_checker.examples.two_phase_commit import model\nprotocol = model(2)"
 
 
-def pages(tmp_path: Path, text: str = PROTOCOL) -> Pages:
-    file = tmp_path / "keys.py"
-    file.write_text(text)
-    return own_pages(load_protocol(str(file)), str(file))
+@pytest.fixture(autouse=True)
+def protocol_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("keys.py").write_text(PROTOCOL)
+    Path("commit.py").write_text(MODEL)
 
 
-def go(explored: Pages, *choices: str) -> tuple[tuple[int, ...], str]:
-    """Choose events by substrings of their text; return ``(event numbers, last page as HTML)``."""
-    walk: tuple[int, ...] = (0,)
-    for choice in choices:
-        links = re.findall(r'<li><a href="/\?walk=([\d.]+)#[^>]*>(.*?)</a>', explored.html(walk))
-        told = {to: unescape(re.sub("<.*?>", " ", words)) for to, words in links}
-        found = next(to for to, words in told.items() if choice in words.replace("\xa0", " "))
-        walk = tuple(map(int, found.split(".")))
-    return walk, explored.html(walk)
-
-
-def test_the_explorer_offers_initial_states_and_next_events(tmp_path: Path) -> None:
-    explored = pages(tmp_path)
-    _, page = go(explored, "server 1 can crash; server 0: key = 'one'")
-    assert "Nothing is violated so far" in page
-    assert page.count("crashes and restarts") == 0  # A crash would not change anything yet.
-    _, page = go(explored, "server 1 can crash", "asks", "asks", "crashes and restarts")
-    assert "After 3 steps" in page
+def test_the_explorer_offers_initial_states_and_next_events() -> None:
+    with exploring("keys.py") as explorer:
+        page = explorer.page(explorer.choose("server 1 can crash; server 0: key = 'one'"))
+        assert "Nothing is violated so far" in page
+        assert "crashes and restarts" not in page  # A crash would not change anything yet.
+        walk = explorer.choose("server 1 can crash", "asks", "asks", "crashes and restarts")
+        assert "After 3 steps" in explorer.page(walk)
+        assert explorer.file("0") == "there is no such run: no initial state is chosen"
 
 
 def test_a_walk_that_breaks_something_becomes_a_counterexample(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    capsys: pytest.CaptureFixture[str],
 ) -> None:
-    trace = tmp_path / "walk.itf.json"
     steps = ["server 1 can crash; server 0: key = 'one'", "asks", "asks", 'receives "give"']
-    walk, page = go(pages(tmp_path), *steps, 'receives "key"')
-    assert "<strong>two keys is violated</strong>" in page
-    monkeypatch.chdir(tmp_path)
-    trace.write_text(own_pages(load_protocol("keys.py"), "keys.py").file(walk))
-    assert main(["trace", "shrink", trace.name, "-o", "short.itf.json"]) == 0
+    with exploring("keys.py") as explorer:
+        walk = explorer.choose(*steps, 'receives "key"')
+        assert "<strong>two keys is violated</strong>" in explorer.get(f"/?walk={walk}")[1]
+        Path("walk.itf.json").write_text(explorer.file(walk))
+    assert main(["trace", "shrink", "walk.itf.json", "-o", "short.itf.json"]) == 0
     assert "two keys is violated in 3 steps" in capsys.readouterr().out
-    recorded = own_from_text(trace.read_text())
-    assert recorded is not None
-    again = pages_from(recorded, load_protocol("keys.py"), "keys.py")
-    assert again.first_steps == 4
-    assert "two keys is violated" in again.html((4,))
-    assert "two keys is violated" not in again.html((3,))
+    with exploring("walk.itf.json") as again:
+        assert "After 4 steps" in again.get("/")[1]
+        assert "two keys is violated" in again.page("4")
+        assert "two keys is violated" not in again.page("3")
 
 
-def test_where_nothing_is_left_to_do_a_property_is_violated(tmp_path: Path) -> None:
-    _, page = go(pages(tmp_path), "server 0 can crash; server 0: key = 'none'", "asks", "to the")
-    assert "who asks gets it is violated" in page
+def test_where_nothing_is_left_to_do_a_property_is_violated() -> None:
+    with exploring("keys.py") as explorer:
+        walk = explorer.choose("server 0 can crash; server 0: key = 'none'", "asks", "to the")
+        assert "who asks gets it is violated" in explorer.page(walk)
 
 
-def test_a_model_is_explored_as_well(tmp_path: Path) -> None:
-    explored = pages(tmp_path, MODEL)
-    assert "What can happen next" in explored.html((0,))
-    with pytest.raises(ValueError, match="there is no choice 99"):
-        explored.html((0, 99))
+def test_messages_are_listed_as_they_were_sent_and_not_as_they_were_tried() -> None:
+    Path("words.py").write_text(WORDS)
+    with exploring("words.py") as explorer:
+        offered = explorer.offered(explorer.choose("says b", "says a")).values()
+    assert [text[:12] for text in offered if "receives" in text] == ['receives "b"', 'receives "a"']
+
+
+def test_a_model_is_explored_as_well() -> None:
+    with exploring("commit.py") as explorer:
+        assert "What can happen next" in explorer.page("0")
+        assert "there is no choice 99" in explorer.page("0.99")

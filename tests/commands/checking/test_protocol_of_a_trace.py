@@ -5,10 +5,8 @@ from pathlib import Path
 
 import itf_py
 import pytest
+from served_explorer import exploring
 
-from poqi.checking.loading import load_any, load_protocol
-from poqi.checking.recorded import defines_protocol
-from poqi.explorer.custom import pages_from
 from poqi.main import main
 
 PROTOCOL = """
@@ -58,7 +56,8 @@ def test_a_written_trace_is_shown_replayed_shrunk_and_explored(trace, asked, cap
     said = capsys.readouterr()
     assert json.loads(said.out)["departure"] is None
     assert "running the protocol in tiny.py" in said.err
-    assert pages_from(load_any("run.json"), load_protocol("tiny.py"), "tiny.py").first_steps
+    with exploring("run.json") as explorer:
+        assert "is violated</strong>" in explorer.get("/")[1]
     states = itf_py.trace_from_json(json.loads(trace.read_text())).states
     assert states[0].values["values"]["node 0"]["_got"] is None
 
@@ -104,9 +103,12 @@ def test_the_user_can_name_a_protocol_anywhere(trace) -> None:
         ("it = poqi.Protocol(", False),
     ],
 )
-def test_a_protocol_is_recognised_by_its_source(tmp_path: Path, source: str, is_one) -> None:
-    (tmp_path / "a.py").write_text(source)
-    assert defines_protocol(tmp_path / "a.py") == is_one
+def test_a_protocol_is_recognised_by_its_source(trace, source: str, is_one, capsys) -> None:
+    Path("tiny.py").write_text(source)
+    main(["trace", "replay", str(trace)])
+    said = capsys.readouterr().err
+    assert ("running the protocol in tiny.py" in said) == is_one
+    assert ("is not seen to define a protocol" in said) != is_one
 
 
 def test_a_trace_of_a_membership_change_is_replayed(tmp_path: Path) -> None:

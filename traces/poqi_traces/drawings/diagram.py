@@ -17,7 +17,7 @@ from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import Received
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
-from poqi_traces.shrink import causes
+from poqi_traces.causes import causes
 from poqi_traces.text.run import meaning, reason
 from poqi_traces.text.steps import Step, describe_steps
 from poqi_traces.text.words import letter

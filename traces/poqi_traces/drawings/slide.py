@@ -16,9 +16,9 @@ from poqi_core.messages.events import Crash, Received, Sample
 from poqi_core.messages.message_types import ViewChange
 from poqi_core.node.step_outputs import Conflicted, Decided, Rejected, Undecided
 from poqi_core.runs.possible_events import ExecutedStep
+from poqi_traces.causes import causes
 from poqi_traces.drawings.diagram import Drawing, asset, svg_document, svg_line, svg_text
 from poqi_traces.itf.legacy_steps import recorded_steps
-from poqi_traces.shrink import causes
 from poqi_traces.text.run import headline, run_settings, violation_summary
 from poqi_traces.text.steps import describe_steps, message_in_short, name_in_words
 from poqi_traces.text.words import letter

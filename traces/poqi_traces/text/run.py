@@ -210,6 +210,15 @@ ANSI = Style(faulty="\x1b[31m", fact="\x1b[1m", faint="\x1b[2m", reset="\x1b[0m"
 """The style with colours, for terminals."""
 
 
+def story(trace: Trace) -> tuple[Step, ...]:
+    """Describe every step of ``trace``.
+
+    The text follows the recorded behaviour, even if this version of PoQI would act differently.
+    """
+    executed = recorded_steps(trace)
+    return describe_steps(executed.trace, executed.steps)
+
+
 def show(trace: Trace, *, everything: bool = False, style: Style = PLAIN) -> str:
     """Describe ``trace`` as text.
 

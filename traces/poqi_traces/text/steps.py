@@ -73,8 +73,7 @@ from poqi_core.node.step_outputs import (
 )
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
-from poqi_traces.itf.legacy_steps import recorded_steps
-from poqi_traces.shrink import steps_behind_violation
+from poqi_traces.causes import steps_behind_violation
 from poqi_traces.text.words import evidence_letters, letter, letters, node_names
 from poqi_traces.trace import Trace
 
@@ -234,15 +233,6 @@ class Step(NamedTuple):
     """The messages that the node sent, each with its recipients."""
     needed: bool
     """True if the violation depends on the step, or if the trace shows no violation."""
-
-
-def story(trace: Trace) -> tuple[Step, ...]:
-    """Describe every step of ``trace``.
-
-    The text follows the recorded behaviour, even if this version of PoQI would act differently.
-    """
-    executed = recorded_steps(trace)
-    return describe_steps(executed.trace, executed.steps)
 
 
 def describe_steps(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tuple[Step, ...]:

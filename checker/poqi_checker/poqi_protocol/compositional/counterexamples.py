@@ -7,6 +7,7 @@ shortest run.
 """
 
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
 
@@ -22,7 +23,8 @@ from poqi_core.messages.message_types import LABEL_MESSAGES, Message, view_of
 from poqi_core.properties import Property
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Delivery, Run
-from poqi_traces.shrink import ReplayedDeliveries, without_needless
+from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.shrink import Shrinker
 
 
 class ExpandedRun:
@@ -198,21 +200,7 @@ def _named_moves(stage: Stage) -> Iterator[tuple[int, RoleEdge]]:
 
 def shorten(run: Run, entry: Property) -> Run:
     """Remove events that the violation of ``entry`` does not need."""
-    replayed = ReplayedDeliveries(run, entry)
-    deliveries = replayed.up_to_violation(run.deliveries)
-    assert deliveries is not None
-
-    def up_to_violation(fewer: tuple[Delivery, ...]) -> tuple[Delivery, ...] | None:
-        """Replay the shortened run ``fewer``, and return its events up to the violation.
-
-        Returns None if the shortened run does not violate the property.
-        """
-        try:
-            check_budget()
-        except ExhaustedError:
-            # The budget is exhausted: reject the candidate, which keeps the shortest run so far.
-            return None
-        return replayed.up_to_violation(fewer)
-
-    needed = without_needless(deliveries, up_to_violation, one_by_one=True)
-    return replace(run, deliveries=needed)
+    shrinker = Shrinker(PoqiRun(run, [entry]), run.deliveries, entry.name)
+    with suppress(ExhaustedError):  # The shortest run so far is kept.
+        shrinker.remove_needless(check_budget, one_by_one=True)
+    return replace(run, deliveries=shrinker.steps)

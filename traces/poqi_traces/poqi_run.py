@@ -1,0 +1,149 @@
+"""A run of PoQI behind the interface of any run, :class:`.OngoingRun`."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import fields, is_dataclass
+from typing import NamedTuple, Self
+
+from poqi_core.history import Record
+from poqi_core.properties import Property, Violation
+from poqi_core.runs.possible_events import DepartureError, ExecutedStep, Execution
+from poqi_core.runs.run import Delivery, Run
+from poqi_traces.ongoing import OngoingRun, StepText
+from poqi_traces.text.steps import describe_step
+from poqi_traces.trace import Breach, Snapshot
+
+
+class RecordedState(NamedTuple):
+    """A state in a trace file, and the violation that the file claims in it, if any."""
+
+    snapshot: Snapshot
+    breach: Breach | None = None
+
+
+class PoqiRun(Execution, OngoingRun[Delivery, RecordedState]):
+    """A run of PoQI, and the properties that are checked in it.
+
+    Attributes:
+        executed_steps: what each step so far has changed.
+    """
+
+    def __init__(self, run: Run, properties: Sequence[Property]) -> None:
+        """Begin with the nodes, faults and network of ``run``, before its first event."""
+        super().__init__(run)
+        self.properties = properties
+        self.executed_steps: list[ExecutedStep] = []
+
+    @property
+    def length(self) -> int:
+        """The number of steps so far."""
+        return len(self.executed_steps)
+
+    def next_steps(self) -> Iterator[Delivery]:
+        """Yield the steps that need no new message of a liar; only the checker can list those."""
+        return self.honest_steps()
+
+    def describe(self, step: Delivery) -> StepText:
+        """Say what ``step`` would change, and what the node would send."""
+        executed = ExecutedStep(step, self.states[step.node], *self.effect(step), Record())
+        told = describe_step(self.run, self.length, executed, needed=True)
+        outcome = [*told.changes, *(f"sends {sent}" for sent in told.sent)]
+        return StepText(f"at node {step.node}", told.what, outcome)
+
+    def perform(self, delivery: Delivery) -> ExecutedStep:
+        """Apply the event in ``delivery`` to its node, and return the step.
+
+        Raises:
+            DepartureError: the event is not possible at this point.
+        """
+        self.executed_steps.append(super().perform(delivery))
+        return self.executed_steps[-1]
+
+    def take(self, step: Delivery) -> bool:
+        """Take ``step``, and return whether it was possible."""
+        try:
+            self.perform(step)
+        except DepartureError:
+            return False
+        return True
+
+    def repeat(self, recorded: RecordedState) -> Delivery:
+        """Take the step that led to a recorded state, and compare the result with that state."""
+        delivery = recorded.snapshot.delivery
+        assert delivery is not None, "all but the initial state have one"
+        self.perform(delivery)
+        self.compare(recorded)
+        return delivery
+
+    def compare(self, recorded: RecordedState) -> None:
+        """Compare the current state with a recorded one.
+
+        Raises:
+            DepartureError: they differ, or the run has a violation that the file does not claim.
+        """
+        difference = _difference(recorded.snapshot, self.snapshot())
+        if difference is not None:
+            raise DepartureError(self.length, difference)
+        for name, violation in self.violations().items():
+            if Breach(name, *violation) != recorded.breach:
+                reason = f"in the replay {name} is violated: {violation.conjunct}"
+                raise DepartureError(self.length, reason)
+
+    def snapshot(self) -> Snapshot:
+        """Return the current state of all nodes, with the event that led to it."""
+        delivery = self.executed_steps[-1].delivery if self.executed_steps else None
+        return Snapshot(delivery, dict(self.states), dict(self.records))
+
+    def fork(self) -> Self:
+        """Return a copy of the run, which can continue with other steps."""
+        forked = super().fork()
+        forked.executed_steps = self.executed_steps.copy()
+        return forked
+
+    def violated(self) -> Collection[str]:
+        """Return the names of the properties that the run violates now."""
+        return self.violations()
+
+    def violations(self) -> dict[str, Violation]:
+        """Return how the run violates each of these properties."""
+        return {
+            entry.name: violation
+            for entry in self.properties
+            if (violation := violation_now(entry, self)) is not None
+        }
+
+
+def violation_now(entry: Property, execution: Execution) -> Violation | None:
+    """Return how the run so far violates the property ``entry``, or None if it does not.
+
+    Properties with ``when_stuck`` are violated only if no honest node can take another step.
+    """
+    violation = execution.violation(entry)
+    if violation is not None and entry.when_stuck:
+        if next(execution.honest_steps(), None) is not None:
+            return None
+    return violation
+
+
+def _difference(in_file: object, on_core: object, path: str = "") -> str | None:
+    """Describe the first difference between a recorded and a replayed value; None if equal."""
+    if in_file == on_core:
+        return None
+    mine, theirs = _parts(in_file), _parts(on_core)
+    if mine.keys() == theirs.keys():
+        for name, part in mine.items():
+            if part != theirs[name]:
+                return _difference(part, theirs[name], path + name)
+    recorded, replayed = (f"{value!s:.60}" for value in (in_file, on_core))
+    return f"{path.removeprefix('.')} is {recorded} in the file and {replayed} in the replay"
+
+
+def _parts(value: object) -> dict[str, object]:
+    """Return the parts of a tuple, mapping or record, keyed by accessor: ``[0]``, ``.view``."""
+    if isinstance(value, Mapping):
+        return {f"[{key}]": part for key, part in value.items()}
+    if isinstance(value, tuple) and not hasattr(value, "_fields"):
+        return {f"[{index}]": part for index, part in enumerate(value)}
+    names: Sequence[str] = getattr(value, "_fields", ())
+    if is_dataclass(value):
+        names = [field.name for field in fields(value)]
+    return {f".{name}": getattr(value, name) for name in names}
