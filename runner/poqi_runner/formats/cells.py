@@ -110,6 +110,16 @@ def is_number_or_missing(cell: str, decimal: str = ".") -> bool:
     return True
 
 
+def in_row(row: int, column: str) -> str:
+    """Say in a message where a cell is; an array or a list has no name for its ``column``."""
+    return f"in row {row}" + (f" of the column {column!r}" if column else "")
+
+
+def not_a_number(cell: str, row: int, column: str) -> str:
+    """Complain of a text among numbers, as the rest of a sentence about a model."""
+    return f"has {cell[:60]!r} {in_row(row, column)}, where a number must be"
+
+
 def as_text(column: AnyArray) -> list[str]:
     """Return the cells of a column as strings, with integral numbers as ``1`` and not ``1.0``."""
     # Fast path: most names consist of digits, and without_zero_decimals is slow.

@@ -26,6 +26,7 @@ from poqi_runner.formats.cells import (
     UNUSUAL_NOTATIONS,
     decimal_mark,
     is_number_or_missing,
+    not_a_number,
     to_number,
     to_numbers_quickly,
 )
@@ -312,10 +313,7 @@ class _Body:
                 yield Column(name, texts[column])
                 continue
             odd = self._odd[column]
-            problems = (
-                f"has {cell[:60]!r} in row {row} of the column {name!r}, where a number must be"
-                for row, cell in odd.items()
-            )
+            problems = (not_a_number(cell, row, name) for row, cell in odd.items())
             yield Column(name, floats[column], problem=next(problems, ""), odd=odd)
 
 

@@ -18,6 +18,7 @@ from typing import cast
 import numpy as np
 
 from poqi_runner.arrays import AnyArray, zeros
+from poqi_runner.formats.cells import in_row
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.table import (
     ROWS_LOOKED_AT,
@@ -232,8 +233,7 @@ def _problem(name: str, objects: Sequence[object], read: Sequence[object]) -> st
                 what = f"a dict with the keys {', '.join(map(str, islice(cell, 5)))}"
             elif _is_list(cell):
                 what = f"a list of length {len(cast('Sequence[object]', cell))}"
-            where = f" of the column {name!r}" if name else ""
-            return f"has {what} in row {row}{where}, which is not a valid answer"
+            return f"has {what} {in_row(row, name)}, which is not a valid answer"
     return ""
 
 

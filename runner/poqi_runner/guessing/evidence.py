@@ -22,7 +22,7 @@ from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.classes.scores import ONE_NUMBER, looked_at, sum_to
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.answers import ModelAnswers, most
-from poqi_runner.reading.names import COSTS, ColumnRole, role_by_name, true_columns, words_of
+from poqi_runner.reading.names import COSTS, ColumnRole, called_true, role_by_name, words_of
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.votes import SparseVotes
 
@@ -198,7 +198,7 @@ def _not_scores(found: Found, models: Sequence[ModelAnswers], table: Table) -> s
         or (_is_array(found, table) and not _says(COSTS, fields))
     ):
         return ""
-    true = [column for name, column in table.scalars.items() if name in true_columns([name, ""])]
+    true = [column for name, column in table.scalars.items() if called_true([name])]
     true += found.files.truth.scalars.values() if found.files.truth else ()
     if any(len(column.coded.values) == max(scored[0].array.shape[1], 2) for column in true):
         return ""  # There are as many true labels as classes.

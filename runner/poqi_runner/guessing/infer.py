@@ -40,13 +40,13 @@ from poqi_runner.guessing.wide import (
 )
 from poqi_runner.reading.answers import usual
 from poqi_runner.reading.names import (
-    ALL_LABELS,
     COSTS,
+    TRUE_ROLES,
+    called_true,
     has_answers,
     is_model,
     names_samples,
     role_by_name,
-    true_columns,
     words_of,
 )
 from poqi_runner.reading.schema import Schema
@@ -206,7 +206,7 @@ def _layouts_of_numbers_or_tags(table: Table, shared: SharedColumns) -> Iterator
         and not (is_model(one.name) or (one.name and names_samples(one.name)))
         and not (is_unnamed(one.name) and table.has_names and one.name and one is table.columns[0])
     ]
-    true = [] if are_tags else true_columns([*(one.name for one in free), ""])
+    true = [] if are_tags else called_true([column.name for column in free])
     if len(true) < len(free) or not any(map(is_model, names)):
         free = [one for one in free if one.name not in true]
     free = [one for one in table.columns if one.name in options.usecols] or free
@@ -372,7 +372,7 @@ def _describe_votes(
     whole = [
         one
         for one in columns
-        if kinds[one.name] in ("whole", "binary") and role_by_name(one.name) not in ALL_LABELS[::2]
+        if kinds[one.name] in ("whole", "binary") and role_by_name(one.name) not in TRUE_ROLES
     ]
     # Class numbers count only if they are the most columns, as scores can be whole by chance.
     return shared.tables == len(fractional) == 1 and have_votes(whole, 3)

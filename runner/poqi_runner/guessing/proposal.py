@@ -41,6 +41,7 @@ from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.names import names_samples, true_columns, words_of
 from poqi_runner.reading.paths import fields_at
 from poqi_runner.reading.schema import Schema
+from poqi_runner.reading.spelling import series_of
 
 _MANY_FILES = 10
 """Number of files with one sample each from which they are the samples of one model."""
@@ -309,7 +310,7 @@ def _sort_out_files(groups: Sequence[_Group], files: GivenFiles) -> None:
     scores = {name: one for name, (one, _) in singles.items() if one.role == "scores"}
     votes = {name: one for name, (one, _) in singles.items() if one.role == "answer"}
     has_scores = bool(scores) or any(g.has_models and g.layout.schemas[0].scores for g in groups)
-    series = {re.sub("[0-9]+", "0", name) for name in scores if re.search("[0-9]", name)}
+    series = {series_of(name) for name in scores if re.search("[0-9]", name)}
     dropped = [singles[name][1] for name in reasons]
     for name, reason in reasons.items():
         files.leave_out(singles[name][1].path, reason)
@@ -319,7 +320,7 @@ def _sort_out_files(groups: Sequence[_Group], files: GivenFiles) -> None:
             any(len(g.tables) == 1 and g.tables[0] is table for g in groups) and len(votes) > 2
         )
         is_called = is_alone and {"labels", "truth", "gold"} & {*words_of(name).split()}
-        is_odd = has_scores and len(votes) == 1 and re.sub("[0-9]+", "0", name) not in series
+        is_odd = has_scores and len(votes) == 1 and series_of(name) not in series
         if is_odd and (files.truth is not None or _repeats_a_model(one, [*scores.values()])):
             files.leave_out(table.path, "it has only labels")
         elif (is_odd or is_called) and files.truth is None:

@@ -7,7 +7,6 @@ from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.registry import table_in
 from poqi_runner.guessing.votes import are_shared
 from poqi_runner.kinds.truth import (
-    TRUE_ROLES,
     Known,
     TrueLabels,
     TruthSearch,
@@ -17,9 +16,10 @@ from poqi_runner.kinds.truth import (
 from poqi_runner.reading.align import column_beside
 from poqi_runner.reading.files import has_agreed_labels, is_labels
 from poqi_runner.reading.names import (
+    TRUE_ROLES,
     ColumnRole,
+    called_true,
     role_by_name,
-    true_columns,
 )
 
 
@@ -59,7 +59,7 @@ def _labels_beside(search: TruthSearch, known: Known) -> TrueLabels | None:
             or (own & labels and role_by_name(name) is ColumnRole.TRUTH)
         ):
             alike.append(name)
-    for name in true_columns([*alike, ""]):
+    for name in called_true(alike):
         return labels_in_column(name, name, search, known, is_doubtful=False)
     for name in (
         alike if len({one.path for one in search.models}) > 1 and not known.are_texts else ()

@@ -29,6 +29,7 @@ from poqi_runner.reading.names import (
     ALL_LABELS,
     COMPUTED,
     MODEL_LABELS,
+    called_true,
     has_answers,
     has_options,
     is_model,
@@ -43,6 +44,7 @@ from poqi_runner.reading.schema import Schema
 from poqi_runner.reading.spelling import (
     are_consecutive,
     are_consecutive_in_any_order,
+    series_of,
     without_common_parts,
 )
 
@@ -198,7 +200,7 @@ def layouts_of_labels(
         yield _in_columns(table, [name for name in columns if name in options.usecols])
         return
     compared = {name: _compared_columns(name, shared) for name in names}
-    truths = true_columns([*names, ""])
+    truths = called_true(names)
     candidates = [
         name
         for name in names
@@ -400,7 +402,7 @@ def _without_others(table: Table, names: Sequence[str]) -> list[list[str]]:
         return []
     stems: dict[str, list[str]] = {}
     for name in names:
-        stems.setdefault(re.sub(r"\d+", "0", name), []).append(name)
+        stems.setdefault(series_of(name), []).append(name)
     series = [own for own in stems.values() if len(own) > 2 and _is_series(own)]
     if len(series) == 1:
         rest = [name for name in names if name not in series[0]]

@@ -25,11 +25,12 @@ from poqi_runner.reading.align import SampleAxis, column_beside
 from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.names import (
+    TRUE_ROLES,
     ColumnRole,
+    called_true,
     is_name,
     names_samples,
     role_by_name,
-    true_columns,
 )
 from poqi_runner.reading.paths import fields_at, path_of
 from poqi_runner.reading.request import ReadRequest
@@ -43,9 +44,6 @@ from poqi_runner.reading.spelling import (
 from poqi_runner.votes import NodeAnswers, SparseVotes
 
 LabelNumbers: TypeAlias = NDArray[np.int64]
-
-TRUE_ROLES = (ColumnRole.TRUTH, ColumnRole.LABEL)
-"""Roles of the columns that can have true labels, the likelier one first."""
 
 
 class TrueLabels(NamedTuple):
@@ -123,7 +121,7 @@ class TruthSearch(NamedTuple):
     def named_column(self) -> str | None:
         """Return the column that the user names, or else one that is called like the truth."""
         unused = [name for name, key in self.used.items() if not key and self.find]
-        return self.schema.truth or next(iter(true_columns([*unused, ""])), None)
+        return self.schema.truth or next(iter(called_true(unused)), None)
 
 
 class Known(NamedTuple):

@@ -13,7 +13,7 @@ import numpy as np
 from poqi_common.words import first_of
 from poqi_runner.arrays import AnyArray, rows_in_order, side_by_side, zeros
 from poqi_runner.errors import DataError
-from poqi_runner.formats.cells import as_numbers, is_missing, is_number_or_missing
+from poqi_runner.formats.cells import as_numbers, is_missing, is_number_or_missing, not_a_number
 from poqi_runner.formats.coded import (
     Coded,
     Indices,
@@ -453,10 +453,7 @@ class _Reader:
             ]
             if odd := [n for n in odd if not is_number_or_missing(str(texts[n]))]:
                 row = int(np.argwhere(codes == odd[0])[0, 0])
-                where = f" of the column {column.name!r}" if column.name else ""
-                problem = (
-                    f"has {str(texts[odd[0]])[:60]!r} in row {row}{where}, where a number must be"
-                )
+                problem = not_a_number(str(texts[odd[0]]), row, column.name)
             array = numbers[codes]
         else:
             array = column.held

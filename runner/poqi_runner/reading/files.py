@@ -21,10 +21,11 @@ from poqi_runner.formats.registry import (
 )
 from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.reading.fields import default_names
-from poqi_runner.reading.names import ColumnRole, role_by_name, words_of
+from poqi_runner.reading.names import TRUE_ROLES, role_by_name, words_of
 from poqi_runner.reading.paths import captured_in_place, is_pattern, use_of
 from poqi_runner.reading.request import ReadProgress, ReadRequest
 from poqi_runner.reading.schema import Schema
+from poqi_runner.reading.spelling import series_of
 
 _UNREADABLE = re.compile(
     r"\.(orc|avro|zip|tar|t?gz|bz2|xz|zst|7z|pkl|pickle|joblib|h5|hdf5|mat|xlsb|rds|rdata|arff|dta"
@@ -100,7 +101,7 @@ def root_of(paths: Sequence[Path]) -> Path:
 def is_labels(path: Path) -> bool:
     """Return whether a file name, such as ``labels.csv``, suggests true labels."""
     stem = path.name.partition(".")[0]
-    is_called = role_by_name(stem) in (ColumnRole.TRUTH, ColumnRole.LABEL)
+    is_called = role_by_name(stem) in TRUE_ROLES
     return (is_called or words_of(stem) in ("gold standard", "gold labels")) and ending_of(
         path
     ) in READ
@@ -348,7 +349,7 @@ def _parts(path: Path) -> list[Path]:
     files = _tables_in(path)
     if not files:
         raise DataError(f"cannot read {path}: it is a folder without tables")
-    if len({re.sub("[0-9]+", "0", one.name) for one in files}) > 1 and len(files) < _MANY_FILES:
+    if len({series_of(file.name) for file in files}) > 1 and len(files) < _MANY_FILES:
         largest = max(files, key=lambda file: file.stat().st_size).name
         raise DataError(
             f"{path} contains {' and '.join(one.name for one in files)}; name the files to read, "

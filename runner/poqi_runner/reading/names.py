@@ -7,7 +7,7 @@ Indonesian.  So columns of fractions always count as outputs, regardless of thei
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection
 from enum import StrEnum
 
 
@@ -29,6 +29,10 @@ ALL_LABELS = (ColumnRole.LABEL, ColumnRole.PREDICTION, ColumnRole.TRUTH)
 
 MODEL_LABELS = (ColumnRole.LABEL, ColumnRole.PREDICTION)
 """Roles of columns that can contain a model's answers."""
+
+
+TRUE_ROLES = (ColumnRole.TRUTH, ColumnRole.LABEL)
+"""Roles of the columns that can have true labels, the likelier one first."""
 
 
 _UNNAMED = r"|unnamed 0|index level 0|index|level 0|row ?names"
@@ -131,23 +135,25 @@ def has_answers(name: str) -> bool:
     return _ANSWERS.fullmatch(words_of(name)) is not None
 
 
-def true_columns(names: Sequence[str]) -> list[str]:
+def called_true(names: Collection[str]) -> list[str]:
     """Return the columns that seem to contain the true answers, judging by their names.
 
     Clear names, such as ``solution``, are preferred.  Ambiguous names, such as ``answer``, are the
-    fallback.  If every column matches, the result is empty, because at least one column must
-    contain a model's answers.
+    fallback.
     """
-    for role, words in (
-        (ColumnRole.TRUTH, _TRUE_ANSWERS),
-        (ColumnRole.LABEL, _TRUE_OR_MODEL),
-    ):
-        found = [
+    for role, words in zip(TRUE_ROLES, (_TRUE_ANSWERS, _TRUE_OR_MODEL), strict=True):
+        true = [
             name for name in names if role_by_name(name) is role or words.fullmatch(words_of(name))
         ]
-        if found:
-            return found if len(found) < len(names) else []
+        if true:
+            return true
     return []
+
+
+def true_columns(names: Collection[str]) -> list[str]:
+    """Return the columns that are :func:`called_true`, unless no other is left for a model."""
+    true = called_true(names)
+    return true if len(true) < len(names) else []
 
 
 def marks_right_answers(name: str) -> bool:

@@ -26,6 +26,11 @@ def words(name: str) -> list[str]:
     return re.findall(r"[^\W_]+", name)
 
 
+def series_of(name: str) -> str:
+    """Return what names share that differ only in their numbers, such as ``m1`` and ``m12``."""
+    return re.sub(r"\d+", "0", name)
+
+
 def _clean(name: str) -> str:
     """Strip whitespace from a name, and unwrap ``="001"``, Excel's way to keep leading zeros."""
     name = normalize("NFC", name).replace("\xa0", " ").strip()
