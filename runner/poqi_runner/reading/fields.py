@@ -422,9 +422,6 @@ class _Reader:
             mark or column.is_nested or column.cells.dtype.kind in "UO"
         ):
             return None
-        cells = (
-            column.coded if len(column.shape) == 1 else Coded.of(map(tuple, column.cells.tolist()))
-        )
 
         def tags(cell: Hashable) -> frozenset[Hashable] | None:
             if isinstance(cell, tuple | frozenset):
@@ -433,7 +430,7 @@ class _Reader:
                 return None
             return frozenset(filter(None, map(str.strip, text_of(cell).split(mark or "\0"))))
 
-        return cells.mapped(tags)
+        return with_one_cell_in_a_row(column).coded.mapped(tags)
 
     def _numbers(self, column: Column) -> tuple[AnyArray, str]:
         """Return the numbers of a column, and what is wrong with the other cells."""

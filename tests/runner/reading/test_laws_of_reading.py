@@ -298,7 +298,7 @@ WHOLE_LIES = (
     [1.01] * 6,
     ["CAT", "Cat", "cAt", "DOG", "dog", "Dog"], [[1], [1, 2]] * 3, [{"label": 1}] * 6, [{1, 2}] * 6,
     np.full((6, 3), np.nan), np.full((6, 3), -3.0), np.ones((6, 5000)), np.ones((6, 3, 3)),
-    np.ones(7),
+    np.ones(7), np.full((6, 2, 2), "cat"),
     pd.DataFrame({"x": [1] * 6, "y": ["a"] * 6}), {"a": "cat"},
     [{"boxes": [[0, 0, 1, 1]] * 10_000, "labels": [1] * 10_000}] * 6,
 )  # fmt: skip
