@@ -47,7 +47,7 @@ DEPTH = 10_000
 HASH_BITS = 22
 """Base-2 logarithm of the size of Spin's hash table.  The table must have more slots than there are
 states."""
-STATES = r"\n([\d,]+) states"
+STATES = r"([\d,]+) states, [\d,]+ transitions"
 STATES_OF_SPIN = r"errors: 0\n\s*(\d+) states, stored"
 FIRST_RUN = (
     "import atexit; from poqi.main import entry;"

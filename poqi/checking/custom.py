@@ -1,23 +1,20 @@
-"""Check or simulate a custom protocol, and print the result as text or JSON."""
+"""Check or simulate a custom protocol, and report the result."""
 
 import argparse
 import atexit
 import gc
-import json
 import os
-import secrets
 import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import nullcontext, redirect_stdout
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from poqi.checking.loading import load_protocol, run_as_json, this_command
 from poqi.checking.members import changes_of, protocol_name
-from poqi.checking.printing import verdict_lines, write_counterexample
+from poqi.checking.printing import CheckReport, report_of_search
 from poqi.command_line.options import readings_of
 from poqi_checker.actors.scheduler import advice_on_speed
 from poqi_checker.actors.user_files import noting_files
@@ -25,15 +22,16 @@ from poqi_checker.budget import STOP_REASONS, Budget
 from poqi_checker.model import ENGINES, EngineError, Findings, Model, ModelError, ModelResult
 from poqi_checker.poqi_protocol.membership import check_changes
 from poqi_checker.progress import Progress, SearchProgress
-from poqi_common.errors import CommandError, Exit
+from poqi_checker.random_runs import Series
+from poqi_checker.verdict import Verdict
+from poqi_common.errors import CommandError
 from poqi_common.interrupt import ctrl_c_ends_searches
-from poqi_common.output import STANDARD_STREAM, check_writable, print_answer, write_result
+from poqi_common.output import STANDARD_STREAM, check_writable, write_result
 from poqi_common.progress import StepProgress, progress_times
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes
 from poqi_common.terminal import fitted
 from poqi_common.words import counted
 from poqi_core.readings import HARDENED
-from poqi_core.version import format_fields
 from poqi_traces import OwnTrace, ToldRun, write_own
 
 _PRINTED_AFTER = 1.0
@@ -88,57 +86,46 @@ def counts_as_text(handled: Counter[str]) -> Iterator[str]:
         yield f"{times:>12,}  {name}" if times else f"{'never':>12}  {name}"
 
 
-def scope_of(found: Findings) -> str:
+def scope_of(findings: Findings) -> str:
     """Return a sentence that says which runs were searched."""
     extent = ""
-    if found.exhausted is not None:
+    if findings.exhausted is not None:
         extent = (
-            f"{found.finished} of {counted(found.instances, 'case')} finished when "
-            f"{STOP_REASONS[found.exhausted]}, of "
+            f"{findings.finished} of {counted(findings.instances, 'case')} finished when "
+            f"{STOP_REASONS[findings.exhausted]}, of "
         )
-    return f"Scope: {extent}{found.scope}."
+    return f"Scope: {extent}{findings.scope}."
 
 
-def as_json(found: Findings, seconds: float) -> str:
-    """Return the result of a search as one JSON object."""
-    return json.dumps(
-        {
-            **format_fields(2, "schema"),
-            "verdict": found.verdict.value,
-            "results": [
-                {
-                    "property": result.name,
-                    "verdict": result.verdict.value,
-                    "vacuous": result.vacuous,
-                    "reason": result.reason,
-                    "steps": None if result.run is None else len(result.run.steps),
-                    "run": None if result.run is None else run_as_json(result.run),
-                }
-                for result in found.results
-            ],
-            "notes": found.notes,
-            "instances": found.instances,
-            "instances_finished": found.finished,
-            "states": found.states,
-            "transitions": found.transitions,
-            "exhausted": None if found.exhausted is None else found.exhausted.value,
-            "seconds": round(seconds, 3),
-            "scope": scope_of(found),
-        },
-        indent=1,
+def _report(findings: Findings, seconds: float, name: str, engine: str) -> CheckReport:
+    """Return the report on a search of the protocol in the file ``name``."""
+    scope, results = scope_of(findings), findings.results
+    counterexamples = (
+        OwnTrace(result.run, result.name, name, this_command(), scope=scope)
+        for result in results
+        if result.run is not None
+    )
+    return report_of_search(
+        findings,
+        seconds,
+        scope,
+        (*findings.notes, *advice_on_speed(engine, seconds)),
+        verdicts={result.name: _verdict(result) for result in results},
+        fields={"results": list(map(_fields, results))},
+        counterexample=next(counterexamples, None),
     )
 
 
-def as_text(found: Findings, seconds: float, counterexample: OwnTrace | None) -> str:
-    """Format the result of a search: the first counterexample, if any, and all verdicts."""
-    lines = [] if counterexample is None else [str(counterexample), ""]
-    lines += verdict_lines({result.name: _verdict(result) for result in found.results})
-    lines += [f"note: {note}" for note in found.notes]
-    lines += ["", scope_of(found)]
-    effort = f"{found.states:,} states, {found.transitions:,} transitions, {seconds:.1f} s"
-    if found.exhausted is not None:
-        effort += f", stopped: {STOP_REASONS[found.exhausted]}"
-    return fitted("\n".join([*lines, effort]))
+def _fields(result: ModelResult) -> dict[str, object]:
+    """Return the JSON fields of one property."""
+    return {
+        "property": result.name,
+        "verdict": result.verdict.value,
+        "vacuous": result.vacuous,
+        "reason": result.reason,
+        "steps": None if result.run is None else len(result.run.steps),
+        "run": None if result.run is None else run_as_json(result.run),
+    }
 
 
 def _verdict(result: ModelResult) -> str:
@@ -193,8 +180,8 @@ def other_options(
             yield f"--{option.replace('_', '-')}"
 
 
-def check_protocol(arguments: argparse.Namespace) -> int:
-    """Run ``poqi check FILE.py``: search for violations, print them, and return the exit status."""
+def check_protocol(arguments: argparse.Namespace) -> CheckReport:
+    """Search for violations, for ``poqi check FILE.py``."""
     _spare_overhead()
 
     def check(engine: str, budget: Budget) -> Findings:
@@ -209,7 +196,7 @@ def check_protocol(arguments: argparse.Namespace) -> int:
 
     with nullcontext() if arguments.save is None else noting_files():
         own = load_protocol(arguments.file)
-        return print_findings(check, arguments.file, arguments)
+        return _search(check, arguments.file, arguments)
 
 
 def _spare_overhead() -> None:
@@ -224,10 +211,10 @@ def _spare_overhead() -> None:
     atexit.register(gc.freeze)
 
 
-def print_findings(
+def _search(
     check: Callable[[str, Budget], Findings], name: str, arguments: argparse.Namespace
-) -> int:
-    """Search for violations, print them, and return the exit status.
+) -> CheckReport:
+    """Search for violations within the limits of the options, and show the progress.
 
     ``check(engine, budget)`` runs the search.  ``name`` is the file of the protocol.
 
@@ -263,56 +250,38 @@ def print_findings(
             with redirect_stdout(
                 sys.stderr
             ):  # Output of the user's handlers must not mix with the answer.
-                found = check(arguments.engine, budget)
+                findings = check(arguments.engine, budget)
         except (ModelError, EngineError) as error:
             raise CommandError(f"{name}: {error}") from None
-    seconds = time.monotonic() - began
-    found = replace(found, notes=(*found.notes, *advice_on_speed(arguments.engine, seconds)))
-    counterexamples = (
-        OwnTrace(result.run, result.name, name, this_command(), scope=scope_of(found))
-        for result in found.results
-        if result.run is not None
-    )
-    first = next(counterexamples, None)
-    answer = as_json(found, seconds) if arguments.json else as_text(found, seconds, first)
-    print_answer(answer, trace)
-    write_counterexample(arguments, first)
-    return Exit.of_verdict(found.verdict.value)
+    return _report(findings, time.monotonic() - began, name, arguments.engine)
 
 
-def simulate_protocol(arguments: argparse.Namespace, runs: int) -> int:
-    """Run ``poqi simulate FILE.py``: draw random runs, and return the exit status."""
-    own, trace = load_protocol(arguments.file), arguments.trace
-    check_writable(trace)
-    seed = secrets.randbelow(2**32) if arguments.seed is None else arguments.seed
+def simulate_protocol(arguments: argparse.Namespace, series: Series) -> CheckReport:
+    """Draw random runs, for ``poqi simulate FILE.py``."""
+    own = load_protocol(arguments.file)
+    check_writable(arguments.trace)
     handled = Counter[str]()
     try:
         own = own.only(arguments.property) if arguments.property else own
-        with (
-            StepProgress(None if runs == sys.maxsize else runs, "runs") as progress,
-            redirect_stdout(sys.stderr),
-        ):
-            found, drawn = own.simulate(
-                runs,
-                seed,
-                seconds=arguments.max_seconds,
+        with StepProgress(series.runs, "runs") as progress, redirect_stdout(sys.stderr):
+            violation, runs = own.simulate(
+                series.runs or sys.maxsize,
+                series.seed,
+                seconds=series.seconds,
                 progress=progress,
-                workers=arguments.workers or cores(),
+                workers=series.workers,
                 handled=handled,
             )
     except ModelError as error:
         raise CommandError(f"{arguments.file}: {error}") from None
-    scope = f"{counted(drawn, 'random run')} of seed {seed}"
-    if found is None or found.run is None:
-        words = "\n".join(counts_as_text(handled))
-        print_answer(fitted(f"{words}\n\nno violation in {scope}, which proves nothing"), trace)
-        write_counterexample(arguments, None)
-        return Exit.UNDETERMINED
-    recorded = OwnTrace(found.run, found.name, arguments.file, this_command())
-    words = "\n".join(["", *counts_as_text(handled), "", f"found in {scope}, and shortened"])
-    print_answer(fitted(f"{recorded}\n{words}"), trace)
-    write_counterexample(arguments, recorded, hint="")
-    return Exit.VIOLATED
+    drawn = f"{counted(runs, 'random run')} of seed {series.seed}"
+    counts = list(counts_as_text(handled))
+    if violation is None or violation.run is None:
+        scope = f"no violation in {drawn}, which proves nothing"
+        return CheckReport(Verdict.UNDETERMINED, scope, remarks=counts)
+    trace = OwnTrace(violation.run, violation.name, arguments.file, this_command())
+    scope = f"found in {drawn}, and shortened"
+    return CheckReport(Verdict.VIOLATED, scope, remarks=counts, counterexample=trace, hint="")
 
 
 _KNOWN = CHECK_OPTIONS | {
@@ -323,8 +292,8 @@ _KNOWN = CHECK_OPTIONS | {
 
 def check_members(
     arguments: argparse.Namespace, configure: Callable[[argparse.ArgumentParser], None]
-) -> int:
-    """Search for violations after a membership change, print them, and return the exit status.
+) -> CheckReport:
+    """Search for violations after a membership change.
 
     ``configure`` declares the options of ``poqi check``.
 
@@ -336,4 +305,4 @@ def check_members(
     if readings_of(arguments) != HARDENED:
         raise CommandError("--members needs --profile hardened; add it")
     check = partial(check_changes, changes_of(arguments), arguments.property or ())
-    return print_findings(check, protocol_name(arguments), arguments)
+    return _search(check, protocol_name(arguments), arguments)

@@ -1,11 +1,24 @@
-"""The output that ``poqi check`` and ``poqi simulate`` have in common, for any protocol."""
+"""The one way from a result of ``poqi check`` or ``poqi simulate`` to text, JSON and exit status.
+
+PoQI's protocol and custom protocols each fill in a :class:`CheckReport`.
+"""
 
 import argparse
+import json
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from poqi_common.output import STANDARD_STREAM, write_result
+from poqi.checking.loading import run_as_text
+from poqi_checker.budget import STOP_REASONS
+from poqi_checker.model import Findings
+from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult
+from poqi_checker.verdict import Verdict
+from poqi_common.errors import Exit
+from poqi_common.output import STANDARD_STREAM, print_answer, write_result
+from poqi_common.terminal import fitted
+from poqi_core.version import format_fields
 from poqi_traces import OwnTrace, Trace, write, write_own
 
 
@@ -17,29 +30,131 @@ def add_output_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--json", action="store_true", help="print one JSON object")
 
 
-def verdict_lines(verdicts: Mapping[str, str]) -> list[str]:
-    """Return one line for each property: its name, and in a second column its verdict."""
-    width = max(map(len, verdicts), default=0)
-    return [f"{name:<{width}}  {verdict}" for name, verdict in verdicts.items()]
+@dataclass(frozen=True)
+class CheckReport:
+    """What a search or a series of random runs has found.
 
-
-def write_counterexample(
-    arguments: argparse.Namespace, trace: Trace | OwnTrace | None, hint: str | None = None
-) -> None:
-    """Write ``trace`` to the file of ``--trace``; without one, warn if an old file is there.
-
-    ``hint`` tells where the run is and how to see it, by default with ``poqi show``.
+    Attributes:
+        verdict: the verdict on all properties together.
+        scope: a sentence that says which runs were covered.
+        verdicts: property -> its verdict in words.
+        remarks: the lines below the verdicts.
+        effort: a line with the size and duration of the work; may be empty.
+        schema: the version of the JSON fields.
+        fields: the JSON fields between ``verdict`` and ``scope``.
+        counterexample: the run for ``--trace``; None if there is none to write.
+        shows_run: whether the text begins with the counterexample.
+        hint: the line that says where the run was written, if not the usual one; may be empty.
     """
+
+    verdict: Verdict
+    scope: str
+    verdicts: Mapping[str, str] = field(default_factory=dict)
+    remarks: Sequence[str] = ()
+    effort: str = ""
+    schema: int = 1
+    fields: Mapping[str, object] = field(default_factory=dict)
+    counterexample: Trace | OwnTrace | None = None
+    shows_run: bool = True
+    hint: str | None = None
+
+
+def report_of_search(
+    search: QuestionResult | Findings,
+    seconds: float,
+    scope: str,
+    notes: Sequence[str],
+    *,
+    verdicts: Mapping[str, str],
+    fields: Mapping[str, object],
+    counterexample: Trace | OwnTrace | None,
+    advice: Sequence[str] = (),
+    engines: Sequence[str] = (),
+    has_counts: bool = True,
+) -> CheckReport:
+    """Return the report of ``poqi check``, with what it says about the search of any protocol.
+
+    Args:
+        search: the result of the search.
+        seconds: its duration.
+        scope: which runs it covered.
+        notes: caveats about the verdicts.
+        verdicts: property -> its verdict in words.
+        fields: the JSON fields that differ between protocols, such as ``results``.
+        counterexample: the run that violates the first violated property.
+        advice: lines about what to try next.
+        engines: the engines that the text names.
+        has_counts: False to leave the states and transitions out of the text.
+    """
+    effort = []
+    if search.instances > 1:
+        effort.append(f"{search.finished} of {search.instances} cases searched")
+    if search.states and has_counts:
+        effort += [f"{search.states:,} states", f"{search.transitions:,} transitions"]
+    if engines:
+        effort.append(f"engine {' and '.join(engines)}")
+    effort.append(f"{seconds:.1f} s")
+    if search.exhausted is not None:
+        effort.append(f"stopped: {STOP_REASONS[search.exhausted]}")
+    return CheckReport(
+        search.verdict,
+        scope,
+        verdicts,
+        remarks=[*(f"note: {note}" for note in notes), *advice],
+        effort=", ".join(effort),
+        schema=2,
+        fields={
+            **fields,
+            "instances": search.instances,
+            "instances_finished": search.finished,
+            "states": search.states,
+            "transitions": search.transitions,
+            "exhausted": None if search.exhausted is None else search.exhausted.value,
+            "seconds": round(seconds, 3),
+            "notes": notes,
+        },
+        counterexample=counterexample,
+    )
+
+
+def print_report(report: CheckReport, arguments: argparse.Namespace) -> int:
+    """Print a report as ``--json`` says, write the file of ``--trace``, and return the status."""
     file: Path | None = arguments.trace
-    if file is None:
-        return
+    print_answer(_as_json(report) if arguments.json else _as_text(report), file)
+    if file is not None:
+        hint = _write_counterexample(report, file)
+        if hint and not arguments.json:
+            print_answer(hint, file)
+    return Exit.of_verdict(report.verdict.value)
+
+
+def _as_json(report: CheckReport) -> str:
+    head = {**format_fields(report.schema, "schema"), "verdict": report.verdict.value}
+    return json.dumps({**head, **report.fields, "scope": report.scope}, indent=1)
+
+
+def _as_text(report: CheckReport) -> str:
+    width = max(map(len, report.verdicts), default=0)
+    lines = [f"{name:<{width}}  {verdict}" for name, verdict in report.verdicts.items()]
+    lines += [*report.remarks, "", *filter(None, [report.effort]), report.scope]
+    text, trace = fitted("\n".join(lines)), report.counterexample
+    if trace is None or not report.shows_run:
+        return text
+    if isinstance(trace, OwnTrace):
+        return f"{fitted(str(trace))}\n\n{text}"
+    return f"{run_as_text(replace(trace, origin=trace.origin._replace(scope='')))}\n{text}"
+
+
+def _write_counterexample(report: CheckReport, file: Path) -> str | None:
+    """Write the counterexample, or warn if an old file is there; return what to say about it."""
+    trace = report.counterexample
     if trace is None:
-        if file.is_file():
+        if report.hint is None and file.is_file():
             print(f"no counterexample was found; {file} is from an earlier run", file=sys.stderr)
-        return
+        return report.hint
     write_result(file, write(trace) if isinstance(trace, Trace) else write_own(trace))
-    if hint is None:
-        violated = trace.violation.property if isinstance(trace, Trace) else trace.violated
-        hint = f"the counterexample to {violated} is in {file}; poqi show {file}"
-    if hint and not arguments.json and file != STANDARD_STREAM:
-        print(hint)
+    if file == STANDARD_STREAM:
+        return None
+    violated = trace.violation.property if isinstance(trace, Trace) else trace.violated
+    usual = f"the counterexample to {violated} is in {file}; poqi show {file}"
+    return usual if report.hint is None else report.hint

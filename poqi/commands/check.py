@@ -8,36 +8,33 @@ Exit status: 0 holds, 1 violated, 2 wrong options, 3 a limit was reached.
 """
 
 import argparse
-import json
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
-from typing import NamedTuple
 
 import poqi_traces
-from poqi.checking.gaps import Gap, in_order_of_the_paper, unchecked, with_second_sample
-from poqi.checking.loading import run_as_text, this_command
+from poqi.checking.gaps import in_order_of_the_paper, unchecked, with_second_sample
+from poqi.checking.loading import this_command
 from poqi.checking.options import add_question_options, question_of, require_nodes, warnings_about
-from poqi.checking.printing import add_output_options, verdict_lines, write_counterexample
+from poqi.checking.printing import CheckReport, add_output_options, print_report, report_of_search
 from poqi.checking.scope import scope_of
 from poqi.command_line.options import seconds, whole_number_from
 from poqi_checker.answer import answer
-from poqi_checker.budget import STOP_REASONS, Limits
+from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.assumptions.notes import failure_notes
 from poqi_checker.poqi_protocol.planner.shortest import FEW_NODES, seconds_for_shortest
 from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import SearchProgress
 from poqi_checker.question import ENGINES, Question
 from poqi_checker.verdict import Verdict
-from poqi_common.errors import CommandError, Exit
+from poqi_common.errors import CommandError
 from poqi_common.interrupt import ctrl_c_ends_searches
-from poqi_common.output import check_writable, print_answer
+from poqi_common.output import check_writable
 from poqi_common.resources import affordable_mebibytes, cores
 from poqi_common.terminal import fitted
 from poqi_common.words import counted, joined
-from poqi_core.version import format_fields
 from poqi_traces.text.words import node_names
 
 
@@ -94,6 +91,11 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Search for violations, and print which properties hold."""
+    return print_report(_search(arguments), arguments)
+
+
+def _search(arguments: argparse.Namespace) -> CheckReport:
+    """Search the runs of the protocol that the options name."""
     # Lazy imports, so that a check of PoQI's own protocol starts faster.
     if arguments.file is not None:
         from poqi.checking.custom import CHECK_OPTIONS, check_protocol, refuse_others
@@ -134,26 +136,8 @@ def run(arguments: argparse.Namespace) -> int:
             limits = replace(limits, partitions=partitions, workers=1)
         stack.enter_context(ctrl_c_ends_searches())
         progress = stack.enter_context(SearchProgress())
-        found = answer(question, limits, progress.report)
-    scope = scope_of(arguments.profile, question, found)
-    notes = tuple(failure_notes(question, found))
-    traces = {
-        result.name: poqi_traces.record(
-            result.run, result.name, profile=arguments.profile, scope=scope, command=this_command()
-        )
-        for result in found.results
-        if result.run is not None
-    }
-    gaps = [] if arguments.property else unchecked(arguments.profile, question)
-    commands = {
-        result.name: with_second_sample(arguments.profile, question, result)
-        for result in found.results
-    }
-    report = _Report(found, scope, traces, notes, gaps, commands)
-    text = _as_json(report, trace) if arguments.json else _as_text(report, question)
-    print_answer(text, trace)
-    write_counterexample(arguments, next(iter(traces.values()), None))
-    return Exit.of_verdict(found.verdict.value)
+        answered = answer(question, limits, progress.report)
+    return _report(arguments, question, answered)
 
 
 def limits_of(arguments: argparse.Namespace, *, shows_runs: bool) -> Limits:
@@ -170,104 +154,82 @@ def limits_of(arguments: argparse.Namespace, *, shows_runs: bool) -> Limits:
     )
 
 
-class _Report(NamedTuple):
-    """What the command prints.
-
-    Attributes:
-        traces: violated property -> its counterexample.
-        notes: how edits to the protocol's code affected the search.
-        gaps: those of the paper's properties that were not checked.
-        commands: property -> the command that tests it, if it is vacuous here for lack of samples.
-    """
-
-    answer: QuestionResult
-    scope: str
-    traces: Mapping[str, poqi_traces.Trace]
-    notes: Sequence[str]
-    gaps: Sequence[Gap]
-    commands: Mapping[str, str | None]
-
-
-def _as_json(report: _Report, file: Path | None) -> str:
-    """Return the result as one JSON object; the first counterexample is written to ``file``."""
-    answer, scope, traces, notes, gaps, commands = report
-    results = []
-    for result in answer.results:
-        trace = traces.get(result.name)
-        results.append(
-            {
-                "property": result.name,
-                "verdict": result.verdict.value,
-                "vacuous": result.vacuous,
-                "reason": result.reason,
-                "command": commands[result.name],
-                "engine": result.engine,
-                "steps": result.steps,
-                "shortest": None if trace is None else result.shortest,
-                "predictions": result.predictions and ",".join(result.predictions),
-                "byzantine": result.byzantine,
-                "conjunct": None if trace is None else trace.violation.conjunct,
-                "trace": str(file) if file and result.name == next(iter(traces), "") else None,
-            }
+def _report(
+    arguments: argparse.Namespace, question: Question, answered: QuestionResult
+) -> CheckReport:
+    """Return the report on PoQI's protocol; it shows a run only if one property is checked."""
+    profile, results = arguments.profile, answered.results
+    scope = scope_of(profile, question, answered)
+    traces = {
+        result.name: poqi_traces.record(
+            result.run, result.name, profile=profile, scope=scope, command=this_command()
         )
-    return json.dumps(
-        {
-            **format_fields(2, "schema"),
-            "verdict": answer.verdict.value,
-            "results": results,
-            "unchecked": [gap._asdict() for gap in gaps],
-            "instances": answer.instances,
-            "instances_finished": answer.finished,
-            "states": answer.states,
-            "transitions": answer.transitions,
-            "exhausted": None if answer.exhausted is None else answer.exhausted.value,
-            "seconds": round(answer.seconds, 3),
-            "notes": notes,
-            "scope": scope,
-        },
-        indent=1,
+        for result in results
+        if result.run is not None
+    }
+    first = next(iter(traces), "")
+    gaps = [] if arguments.property else unchecked(profile, question)
+    verdicts = {gap.property: f"not checked: {gap.reason}" for gap in gaps}
+    commands: dict[str, str | None] = {gap.property: gap.command for gap in gaps}
+    rows = []
+    for result in results:
+        name = result.name
+        verdicts[name] = _verdict(answered, result, question.fault.adjective)
+        commands[name] = with_second_sample(profile, question, result)
+        file = arguments.trace if name == first else None
+        rows.append(_fields(result, traces.get(name), commands[name], file))
+    names = sorted(verdicts, key=in_order_of_the_paper)
+    advice = list(_advice({name: commands[name] for name in names}))
+    if len(results) > 1 and traces:
+        advice += ["", f"add --property {first} to see the run"]
+    engines = sorted({result.engine for result in results})
+    report = report_of_search(
+        answered,
+        answered.seconds,
+        scope,
+        tuple(failure_notes(question, answered)),
+        verdicts={name: verdicts[name] for name in names},
+        fields={"results": rows, "unchecked": [gap._asdict() for gap in gaps]},
+        counterexample=traces.get(first),
+        advice=advice,
+        engines=() if question.engine == "auto" else engines,
+        has_counts=engines != ["composed"],  # Its counts are not comparable.
     )
+    return replace(report, shows_run=len(results) == 1)
 
 
-def _as_text(report: _Report, question: Question) -> str:
-    """Format the verdicts as text, after the counterexample if only one property is checked."""
-    adjective = question.fault.adjective
-    answer, scope, traces, notes, gaps, commands = report
-    said = {gap.property: f"not checked: {gap.reason}" for gap in gaps}
-    said |= {result.name: _verdict(answer, result, adjective) for result in answer.results}
-    commands = {**commands, **{gap.property: gap.command for gap in gaps}}
-    names = sorted(said, key=in_order_of_the_paper)
-    lines = verdict_lines({name: said[name] for name in names})
-    wanted = dict[str, list[str]]()
-    for name in names:
-        command, _, _ = (commands[name] or "").rpartition(" --property ")
-        wanted.setdefault(command, []).append(name)
-    for command, its in wanted.items():
-        if command:
-            options = "".join(f" --property {name}" for name in its)
-            lines += ["", f"for a verdict on {joined(its)}:", f"  {command}{options}"]
-    if len(answer.results) > 1 and traces:
-        lines += ["", f"add --property {next(iter(traces))} to see the run"]
-    effort = _effort(answer, names_engines=question.engine != "auto")
-    text = fitted("\n".join([*lines, "", effort, *map("Note: {}.".format, notes), scope]))
-    if len(answer.results) > 1 or not traces:
-        return text
-    (trace,) = traces.values()
-    return f"{run_as_text(replace(trace, origin=trace.origin._replace(scope='')))}\n{text}"
+def _fields(
+    result: PropertyResult, trace: poqi_traces.Trace | None, command: str | None, file: Path | None
+) -> dict[str, object]:
+    """Return the JSON fields of one property, whose counterexample ``trace`` goes to ``file``.
+
+    ``command`` tests the property, if it is vacuous here for lack of samples.
+    """
+    return {
+        "property": result.name,
+        "verdict": result.verdict.value,
+        "vacuous": result.vacuous,
+        "reason": result.reason,
+        "command": command,
+        "engine": result.engine,
+        "steps": result.steps,
+        "shortest": None if trace is None else result.shortest,
+        "predictions": result.predictions and ",".join(result.predictions),
+        "byzantine": result.byzantine,
+        "conjunct": None if trace is None else trace.violation.conjunct,
+        "trace": None if file is None else str(file),
+    }
 
 
-def _effort(answer: QuestionResult, *, names_engines: bool) -> str:
-    """Describe the size and duration of the search; the engines only to who has named one."""
-    engines = sorted({result.engine for result in answer.results})
-    parts = [f"engine {' and '.join(engines)}"] if names_engines else []
-    parts.append(f"{answer.seconds:.1f} s")
-    if answer.states and engines != ["composed"]:  # Its counts are not comparable.
-        parts = [f"{answer.states:,} states", f"{answer.transitions:,} transitions", *parts]
-    if answer.instances > 1:
-        parts.insert(0, f"{answer.finished} of {answer.instances} cases searched")
-    if answer.exhausted is not None:
-        parts.append(f"stopped: {STOP_REASONS[answer.exhausted]}")
-    return ", ".join(parts)
+def _advice(commands: Mapping[str, str | None]) -> Iterator[str]:
+    """Yield lines with the commands that give the missing verdicts, from each property's own."""
+    together = dict[str, list[str]]()
+    for name, command in commands.items():
+        if command is not None:
+            together.setdefault(command.rpartition(" --property ")[0], []).append(name)
+    for command, names in together.items():
+        options = "".join(f" --property {name}" for name in names)
+        yield from ["", f"for a verdict on {joined(names)}:", f"  {command}{options}"]
 
 
 def _verdict(answer: QuestionResult, result: PropertyResult, adjective: str) -> str:

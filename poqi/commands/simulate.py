@@ -11,34 +11,31 @@ Exit status: 1 a property is violated, 2 wrong options, 3 no violation was found
 """
 
 import argparse
-import json
 import secrets
-import sys
 from pathlib import Path
 
 import poqi_traces
 from poqi.checking.custom import SIMULATE_OPTIONS, refuse_others, simulate_protocol
 from poqi.checking.loading import this_command
 from poqi.checking.options import add_question_options, question_of, require_nodes
-from poqi.checking.printing import add_output_options, verdict_lines, write_counterexample
+from poqi.checking.printing import CheckReport, add_output_options, print_report
 from poqi.checking.scope import subject_of
 from poqi.command_line.options import seconds, whole_number_from
 from poqi_checker.instance import pattern_text
 from poqi_checker.poqi_protocol.simulation.run import (
-    USUAL_RUNS,
-    Campaign,
     Simulated,
     SimulatedProperty,
     simulate,
 )
-from poqi_common.errors import Exit
-from poqi_common.output import check_writable, print_answer
+from poqi_checker.random_runs import Series
+from poqi_common.output import check_writable
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
-from poqi_common.terminal import fitted
 from poqi_core.runs.run import Run
-from poqi_core.version import format_fields
 from poqi_traces.itf.file import is_too_large
+
+USUAL_RUNS = 1_000
+"""The default number of random runs, if the user gives neither a count nor a time limit."""
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -81,59 +78,78 @@ def run(arguments: argparse.Namespace) -> int:
     """Try random runs, and print which properties they break."""
     if arguments.file is not None:
         refuse_others(arguments, configure, SIMULATE_OPTIONS)
-        endless = arguments.runs is None and arguments.max_seconds is not None
-        return simulate_protocol(
-            arguments, sys.maxsize if endless else arguments.runs or USUAL_RUNS
-        )
+        return print_report(simulate_protocol(arguments, _series(arguments)), arguments)
     require_nodes(arguments, "simulate")
-    campaign = _campaign(arguments)
-    trace: Path | None = arguments.trace
-    check_writable(trace)
-    with StepProgress(campaign.runs, "runs") as progress:
-        simulated = simulate(campaign, progress)
-    last = campaign.first + simulated.runs - 1
-    which = f"runs {campaign.first} to {last}" if simulated.runs else "no run"
-    scope = (
-        f"Scope: {which} of seed {campaign.seed}, drawn at random, of "
-        f"{subject_of(arguments.profile, campaign.question)}; finding nothing in them proves "
-        "nothing."
-    )
-    violated = next((result for result in simulated.results if result.run is not None), None)
-    run = None if violated is None or trace is None else violated.run
-    is_written = run is not None and not is_too_large(run)
-    if arguments.json:
-        answer = _as_json(campaign, simulated, scope, trace if is_written else None)
-    else:
-        answer = fitted(_as_text(campaign, simulated, scope))
-    print_answer(answer, trace)
-    if violated is None or run is None:
-        write_counterexample(arguments, None)
-        return Exit.of_verdict(simulated.verdict.value)
-    subject = f"run {violated.number}, which violates {violated.name},"
-    if is_written:
-        recorded = poqi_traces.record(
-            run, violated.name, profile=arguments.profile, scope=scope, command=this_command()
-        )
-        hint = f"{subject} is in {trace}; poqi trace shrink {trace} | poqi show -"
-        write_counterexample(arguments, recorded, hint)
-    elif not arguments.json:
-        repeat = f"--seed {campaign.seed} --first-run {violated.number} --runs 1"
-        print_answer(f"{subject} is too long for a trace file; {repeat} repeats it", trace)
-    return Exit.VIOLATED
+    question = question_of(arguments)
+    check_writable(arguments.trace)
+    series = _series(arguments)
+    with StepProgress(series.runs, "runs") as progress:
+        simulated = simulate(question, series, progress)
+    subject = subject_of(arguments.profile, question)
+    return print_report(_report(arguments, subject, series, simulated), arguments)
 
 
-def _campaign(arguments: argparse.Namespace) -> Campaign:
+def _series(arguments: argparse.Namespace) -> Series:
     """Build the settings of the random runs from the command-line options."""
     budget: float | None = arguments.max_seconds
     runs: int | None = arguments.runs
     seed: int | None = arguments.seed
-    return Campaign(
-        question_of(arguments),
+    return Series(
         seed=secrets.randbelow(2**32) if seed is None else seed,
-        first=arguments.first_run,
         runs=USUAL_RUNS if runs is None and budget is None else runs,
         seconds=budget,
         workers=arguments.workers or cores(),
+        first=arguments.first_run,
+    )
+
+
+def _report(
+    arguments: argparse.Namespace, subject: str, series: Series, simulated: Simulated
+) -> CheckReport:
+    """Return the report on random runs of PoQI's protocol; ``subject`` says of what."""
+    runs, results = simulated.runs, simulated.results
+    which = f"runs {series.first} to {series.first + runs - 1}" if runs else "no run"
+    scope = (
+        f"Scope: {which} of seed {series.seed}, drawn at random, of {subject}; finding nothing in "
+        "them proves nothing."
+    )
+    file: Path | None = arguments.trace
+    first = next((result for result in results if result.run is not None), None)
+    trace = hint = None
+    if file is not None and first is not None and first.run is not None:
+        hint = f"run {first.number}, which violates {first.name}, "
+        if is_too_large(first.run):
+            repeat = f"--seed {series.seed} --first-run {first.number} --runs 1"
+            hint += f"is too long for a trace file; {repeat} repeats it"
+        else:
+            hint += f"is in {file}; poqi trace shrink {file} | poqi show -"
+            profile, command = arguments.profile, this_command()
+            trace = poqi_traces.record(
+                first.run, first.name, profile=profile, scope=scope, command=command
+            )
+    return CheckReport(
+        simulated.verdict,
+        scope,
+        verdicts={result.name: _finding(result, runs) for result in results},
+        effort=(
+            f"seed {series.seed}: {runs:,} runs, {simulated.steps:,} steps; "
+            f"{simulated.decided:,} samples decided by every honest node; "
+            f"{simulated.seconds:.1f} s, {runs / max(simulated.seconds, 0.001):,.1f} runs/s"
+        ),
+        fields={
+            "seed": series.seed,
+            "first_run": series.first,
+            "runs": runs,
+            "results": [
+                _fields(result, file if trace and result is first else None) for result in results
+            ],
+            "steps": simulated.steps,
+            "decided_samples": simulated.decided,
+            "seconds": round(simulated.seconds, 3),
+        },
+        counterexample=trace,
+        shows_run=False,
+        hint=hint,
     )
 
 
@@ -143,50 +159,19 @@ def _predictions(run: Run) -> str:
     return ",".join(pattern_text(tuple(map(row.get, nodes))) for row in run.predicted)
 
 
-def _as_json(campaign: Campaign, simulated: Simulated, scope: str, trace: Path | None) -> str:
-    """Return the result as one JSON object.
-
-    ``trace`` is the file with the counterexample to the first violated property, or None.
-    """
-    traced = next((result.name for result in simulated.results if result.run is not None), None)
-    return json.dumps(
-        {
-            **format_fields(1, "schema"),
-            "verdict": simulated.verdict.value,
-            "seed": campaign.seed,
-            "first_run": campaign.first,
-            "runs": simulated.runs,
-            "results": [
-                {
-                    "property": result.name,
-                    "verdict": result.verdict.value,
-                    "violating_runs": result.violated,
-                    "vacuous_runs": result.vacuous,
-                    "run": result.number,
-                    "steps": None if result.run is None else len(result.run.deliveries),
-                    "predictions": None if result.run is None else _predictions(result.run),
-                    "byzantine": None if result.run is None else list(result.run.faulty),
-                    "trace": str(trace) if trace and result.name == traced else None,
-                }
-                for result in simulated.results
-            ],
-            "steps": simulated.steps,
-            "decided_samples": simulated.decided,
-            "seconds": round(simulated.seconds, 3),
-            "scope": scope,
-        },
-        indent=1,
-    )
-
-
-def _as_text(campaign: Campaign, simulated: Simulated, scope: str) -> str:
-    findings = {result.name: _finding(result, simulated.runs) for result in simulated.results}
-    effort = (
-        f"seed {campaign.seed}: {simulated.runs:,} runs, {simulated.steps:,} steps; "
-        f"{simulated.decided:,} samples decided by every honest node; {simulated.seconds:.1f} s, "
-        f"{simulated.runs / max(simulated.seconds, 0.001):,.1f} runs/s"
-    )
-    return "\n".join([*verdict_lines(findings), "", effort, scope])
+def _fields(result: SimulatedProperty, file: Path | None) -> dict[str, object]:
+    """Return the JSON fields of one property, whose counterexample goes to ``file``."""
+    return {
+        "property": result.name,
+        "verdict": result.verdict.value,
+        "violating_runs": result.violated,
+        "vacuous_runs": result.vacuous,
+        "run": result.number,
+        "steps": None if result.run is None else len(result.run.deliveries),
+        "predictions": None if result.run is None else _predictions(result.run),
+        "byzantine": None if result.run is None else list(result.run.faulty),
+        "trace": None if file is None else str(file),
+    }
 
 
 def _finding(result: SimulatedProperty, runs: int) -> str:

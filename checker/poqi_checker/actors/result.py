@@ -5,7 +5,6 @@ from dataclasses import dataclass, replace
 
 from poqi_checker.actors.diagnostics.lint import VACUOUS
 from poqi_checker.actors.network.channels import NetworkKind
-from poqi_checker.actors.simulation import RandomRunResults
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.system import Event, Exploration
 from poqi_checker.verdict import Verdict
@@ -67,13 +66,6 @@ class ModelResult:
     def length(self) -> int:
         """The number of steps in the counterexample; 0 if there is none."""
         return 0 if self.run is None else len(self.run.steps)
-
-    @staticmethod
-    def of_random_runs(found: RandomRunResults) -> "tuple[ModelResult | None, int]":
-        """Return ``(violation, number of runs)``; the violation is None if no run found one."""
-        if found.violated is None:
-            return None, found.runs
-        return ModelResult(found.violated, Verdict.VIOLATED, found.run), found.runs
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,5 @@
 """What :class:`.Protocol` and :class:`.Model` share: random runs, replay and shrinking."""
 
-import math
-import time
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
@@ -12,7 +10,9 @@ from poqi_checker.actors.diagnostics.errors import method_timeout
 from poqi_checker.actors.replay import first_that_fits, replayed, shorten_told_run
 from poqi_checker.actors.result import ModelResult
 from poqi_checker.actors.run import RunSetup, repeat_while_learning
-from poqi_checker.actors.simulation import STEPS, RandomRunSettings, make_random_runs
+from poqi_checker.actors.simulation import STEPS, CustomRunSource
+from poqi_checker.random_runs import Series, draw_runs
+from poqi_checker.verdict import Verdict
 from poqi_traces.custom.trace import ToldRun
 
 Result = TypeVar("Result")
@@ -59,15 +59,15 @@ class Runnable(ABC):
         Raises:
             ModelError: the protocol has a mistake.
         """
-        ends = math.inf if seconds is None else time.monotonic() + seconds
+        series = Series(seed, runs, seconds, workers)
         with method_timeout():
-            several = list(self.run_setups().values())
-        found = make_random_runs(
-            RandomRunSettings(several, runs, seed, steps, ends, method_timeout), progress, workers
-        )
+            source = CustomRunSource(list(self.run_setups().values()), steps)
+        drawn = draw_runs(source, series, progress)
         if handled is not None:
-            handled.update(found.handled)
-        return ModelResult.of_random_runs(found)
+            handled.update(drawn.counts)
+        for name, (_, run) in drawn.first.items():
+            return ModelResult(name, Verdict.VIOLATED, run), drawn.runs
+        return None, drawn.runs
 
     def shrink(self, run: ToldRun, name: str) -> ToldRun:
         """Return ``run`` without the steps that are not needed to violate the property ``name``.

@@ -2,21 +2,16 @@
 
 Half of the runs start in a state that an earlier run has reached, because a run from an initial
 state rarely gets to a deep violation.
-
-The runs are spread over the cores in groups of growing size.  The random numbers of a group depend
-only on the seed and the group's number, so the result does not depend on the number of workers.
 """
 
-import multiprocessing
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, nullcontext, suppress
-from itertools import count
-from multiprocessing.sharedctypes import Synchronized
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from random import Random
 from typing import Generic, NamedTuple
 
+from poqi_checker.actors.diagnostics.errors import method_timeout
 from poqi_checker.actors.diagnostics.guard import GuardedObserver, GuardedSystem
 from poqi_checker.actors.properties.liveness import PendingProperties
 from poqi_checker.actors.replay import shorter_run
@@ -24,6 +19,7 @@ from poqi_checker.actors.run import RunSetup, tell
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.cells import CoupledProcesses, processes_of
 from poqi_checker.engine.transition_table import Edge, Enabled, Move, Tables, Vector
+from poqi_checker.random_runs import RunSource, Series
 from poqi_checker.system import (
     Event,
     LearnedError,
@@ -34,7 +30,6 @@ from poqi_checker.system import (
     State,
     ViolatingRun,
 )
-from poqi_common.parallel import fork_context, in_order
 from poqi_traces.custom.trace import ToldRun
 
 STEPS = 200
@@ -222,158 +217,54 @@ class RandomRuns(Generic[State, Event, Message, Shown, Seen]):
         return self.system.decoded(ViolatingRun(name, tuple(deliveries[::-1]), initial))
 
 
-_GROUP_SIZES = 50, 500, 2_000, 8_000
-"""Sizes of the groups into which random runs are split; a worker executes one group at a time.
+class CustomRunSource(RunSource[ToldRun], Generic[State, Event, Message, Shown, Seen]):
+    """Random runs of a custom protocol, up to the first violation, whose run is shrunk.
 
-The first group has 50 runs, the second 500, and so on; the last size repeats.  The first group runs
-before any worker is started, because a few runs often suffice to find a violation.
-"""
-
-
-class RandomRunResults(NamedTuple):
-    """The result of a series of random runs, which stops at the first violation.
-
-    Attributes:
-        violated: the name of the violated property; None if no run violates any.
-        run: the counterexample, shrunk.
-        handled: how often each timer and each kind of message had an effect.
+    A batch counts how often each timer and each kind of message had an effect.
     """
 
-    runs: int
-    violated: str | None
-    run: ToldRun | None
-    handled: Counter[str]
+    batch_sizes = 50, 500, 2_000, 8_000
+    ends_at_violation = learns = True
 
+    def __init__(
+        self,
+        setups: Sequence[Callable[[], RunSetup[State, Event, Message, Shown, Seen]]],
+        steps: int,
+    ) -> None:
+        """Prepare runs of at most ``steps`` steps.
 
-class RandomRunSettings(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
-    """Settings for random runs: which protocol, how many runs, and how long.
-
-    Attributes:
-        setups: a :class:`.RunSetup` factory for each choice of faulty processes.  Each run picks
-            one at random.
-        runs: the maximum number of runs.
-        steps: the maximum number of steps per run.
-        deadline: the ``time.monotonic`` value after which no further run starts.
-        guard: a factory for the context manager in which the runs execute.  For example,
-            ``method_timeout`` interrupts a method of the user's protocol that hangs.
-    """
-
-    setups: Sequence[Callable[[], RunSetup[State, Event, Message, Shown, Seen]]]
-    runs: int
-    seed: int
-    steps: int
-    deadline: float
-    guard: Callable[[], AbstractContextManager[object]] = nullcontext
-
-    def groups(self) -> Iterator[tuple[int, int]]:
-        """Yield ``(group number, number of runs)`` for each group of runs, until the deadline."""
-        left = self.runs
-        for number in count():
-            size = min(left, _GROUP_SIZES[min(number, len(_GROUP_SIZES) - 1)])
-            if not size or time.monotonic() >= self.deadline:
-                return
-            yield number, size
-            left -= size
-
-    def make_group(self, number: int, size: int, note: Callable[[int], object]) -> RandomRunResults:
-        """Execute one group of ``size`` random runs, stopping at the first violation.
-
-        ``number`` is part of the group's seed.  ``note`` is called after each run with the group's
-        number of runs so far.
+        ``setups`` has a factory for each choice of faulty processes; each run picks one at random.
         """
-        with self.guard(), bounded_by(Budget(seconds=self.deadline - time.monotonic())):
-            return self._made(Random(f"{self.seed} {number}"), size, note)
+        self._setups, self._steps = setups, steps
 
-    def _made(self, random: Random, size: int, note: Callable[[int], object]) -> RandomRunResults:
+    @contextmanager
+    def batch(
+        self, series: Series, number: int, counts: Counter[str]
+    ) -> Iterator[Callable[[], Mapping[str, ToldRun]]]:
+        """Begin a batch, whose runs can start in states that its earlier runs have reached."""
+        random = Random(f"{series.seed} {number}")
         by_faults: dict[int, RandomRuns[State, Event, Message, Shown, Seen]] = {}
-        handled, runs = Counter[str](), 0
-        while runs < size and time.monotonic() < self.deadline:
-            which = random.randrange(len(self.setups))
-            try:
-                if which not in by_faults:
-                    by_faults[which] = RandomRuns(self.setups[which]())
-                found = by_faults[which].run(random, self.steps)
-                runs += 1
-                note(runs)
-                if found is not None:
-                    setup = self.setups[which]()
-                    run, _ = tell(setup, shorter_run(setup, found), grouped=False)
-                    return RandomRunResults(
-                        runs, found.property_name, run, self._handled(by_faults, handled)
-                    )
-            except LearnedError:
-                # Rebuild the runs for this choice of faults, using what was learnt.
-                by_faults.pop(which, None)
-            except ExhaustedError:
-                break
-        return RandomRunResults(runs, None, None, self._handled(by_faults, handled))
 
-    @staticmethod
-    def _handled(
-        by_faults: dict[int, RandomRuns[State, Event, Message, Shown, Seen]], handled: Counter[str]
-    ) -> Counter[str]:
-        for one in by_faults.values():
-            handled.update(one.handled())
-        return handled
+        def draw_run() -> Mapping[str, ToldRun]:
+            while time.monotonic() < series.deadline:
+                which, violating = random.randrange(len(self._setups)), None
+                try:
+                    if which not in by_faults:
+                        by_faults[which] = RandomRuns(self._setups[which]())
+                    violating = by_faults[which].run(random, self._steps)
+                    if violating is None:
+                        return {}
+                    setup = self._setups[which]()
+                    told, _ = tell(setup, shorter_run(setup, violating), grouped=False)
+                    return {violating.property_name: told}
+                except LearnedError:
+                    # Rebuild the runs for this choice of faults, using what was learnt.
+                    by_faults.pop(which, None)
+                    if violating is not None:  # The run had ended, so it counts.
+                        return {}
+            raise ExhaustedError
 
-
-def make_random_runs(
-    settings: RandomRunSettings[State, Event, Message, Shown, Seen],
-    progress: Callable[[int], object] | None = None,
-    workers: int = 1,
-) -> RandomRunResults:
-    """Execute random runs until a violation, a limit in ``settings``, or Ctrl-C.
-
-    ``progress`` is called with the number of runs so far.
-    """
-    runs, handled = 0, Counter[str]()
-
-    def report(more: int) -> None:
-        if progress is not None:
-            progress(runs + more)
-
-    with suppress(KeyboardInterrupt):
-        for drawn in _results_in_order(settings, report, workers):
-            runs += drawn.runs
-            handled.update(drawn.handled)
-            if drawn.violated is not None:
-                return drawn._replace(runs=runs, handled=handled)
-            report(0)
-    return RandomRunResults(runs, None, None, handled)
-
-
-def _results_in_order(
-    settings: RandomRunSettings[State, Event, Message, Shown, Seen],
-    report: Callable[[int], object],
-    workers: int,
-) -> Iterator[RandomRunResults]:
-    """Yield the result of each group of random runs, in the order of the groups.
-
-    ``report`` is called periodically with the number of runs that are finished but not yet yielded.
-    """
-    groups = settings.groups()
-    # Run the first group here: it often finds a violation, which saves starting workers.
-    for number, size in groups:
-        yield settings.make_group(number, size, report)
-        break
-    if workers == 1 or fork_context() is None:
-        for number, size in groups:
-            yield settings.make_group(number, size, report)
-        return
-    drawn: Synchronized[int] = multiprocessing.Value("q", 0)
-    finished = 0
-
-    def note(runs: int) -> None:
-        with drawn.get_lock():
-            drawn.value += 1
-
-    def make(group: tuple[int, int]) -> RandomRunResults:
-        return settings.make_group(*group, note)
-
-    def report_unfinished() -> None:
-        report(max(0, drawn.value - finished))
-
-    # A fresh worker for each group begins with what this process has learnt, and nothing more.
-    for results in in_order(make, groups, workers, is_fresh=True, meanwhile=report_unfinished):
-        finished += results.runs
-        yield results
+        with method_timeout(), bounded_by(Budget(seconds=series.deadline - time.monotonic())):
+            yield draw_run
+            for runs in by_faults.values():
+                counts.update(runs.handled())

@@ -1,42 +1,42 @@
 """Random runs never contradict the exhaustive search, and cover every kind of fault."""
 
+import json
 import threading
 import time
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import islice
+from pathlib import Path
 from random import Random
+from typing import Any
 
 import pytest
 from bounded_time import for_a_while
 from random_questions import questions_about_faults, questions_in_small_rounds, random_question
 
+from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.byzantine import byzantine_messages
-from poqi_checker.poqi_protocol.simulation.run import (
-    Campaign,
-    OutOfTimeError,
-    random_run,
-    simulate,
-)
+from poqi_checker.poqi_protocol.simulation.run import random_run, simulate
 from poqi_checker.question import Question
+from poqi_checker.random_runs import Series
 from poqi_checker.verdict import Verdict
 from poqi_common.parallel import in_order
 from poqi_core.messages.events import Crash, Received
-from poqi_core.properties import PROPERTIES, property_named
-from poqi_core.readings import PAPER, PROFILES, with_changes
+from poqi_core.properties import PROPERTIES
+from poqi_core.readings import PAPER, PROFILES
 from poqi_core.runs.faults_and_networks import (
     BYZANTINE,
     CRASH,
     FAULTS,
     NETWORKS,
-    NONE,
-    parse_partition,
 )
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Run
+
+Capture = pytest.CaptureFixture[str]
 
 
 @pytest.mark.long
@@ -96,7 +96,7 @@ def test_random_runs_never_contradict_the_exhaustive_search(count: int) -> None:
     for question in for_a_while(islice(small_questions(), count)):
         asked += 1
         exhausted = answer(question, Limits(states=3_000, seconds=20))
-        drawn = simulate(Campaign(replace(question, drawn=True), seed=1, runs=25))
+        drawn = simulate(replace(question, drawn=True), Series(seed=1, runs=25))
         for whole, some in zip(exhausted.results, drawn.results, strict=True):
             if whole.verdict is Verdict.UNDETERMINED:
                 continue
@@ -146,66 +146,63 @@ def test_everything_that_a_fault_and_a_network_can_do_occurs(network: str) -> No
     assert asked >= 3
 
 
-def test_five_nodes_are_split_by_a_random_run() -> None:
-    properties, patterns = (property_named("agreement"),), parse_patterns("?AABB")
-    question = Question(5, 1, properties=properties, predictions=patterns, drawn=True)
-    (result,) = simulate(Campaign(question, seed=1, runs=100)).results
-    assert result.run is not None
-    assert len(result.run.deliveries) >= 20
+def simulated(capsys: Capture, options: str, workers: int = 1) -> dict[str, Any]:
+    """Return the JSON report of ``poqi simulate``, without its duration."""
+    main(["simulate", *options.split(), "--workers", str(workers), "--json"])
+    report = json.loads(capsys.readouterr().out)
+    del report["seconds"]
+    return report
 
 
-def test_a_forged_final_decision_is_found_at_four_nodes() -> None:
-    readings = with_changes(PAPER, {"check_final": "no"})
-    properties = (property_named("decided-validity"),)
-    question = Question(4, 1, readings, properties=properties, drawn=True)
-    (result,) = simulate(Campaign(question, seed=1, runs=100)).results
-    assert result.verdict is Verdict.VIOLATED
-    (result,) = simulate(Campaign(replace(question, readings=PAPER), seed=1, runs=100)).results
-    assert result.verdict is Verdict.UNDETERMINED
+def test_five_nodes_are_split_by_a_random_run(capsys: Capture) -> None:
+    options = "-n 5 -f 1 --property agreement --predictions ?AABB --seed 1 --runs 100"
+    (result,) = simulated(capsys, options)["results"]
+    assert result["verdict"] == "violated"
+    assert result["steps"] >= 20
+
+
+def test_a_forged_final_decision_is_found_at_four_nodes(capsys: Capture) -> None:
+    options = "-n 4 -f 1 --property decided-validity --seed 1 --runs 100"
+    assert simulated(capsys, f"{options} --reading check_final=no")["verdict"] == "violated"
+    assert simulated(capsys, options)["verdict"] == "undetermined"
 
 
 @pytest.mark.parametrize(
     ("profile", "network"),
     [("hardened", "asynchronous"), ("hardened", "rounds"), ("synchronous", "rounds")],
 )
-def test_the_repairs_keep_what_they_promise_in_random_runs(profile: str, network: str) -> None:
+def test_the_repairs_keep_what_they_promise_in_random_runs(
+    profile: str, network: str, capsys: Capture
+) -> None:
     asked = tuple(entry for entry in PROPERTIES if network == "rounds" or not entry.when_stuck)
     for fault in (BYZANTINE, CRASH) if network == "rounds" else (BYZANTINE,):
-        properties = tuple(entry for entry in asked if fault.forges or entry.of_signed is None)
-        question = Question(
-            4,
-            1,
-            PROFILES[profile],
-            network=network,
-            samples=2,
-            properties=properties,
-            fault=fault,
-            drawn=True,
-        )
-        simulated = simulate(Campaign(question, seed=2, runs=30))
-        assert {result.name for result in simulated.results if result.run is not None} == set()
-        assert simulated.decided > 10
+        names = [entry.name for entry in asked if fault.forges or entry.of_signed is None]
+        options = f"-n 4 -f 1 --profile {profile} --network {network} --fault {fault.name}"
+        options += "".join(f" --property {name}" for name in names)
+        report = simulated(capsys, f"{options} --samples 2 --seed 2 --runs 30")
+        violating = {result["property"]: result["violating_runs"] for result in report["results"]}
+        assert violating == dict.fromkeys(names, 0)
+        assert report["decided_samples"] > 10
 
 
-def test_a_partition_delays_messages_if_it_ends_and_loses_them_if_not() -> None:
-    termination = (property_named("termination"),)
-    question = Question(
-        4, 1, network="lossy", fault=NONE, properties=termination, labels=1, drawn=True
-    )
-    for text, broken in (("0,1/2,3", True), ("0,1/2,3@rounds=40-50", False)):
-        apart = replace(question, partition=parse_partition(text))
-        (result,) = simulate(Campaign(apart, seed=1, runs=10)).results
-        assert (result.run is not None) is broken
+def test_a_partition_delays_messages_if_it_ends_and_loses_them_if_not(capsys: Capture) -> None:
+    options = "-n 4 -f 1 --network lossy --fault none --property termination --predictions AAAA"
+    for partition, verdict in (("0,1/2,3", "violated"), ("0,1/2,3@rounds=40-50", "undetermined")):
+        report = simulated(capsys, f"{options} --partition {partition} --seed 1 --runs 10")
+        assert report["verdict"] == verdict
 
 
-def test_the_report_does_not_depend_on_the_number_of_workers() -> None:
-    question = Question(4, 1, PROFILES["literal"], samples=2, drawn=True)
-    one, *others = (
-        replace(simulate(Campaign(question, seed=7, first=11, runs=40, workers=workers)), seconds=0)
+def test_the_report_does_not_depend_on_the_number_of_workers(
+    capsys: Capture, tmp_path: Path
+) -> None:
+    trace = tmp_path / "out.itf.json"
+    options = "-n 4 -f 1 --profile literal --samples 2 --seed 7 --first-run 11 --runs 40"
+    alone, *together = (
+        (simulated(capsys, f"{options} --trace {trace}", workers), trace.read_bytes())
         for workers in (1, 2, 3)
     )
-    assert others == [one, one]
-    assert one.runs == 40
+    assert together == [alone, alone]
+    assert alone[0]["runs"] == 40
 
 
 @pytest.mark.parametrize("network", ["asynchronous", "lossy"])
@@ -217,13 +214,12 @@ def test_a_hundred_nodes(network: str) -> None:
     assert max(len(run.deliveries) for run in drawn) > 1_000
 
 
-def test_a_run_stops_at_its_deadline() -> None:
-    question = Question(40, 13, samples=5, drawn=True)
-    with pytest.raises(OutOfTimeError):
-        random_run(question, 1, 1, deadline=time.monotonic())
-    simulated = simulate(Campaign(question, seed=1, seconds=0.001))
-    assert simulated.runs == 0
-    assert simulated.verdict is Verdict.UNDETERMINED
+def test_a_run_stops_at_its_deadline(capsys: Capture) -> None:
+    report = simulated(
+        capsys, "-n 100 -f 33 --samples 50 --seed 1 --first-run 1 --max-seconds 0.02"
+    )
+    assert report["runs"] == 0
+    assert report["verdict"] == "undetermined"
 
 
 def test_abandoned_runs_end_without_output(monkeypatch: pytest.MonkeyPatch) -> None:

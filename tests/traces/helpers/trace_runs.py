@@ -7,8 +7,9 @@ from typing import NamedTuple
 
 import poqi_traces
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.simulation.run import Campaign, simulate
+from poqi_checker.poqi_protocol.simulation.run import simulate
 from poqi_checker.question import Question
+from poqi_checker.random_runs import Series
 from poqi_core.config import Config
 from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, Received, Sample
 from poqi_core.messages.message_types import (
@@ -246,7 +247,7 @@ def violating(name: str, readings: Readings, patterns: str, network: str) -> Run
     """Return the first random run that violates the property ``name``, cut at the violation."""
     asked = question(readings, patterns, network, name)
     for first in range(0, 500, 10):
-        (result,) = simulate(Campaign(asked, seed=1, first=first, runs=10)).results
+        (result,) = simulate(asked, Series(seed=1, first=first, runs=10)).results
         if result.run is not None:
             return result.run
     raise AssertionError(f"no run violates {name}")

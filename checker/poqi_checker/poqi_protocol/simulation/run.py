@@ -8,17 +8,18 @@ arrives in each round.
 A run depends only on the seed and its number, so results do not depend on the number of processes.
 """
 
+import math
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable
-from contextlib import suppress
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from functools import partial
 from heapq import heappop, heappush
-from itertools import count, islice
 from random import Random
 from typing import NamedTuple
 
+from poqi_checker.budget import ExhaustedError
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.simulation.adversary import (
     UNSURE_IS_LOST,
@@ -27,8 +28,8 @@ from poqi_checker.poqi_protocol.simulation.adversary import (
     draw_probabilities,
 )
 from poqi_checker.question import Question
+from poqi_checker.random_runs import RunSource, Series, draw_runs
 from poqi_checker.verdict import Verdict
-from poqi_common.parallel import in_order
 from poqi_core.history import Record
 from poqi_core.messages.events import Crash, Event, Received, RoundEnded, Sample
 from poqi_core.node.state import NodeState, awaited_sample
@@ -55,10 +56,6 @@ a round are lost, a timer still expires in the next round.
 """
 
 
-class OutOfTimeError(Exception):
-    """The deadline passed before a random run ended, so the run has no result."""
-
-
 class RandomRun(NamedTuple):
     """The result of one random run.
 
@@ -74,15 +71,13 @@ class RandomRun(NamedTuple):
     vacuous: frozenset[str]
 
 
-def random_run(
-    question: Question, seed: int, number: int, deadline: float | None = None
-) -> RandomRun:
+def random_run(question: Question, seed: int, number: int, deadline: float = math.inf) -> RandomRun:
     """Draw a random run, which depends only on ``question``, ``seed`` and ``number``.
 
-    ``deadline`` is a :func:`time.monotonic` value, or None for no limit.
+    ``deadline`` is a :func:`time.monotonic` value.
 
     Raises:
-        OutOfTimeError: the deadline came before the run ended.
+        ExhaustedError: the deadline came before the run ended.
     """
     random = Random(f"{seed}:{number}")
     instance = draw_instance(question, random)
@@ -94,7 +89,7 @@ class _Schedule(ABC):
     """A random run in progress.  Subclasses decide what happens when the event queue is empty."""
 
     def __init__(
-        self, question: Question, instance: Instance, random: Random, deadline: float | None
+        self, question: Question, instance: Instance, random: Random, deadline: float
     ) -> None:
         self.instance, self.config, self.random = instance, instance.config, random
         self.chances = draw_probabilities(instance, random)
@@ -174,8 +169,8 @@ class _Schedule(ABC):
         In lock-step rounds, resending a message counts as an effect, because the network may have
         lost the original.
         """
-        if self._deadline is not None and time.monotonic() > self._deadline:
-            raise OutOfTimeError
+        if time.monotonic() > self._deadline:
+            raise ExhaustedError
         before = self.execution.states[node]
         if not self.execution.run.is_within_limits(before):
             return False
@@ -376,27 +371,23 @@ class _LockStep(_Schedule):
         return self._quiet < _QUIET_ROUNDS
 
 
-USUAL_RUNS = 1_000
-"""The default number of random runs, if the user gives neither a count nor a time limit."""
+class _PoqiRunSource(RunSource[Run]):
+    """Random runs of PoQI.  Each batch is one run, so that a run can be repeated by its number."""
 
+    def __init__(self, question: Question) -> None:
+        self._question = question
 
-@dataclass(frozen=True)
-class Campaign:
-    """The settings for a series of random runs.
+    @contextmanager
+    def batch(
+        self, series: Series, number: int, counts: Counter[str]
+    ) -> Iterator[Callable[[], Mapping[str, Run]]]:
+        def draw_run() -> Mapping[str, Run]:
+            drawn = random_run(self._question, series.seed, number, series.deadline)
+            counts.update(steps=len(drawn.run.deliveries), decided=drawn.decided)
+            counts.update(f"vacuous {name}" for name in drawn.vacuous)
+            return dict.fromkeys(drawn.violated, drawn.run)
 
-    Attributes:
-        first: the number of the first run.  A run depends only on the question, the seed and the
-            number of the run.
-        runs: how many runs to draw; None to continue until the time limit.
-        seconds: the time limit; None for no limit.
-    """
-
-    question: Question
-    seed: int
-    first: int = 0
-    runs: int | None = None
-    seconds: float | None = None
-    workers: int = 1
+        yield draw_run
 
 
 class SimulatedProperty(NamedTuple):
@@ -448,51 +439,31 @@ class Simulated:
         return Verdict.of_all(result.verdict for result in self.results)
 
 
-def simulate(campaign: Campaign, report: Callable[[int], None] | None = None) -> Simulated:
+def simulate(
+    question: Question, series: Series, progress: Callable[[int], object] | None = None
+) -> Simulated:
     """Draw random runs, and count how many of them violate each property.
 
     Ctrl-C (``KeyboardInterrupt``) ends the series early, and the function returns the results so
-    far.  ``report`` is called after each run, with the number of finished runs.
+    far.  ``progress`` is called with the number of finished runs.
     """
-    started, question = time.monotonic(), campaign.question
-    deadline = None if campaign.seconds is None else started + campaign.seconds
-    numbers = islice(count(campaign.first), campaign.runs)
-    found = {entry.name: SimulatedProperty(entry.name, 0, 0) for entry in question.properties}
-    runs = steps = decided = 0
-    with suppress(KeyboardInterrupt):
-        drawing = partial(_draw, question, campaign.seed, deadline)
-        for drawn in in_order(drawing, numbers, campaign.workers):
-            if drawn is None:
-                break
-            for name, result in found.items():
-                if name in drawn.violated and result.run is None:
-                    result = result._replace(number=campaign.first + runs, run=drawn.run)
-                found[name] = result._replace(
-                    violated=result.violated + (name in drawn.violated),
-                    vacuous=result.vacuous + (name in drawn.vacuous),
-                )
-            runs += 1
-            steps += len(drawn.run.deliveries)
-            decided += drawn.decided
-            if report is not None:
-                report(runs)
-    results = (_cut_off(found[entry.name], entry) for entry in question.properties)
-    return Simulated(tuple(results), runs, steps, decided, time.monotonic() - started)
+    drawn, results = draw_runs(_PoqiRunSource(question), series, progress), []
+    for entry in question.properties:
+        name = entry.name
+        result = SimulatedProperty(name, drawn.violations[name], drawn.counts[f"vacuous {name}"])
+        if name in drawn.first:
+            index, run = drawn.first[name]
+            result = result._replace(number=series.first + index, run=_cut_off(run, entry))
+        results.append(result)
+    steps, decided = drawn.counts["steps"], drawn.counts["decided"]
+    return Simulated(tuple(results), drawn.runs, steps, decided, time.monotonic() - series.started)
 
 
-def _draw(question: Question, seed: int, deadline: float | None, number: int) -> RandomRun | None:
-    """Draw run ``number``; return None if the deadline passes before it ends."""
-    try:
-        return random_run(question, seed, number, deadline)
-    except OutOfTimeError:
-        return None
+def _cut_off(run: Run, entry: Property) -> Run:
+    """Return ``run`` truncated at the first violation of ``entry``.
 
-
-def _cut_off(result: SimulatedProperty, entry: Property) -> SimulatedProperty:
-    """Return ``result`` with its run truncated at the first violation of ``entry``."""
-    run = result.run
-    if run is None:
-        return result
+    A run can have thousands of steps, so the property is checked only where it can begin to fail.
+    """
     execution = Execution(run)
     asked = True
     for steps, delivery in enumerate(run.deliveries):
@@ -503,7 +474,7 @@ def _cut_off(result: SimulatedProperty, entry: Property) -> SimulatedProperty:
             asked = run.losses > 0 or not {delivery.node, sender} <= {None, *run.honest}
         if asked and is_violated(execution, entry):
             if not entry.when_stuck or next(execution.honest_steps(), None) is None:
-                return result._replace(run=replace(run, deliveries=run.deliveries[:steps]))
+                return replace(run, deliveries=run.deliveries[:steps])
         before = execution.records.get(delivery.node)
         asked = execution.perform(delivery).record != before or entry.of_signed is not None
-    return result
+    return run
