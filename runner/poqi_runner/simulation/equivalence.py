@@ -10,8 +10,7 @@ from fractions import Fraction
 from typing import NamedTuple, TypeAlias
 
 from poqi_core import Config, Label
-from poqi_runner.simulation.network import MessageExchange, SendingOrder
-from poqi_runner.simulation.sample_cache import SentCounts
+from poqi_runner.simulation.network import MessageExchange, SendingOrder, SentCounts
 
 LiePattern: TypeAlias = tuple[tuple[int, ...], ...]
 """Pattern of lies: which nodes hear the same label from a liar.

@@ -9,39 +9,31 @@
     honest nodes on to the next sample (``NextSample``).  A node that has not decided records the
     sample as undecided.
 
-Messages arrive in the order of sending, or after random delays (:data:`NETWORKS`).  If a sample
-begins like an earlier one, its result comes from a cache (:mod:`.sample_cache`).
+Messages arrive in the order of sending, or after random delays (:data:`NETWORKS`).  Each step
+of a node is computed once (:mod:`.step_cache`).  In the order of sending, so is each whole sample
+that begins in the same states and with the same pattern of labels.
 """
 
 import random
 from collections import Counter, deque
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from fractions import Fraction
 from itertools import count
 from typing import NamedTuple, TypeAlias
 
-from poqi_core import Config, Label, NodeState, initial
-from poqi_core.messages.events import Event, NextSample, Received
+from poqi_core import Config, Label, NodeState
+from poqi_core.messages.events import Event, NextSample
 from poqi_core.messages.prediction import labels_of
-from poqi_core.node.early_messages import can_affect
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
-from poqi_runner.simulation.sample_cache import (
-    CachedSample,
-    SampleCache,
-    SampleRecorder,
-    SentCounts,
-    StateKey,
-    merged_changes,
-)
-from poqi_runner.simulation.step_cache import (
-    ABOVE_ALL_LABELS,
-    NO_CHANGE,
-    CachedState,
-    CachedStep,
-    Renumbering,
-    RunningNode,
-    StepCache,
-)
+from poqi_runner.simulation.books import Books
+from poqi_runner.simulation.step_cache import BookEntry, CachedState, Renumbering, StepCache
+
+MOST_CACHED = 200_000
+"""Number of states and samples after which the caches are cleared, to save memory."""
+
+SentCounts: TypeAlias = Counter[tuple[str, bool]]
+"""``(message class name, sent by a faulty node)`` -> number of messages.  A broadcast counts once
+per recipient."""
 
 InFlight: TypeAlias = tuple[int, Event]
 """Message in flight: ``(recipient, event that its arrival triggers)``."""
@@ -108,21 +100,35 @@ NETWORKS = {"rounds": SendingOrder, "asynchronous": RandomOrder}
 """Command-line name -> network class."""
 
 
-class RenumberedStates(NamedTuple):
-    """States of all nodes before a sample, with samples and views renumbered from 0."""
+class RunningNode:
+    """Simulated node.
 
-    states: tuple[CachedState, ...]
-    subtracted_samples: int
-    """Amount by which the renumbering has lowered the sample numbers in ``states``."""
-    subtracted_views: int
-    """Amount by which the renumbering has lowered the view numbers in ``states``."""
-    keeps_labels: bool
-    """True if the current label numbering must be kept, because a node has stored a message with a
-    label."""
-    order: tuple[RunningNode, ...]
-    """All nodes, beginning with the node that proposes first."""
-    key: StateKey
-    """Cache key: the sample's number after renumbering, then the ``id()`` of each state."""
+    A faulty node is simulated by one such object per receiver, so that it can equivocate.
+
+    Attributes:
+        cached: its state, with blank books.
+        node: its number.
+        receiver: the only node that gets its messages; None for an honest node, which sends to all.
+        entries: its steps for the latest sample that concern its books.
+    """
+
+    def __init__(self, cached: CachedState, receiver: int | None) -> None:
+        self.cached = cached
+        self.node = cached.state.node
+        self.receiver = receiver
+        self.entries: list[BookEntry] = []
+
+
+class SampleResult(NamedTuple):
+    """Everything that the nodes did for one sample."""
+
+    after: tuple[CachedState, ...]
+    """State of each node after the sample."""
+    entries: tuple[Sequence[BookEntry], ...]
+    """For each honest node, the steps that concern its books."""
+    sent: SentCounts
+    is_given_up: bool
+    """True if the simulation gave up the sample, because a node would have waited forever."""
 
 
 class MessageExchange:
@@ -130,7 +136,7 @@ class MessageExchange:
 
     Attributes:
         config: the settings that all nodes share.
-        honest: the honest nodes, with their decisions.
+        books: the rewards and decisions of each honest node.
         sent: the message counts so far.
         interventions: the samples that the simulation gave up, because a node would have waited
             forever.
@@ -141,58 +147,58 @@ class MessageExchange:
         self.config = config
         self._network = network
         self._numbers = Renumbering()
-        self._steps = StepCache(config, self._numbers)
-        self._sample_cache = SampleCache()
+        self._steps = StepCache(config)
+        self._known_samples: dict[tuple[object, ...], SampleResult] = {}
         self._nodes: tuple[tuple[RunningNode, ...], ...] = tuple(
             tuple(
-                RunningNode(self._steps, initial(config, node), receiver)
+                RunningNode(self._steps.waiting_state(node, 0, 0), receiver)
                 for receiver in (range(config.nodes) if node in faulty else (None,))
                 if receiver != node
             )
             for node in range(config.nodes)
         )
         self._all = [node for nodes in self._nodes for node in nodes]
-        self.honest = [node for node in self._all if node.receiver is None]
+        self._honest = [node for node in self._all if node.receiver is None]
         self._faulty = [node for node in self._all if node.receiver is not None]
-        self._known_renumberings: dict[StateKey, RenumberedStates] = {}
+        self.books = [Books(config, node.node) for node in self._honest]
         self.sent: SentCounts = Counter()
+        self._sent_for_sample: SentCounts = Counter()
         self.interventions: list[int] = []
-        self._recorder = SampleRecorder()
 
     def start_at(self, sample: int, view: int, rewards: tuple[Fraction, ...]) -> None:
         """Set all nodes to the same state, in which they wait for ``sample`` in ``view``."""
         nodes, numbers = self.config.nodes, self._numbers
         numbers.sample, numbers.view = sample - sample % nodes, view - view % nodes
-        here = view - numbers.view, sample - numbers.sample
         for node in self._all:
-            node.set_state(self._steps, initial(self.config, node.node, *here, rewards))
+            node.cached = self._steps.waiting_state(node.node, view % nodes, sample % nodes)
+        for books in self.books:
+            books.rewards, books.settled = list(rewards), ()
 
     def common_view(self) -> int | None:
         """Return the view in which all honest nodes wait for the next sample.
 
         Return None if they wait in different views, or count different rewards.
         """
-        first = self.honest[0]
-        view, sample = first.cached.state.view, first.cached.state.sample
-        is_common = view >= 0 and all(  # A node that lags behind can have a negative number.
-            node.uncached.rewards == first.uncached.rewards
-            and node.cached is self._steps.waiting_state(node.node, view, sample)
-            for node in self.honest
+        first = self._honest[0].cached.state
+        is_common = first.view >= 0 and all(  # A node that lags behind can have a negative number.
+            books.rewards == self.books[0].rewards
+            and node.cached is self._steps.waiting_state(node.node, first.view, first.sample)
+            for node, books in zip(self._honest, self.books, strict=True)
         )
-        return self._numbers.view + view if is_common else None
+        return self._numbers.view + first.view if is_common else None
 
     def evidence(self) -> Mapping[int, Label] | None:
         """Map each node's number to the label that it signed in the latest sample's evidence.
 
         Return None if an honest node has no evidence, or two honest nodes have different evidence.
         """
-        found = {node.uncached.settled for node in self.honest}
-        if len(found) > 1 or () in found:
+        settled = {books.settled for books in self.books}
+        if len(settled) > 1 or () in settled:
             return None
         return {
-            signed.node: self._numbers.label(number, number)
-            for signed in found.pop()
-            for number in labels_of(signed.label)
+            signed.node: self._numbers.label(index)
+            for signed in settled.pop()
+            for index in labels_of(signed.label)
         }
 
     def simulate_sample(
@@ -203,162 +209,111 @@ class MessageExchange:
         ``labels`` contains each node's own prediction.  ``claimed`` maps each faulty node to the
         label that it tells each receiver.
         """
-        for node in self._faulty:
-            self._catch_up(node, sample - self._numbers.sample)
-        for node in self._all:
-            other = node.receiver
-            node.label = labels[node.node] if other is None else claimed[node.node][other]
-        while self._simulate_views(sample):
-            pass
-
-    def _simulate_views(self, sample: int) -> bool:
-        """Simulate a sample until the nodes finish it or restart it in the next view.
-
-        If an earlier sample began in the same way, its result is taken from the cache.
-
-        Returns:
-            True if the sample restarts in the next view.
-        """
-        if self._steps.is_full:
+        if len(self._steps) + len(self._known_samples) > MOST_CACHED:
             self._clear_caches()
-        states = self._renumber(sample)
         numbers = self._numbers
-        labels = [numbers.index(node.label) for node in self._all]
-        key = states, tuple([node.uncached.rejected for node in self._all])
-        # The cache is valid only if no earlier message is in transit.
-        repeats = self._network.repeats and not self._network.pending
-        result = self._sample_cache.find(key, labels) if repeats else None
-        if result:
-            self._repeat(result)
-        else:
-            for node, number in zip(self._all, labels, strict=True):
-                node.label_index = number
-            result = self._simulate_messages(sample - numbers.sample)
-            if repeats and self._recorder.is_repeatable:
-                self._sample_cache.add(key, labels, result)
+        view = max([_next_view(node.cached.state) for node in self._honest])
+        for node in self._faulty:
+            self._catch_up(node, sample - numbers.sample, view)
+        # The numbers in a message that a node has stored must keep their meaning.
+        if not any(node.cached.state.early for node in self._all):
+            self._renumber(sample - numbers.sample)
+        predicted = [
+            labels[node.node] if node.receiver is None else claimed[node.node][node.receiver]
+            for node in self._all
+        ]
+        result = self._result(sample - numbers.sample, self._indices(predicted, view))
+        for node, cached in zip(self._all, result.after, strict=True):
+            node.cached = cached
+        for books, entries in zip(self.books, result.entries, strict=True):
+            books.record(entries, numbers)
+        self.sent.update(result.sent)
         if result.is_given_up:
             self.interventions.append(sample)
-        return result.begins_again
 
     def _clear_caches(self) -> None:
         """Clear all caches.  Call this only when no message is in flight."""
         self._steps.clear()
-        self._sample_cache.clear()
-        self._known_renumberings.clear()
+        self._known_samples.clear()
         for node in self._all:
             node.cached = self._steps.state(node.cached.state)
 
-    def _repeat(self, result: CachedSample) -> None:
-        """Replay the cached result of an earlier sample, without simulating each message."""
-        self._numbers.end_of_sent_labels = result.end_of_sent_labels
-        for nodes, change in result.changes:
-            self._steps.apply_change(nodes, change)
-        for node, cached in zip(self._all, result.after, strict=True):
-            node.cached = cached
-        self.sent.update(result.sent)
+    def _catch_up(self, node: RunningNode, sample: int, view: int) -> None:
+        """Move a faulty node to ``view``, in which the honest nodes begin ``sample``."""
+        if node.cached.state.sample == sample - 1 and not node.cached.state.decided:
+            self._trigger(node, NextSample(sample, view))
+        state = node.cached.state
+        if state.sample + state.decided != sample or _next_view(state) != view:
+            node.cached = self._steps.waiting_state(node.node, view, sample)
 
-    def _simulate_messages(self, sample: int) -> CachedSample:
-        """Deliver messages and fire timers for a sample until nothing has an effect any more.
+    def _renumber(self, sample: int) -> None:
+        """Renumber samples, views and labels from 0, so that similar samples hit the caches."""
+        config, numbers = self.config, self._numbers
+        samples = sample - sample % config.nodes if config.has_ballots else sample
+        views = max([node.cached.state.view for node in self._honest])
+        views -= views % config.nodes  # A multiple of N keeps the rotation of primaries.
+        for node in self._all:
+            node.cached = self._steps.renumbered(node.cached, samples, views)
+        numbers.sample += samples
+        numbers.view += views
+        numbers.labels = []
 
-        The simulation stops early if the sample restarts in the next view.
-        """
-        recorder = self._recorder = SampleRecorder()
-        is_plain = all(map(self._is_waiting, self._all))
-        before = self.sent.copy()
-        inputs = [(node, self._steps.input(sample, node.label_index)) for node in self._all]
+    def _indices(self, predicted: list[Label], view: int) -> list[int]:
+        """Return the numbers in the caches for the labels of a sample that begins in ``view``."""
+        if self.config.counts_votes:  # The lowest label is the last resort in a tie.
+            order = sorted(predicted)
+        else:  # Numbering the labels from the primary onwards gives more cache hits.
+            primary = self._all.index(self._nodes[self.config.primary(view)][0])
+            order = predicted[primary:] + predicted[:primary]
+        indices = {label: self._numbers.index(label) for label in dict.fromkeys(order)}
+        return [indices[label] for label in predicted]
+
+    def _result(self, sample: int, labels: Sequence[int]) -> SampleResult:
+        """Simulate a sample, unless an earlier one began in the same way."""
+        if not self._network.repeats:
+            return self._simulate_messages(sample, labels)
+        key = sample, *[node.cached for node in self._all], *labels
+        if key not in self._known_samples:
+            self._known_samples[key] = self._simulate_messages(sample, labels)
+        return self._known_samples[key]
+
+    def _simulate_messages(self, sample: int, labels: Sequence[int]) -> SampleResult:
+        """Deliver messages and fire timers for a sample until nothing has an effect any more."""
+        self._sent_for_sample = Counter()
+        inputs = [
+            (node, self._steps.input(sample, label))
+            for node, label in zip(self._all, labels, strict=True)
+        ]
         for node, event in inputs:
+            node.entries = []
             if node.receiver is None:
                 self._network.send((node.node,), event)
         arriving = len(self._network)
         for node, event in inputs:
             if node.receiver is not None:
                 self._handle(node, event)
-        self._deliver(sample, arriving)
-        while not recorder.begins_again and self._run_out_timers(sample):
-            self._deliver(sample, len(self._network))
-        is_given_up = not recorder.begins_again and any(
-            _is_undecided(node.cached.state, sample) for node in self.honest
-        )
+        self._deliver(arriving)
+        while self._run_out_timers(sample):
+            self._deliver(len(self._network))
+        is_given_up = any(_is_undecided(node.cached.state, sample) for node in self._honest)
         if is_given_up:
-            view = max(node.cached.state.view for node in self.honest) + 1
-            for node in self.honest:
+            view = max(node.cached.state.view for node in self._honest) + 1
+            for node in self._honest:
                 self._trigger(node, NextSample(sample + 1, view))
-        is_plain = is_plain and all(map(self._is_waiting, self._all))
-        end_of_sent_labels = recorder.end_of_sent_labels if is_plain else ABOVE_ALL_LABELS
-        return CachedSample(
-            changes=tuple(merged_changes(recorder.changes, end_of_sent_labels)),
+        assert not self._network.pending, "no message outlasts its sample"
+        return SampleResult(
             after=tuple(node.cached for node in self._all),
-            sent=self.sent - before,
-            end_of_sent_labels=end_of_sent_labels,
-            begins_again=recorder.begins_again,
+            entries=tuple(node.entries for node in self._honest),
+            sent=self._sent_for_sample,
             is_given_up=is_given_up,
         )
 
-    def _is_waiting(self, node: RunningNode) -> bool:
-        """Return whether a node is idle between samples, with no stored messages or labels."""
-        state = node.cached.state
-        # A node that lags behind can have a negative view.
-        return state.view >= 0 and node.cached is self._steps.waiting_state(
-            node.node, state.view, state.sample
-        )
-
-    def _renumber(self, sample: int) -> StateKey:
-        """Renumber samples, views and labels from 0, so that similar samples hit the caches."""
-        numbers = self._numbers
-        asked = sample - numbers.sample, *[id(node.cached) for node in self._all]
-        if asked not in self._known_renumberings:
-            self._known_renumberings[asked] = self._renumbered_states(sample - numbers.sample)
-        start = self._known_renumberings[asked]
-        for node, cached in zip(self._all, start.states, strict=True):
-            node.cached = cached
-        numbers.sample += start.subtracted_samples
-        numbers.view += start.subtracted_views
-        before = numbers.labels if start.keeps_labels else []
-        labels = [node.label for node in start.order]
-        if self.config.counts_votes:  # The lowest label is the last resort in a tie.
-            labels.sort()
-        numbers.labels = list(dict.fromkeys(before + labels))
-        numbers.end_of_sent_labels = ABOVE_ALL_LABELS
-        return start.key
-
-    def _renumbered_states(self, sample: int) -> RenumberedStates:
-        """Compute all nodes' states with their sample and view numbers shifted down towards 0."""
-        config, steps = self.config, self._steps
-        states = [node.cached for node in self._all]
-        view = max(_next_view(node.cached.state) for node in self.honest)
-        samples = views = 0
-        has_early = any(cached.state.early for cached in states)
-        if not has_early:
-            samples = sample - sample % config.nodes if config.has_ballots else sample
-            views = max(node.cached.state.view for node in self.honest)
-            views -= views % config.nodes  # A multiple of N keeps the rotation of primaries.
-            states = [steps.renumbered(cached, samples, views) for cached in states]
-        # Numbering the labels from the primary onwards gives more cache hits.
-        primary = config.primary(view)
-        order = [node for nodes in self._nodes[primary:] + self._nodes[:primary] for node in nodes]
-        key = sample - samples, *map(id, states)
-        return RenumberedStates(tuple(states), samples, views, has_early, tuple(order), key)
-
-    def _catch_up(self, node: RunningNode, sample: int) -> None:
-        """Move a faulty node to the view in which the honest nodes begin ``sample``."""
-        view = max(_next_view(honest.cached.state) for honest in self.honest)
-        if node.cached.state.sample == sample - 1 and not node.cached.state.decided:
-            self._trigger(node, NextSample(sample, view))
-        if (
-            node.cached.state.sample + node.cached.state.decided != sample
-            or _next_view(node.cached.state) != view
-        ):
-            node.set_state(self._steps, initial(self.config, node.node, view))
-            if sample:
-                self._trigger(node, NextSample(sample, view))
-
-    def _deliver(self, sample: int, arriving: int) -> None:
+    def _deliver(self, arriving: int) -> None:
         """Deliver messages until none is left, or in a lock-step network until the round ends.
 
         ``arriving`` is the number of messages in this round of a lock-step network.
         """
         deliver, everybody, handle = self._network.deliver, self._nodes, self._handle
-        recorder, running = self._recorder, len(self._all)
         for _ in range(arriving) if self.config.has_broadcast else count():
             delivery = deliver()
             if delivery is None:
@@ -366,47 +321,6 @@ class MessageExchange:
             recipient, event = delivery
             for node in everybody[recipient]:
                 handle(node, event)
-            if recorder.rejections == running:
-                recorder.leave_view(
-                    begins_again=self._network.repeats and self._undo_first_step(sample)
-                )
-
-    def _undo_first_step(self, sample: int) -> bool:
-        """Roll all nodes back to the start of their current view; return whether this was possible.
-
-        The nodes then look as if ``sample`` were new, so the rest of the sample can be looked up
-        in the cache.  A rollback is possible only if each node has done nothing in this view but
-        handle its own prediction.
-        """
-        view = self._all[0].cached.state.view
-        if view < 0:  # Views are renumbered, and no sample begins in a negative one.
-            return False
-        waiting = {node: self._steps.waiting_state(node.node, view, sample) for node in self._all}
-        sent: SentCounts = Counter()
-        ahead: list[InFlight] = []
-        for node in (*self._faulty, *self.honest):  # Same order as in _simulate_messages.
-            begun = self._steps.cached_step(
-                waiting[node], self._steps.input(sample, node.label_index)
-            )
-            is_alone = begun.change._replace(heard=()) == NO_CHANGE
-            if begun.after is not node.cached or not is_alone:
-                return False
-            for recipients, kind, event in _messages_of(node, begun):
-                sent[kind, node.receiver is not None] += len(recipients)
-                ahead += [(recipient, event) for recipient in recipients]
-        if ahead != [one for one in self._network.pending if self._can_have_effect(*one)]:
-            return False
-        self._network.pending.clear()
-        self.sent = self.sent - sent
-        for node, cached in waiting.items():
-            node.cached = cached
-        return True
-
-    def _can_have_effect(self, recipient: int, event: Event) -> bool:
-        return not isinstance(event, Received) or any(
-            can_affect(self.config, node.cached.state, event.message)
-            for node in self._nodes[recipient]
-        )
 
     def _trigger(self, node: RunningNode, event: Event) -> bool:
         """Apply an event such as a timeout to a node; return whether it had an effect."""
@@ -417,16 +331,22 @@ class MessageExchange:
 
         The event must come from :meth:`StepCache.event`.
         """
-        taken = self._steps.apply(node, event)
-        if taken.after is None:
-            self._recorder.is_repeatable &= taken.is_repeatable
+        steps, key = node.cached.steps, id(event)
+        taken = steps[key] if key in steps else self._steps.compute(node.cached, event)
+        if taken is None:
             return False
-        if self._network.repeats:
-            self._recorder.record(node, taken)
-        if taken.sent:
-            for recipients, kind, received in _messages_of(node, taken):
-                self.sent[kind, node.receiver is not None] += len(recipients)
-                self._network.send(recipients, received)
+        node.cached, sent, entry = taken
+        if node.receiver is None:
+            if entry is not None:
+                node.entries.append(entry)
+            for recipients, kind, arrival in sent:
+                self._sent_for_sample[kind, False] += len(recipients)
+                self._network.send(recipients, arrival)
+        else:
+            for recipients, kind, arrival in sent:
+                if node.receiver in recipients:
+                    self._sent_for_sample[kind, True] += 1
+                    self._network.send((node.receiver,), arrival)
         return True
 
     def _run_out_timers(self, sample: int) -> bool:
@@ -457,21 +377,6 @@ class MessageExchange:
             if _is_undecided(node.cached.state, sample)
         ]
         return any(run_out)
-
-
-def _messages_of(
-    node: RunningNode, taken: CachedStep
-) -> Iterator[tuple[tuple[int, ...], str, Event]]:
-    """Yield ``(recipients, message class name, event)`` for each message sent in step ``taken``.
-
-    A faulty node is simulated as several copies of the node, one for each receiver.  If ``node`` is
-    such a copy, only its messages to that receiver are yielded.
-    """
-    for recipients, kind, event in taken.sent:
-        if node.receiver is None:
-            yield recipients, kind, event
-        elif node.receiver in recipients:
-            yield (node.receiver,), kind, event
 
 
 def _is_undecided(state: NodeState, sample: int) -> bool:

@@ -28,8 +28,7 @@ from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_runner.arrays import row_slices
 from poqi_runner.simulation.attacks import Attack, AttackView
 from poqi_runner.simulation.equivalence import SimilarSamples
-from poqi_runner.simulation.network import MessageExchange, SendingOrder
-from poqi_runner.simulation.sample_cache import SentCounts
+from poqi_runner.simulation.network import MessageExchange, SendingOrder, SentCounts
 from poqi_runner.votes import labels_or_abstentions
 
 
@@ -260,7 +259,7 @@ class Simulation:
             self._compute_skipped(sample)
         vectors = self._vectors[:, sample].astype(np.float64)
         labels = self.signed[:, sample].tolist()
-        rewards = self._exchange.honest[0].uncached.rewards
+        rewards = tuple(self._exchange.books[0].rewards)
         return self.attack.show(AttackView(sample, vectors, labels, rewards))
 
     def _decide(self, sample: int, faulty_outputs: NDArray[np.float64]) -> None:
@@ -280,12 +279,11 @@ class Simulation:
 
     def _results(self) -> tuple[NodeRun, ...]:
         runs: list[NodeRun] = []
-        for node in self._exchange.honest:
-            decided = tuple(node.decided)
+        samples = self.signed.shape[1]
+        for books in self._exchange.books:
+            decided = tuple(books.decided)
             same = (run.decided for run in runs if run.decided == decided)
-            runs.append(
-                NodeRun(node.node, self.signed.shape[1], next(same, decided), node.uncached.rewards)
-            )
+            runs.append(NodeRun(books.node, samples, next(same, decided), tuple(books.rewards)))
         return tuple(runs)
 
     def _are_in_same_state(self) -> bool:
@@ -339,9 +337,9 @@ class Simulation:
         evidence = tuple(
             SignedPrediction(node, begin, Batch(0, tuple(labels))) for node, labels in signed
         )
-        rewards = self._exchange.honest[0].uncached.rewards
+        rewards = tuple(self._exchange.books[0].rewards)
         outcome = compute_outcome(self.config, view, rewards, begin, evidence)
         decided = [fact for fact in outcome.facts if isinstance(fact, Decided)]
-        for node in self._exchange.honest:
-            node.decided += decided
+        for books in self._exchange.books:
+            books.decided += decided
         self._exchange.start_at(until, outcome.view, outcome.rewards)

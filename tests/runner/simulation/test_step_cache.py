@@ -1,4 +1,4 @@
-"""A simulated run has the same result with and without the step cache."""
+"""A simulated run has the same result with and without the caches."""
 
 from dataclasses import replace
 from unittest.mock import patch
@@ -8,16 +8,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from made_up_outputs import vectors_of
+from plain_simulator import PlainSimulator
 
-from poqi_core import HARDENED, LITERAL, PAPER, SYNCHRONOUS, Config, Readings
+from poqi_core import EXPERIMENTS, HARDENED, LITERAL, PAPER, SYNCHRONOUS, Config, Readings
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.simulation import step_cache
+from poqi_runner.simulation import network, step_cache
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY, Attack
-from poqi_runner.simulation.equivalence import SimilarSamples
 from poqi_runner.simulation.network import NETWORKS, SendingOrder
 from poqi_runner.simulation.run import SimulatedRun, Simulation
-from poqi_runner.simulation.sample_cache import SampleCache
-from poqi_runner.simulation.step_cache import StepCache
 
 READINGS = {
     "paper": PAPER,
@@ -27,16 +25,25 @@ READINGS = {
     "early conflict": replace(PAPER, conflict_after=1, stop_after_decision="no"),
     "literal": LITERAL,
     "literal, majority": replace(LITERAL, quorum="majority"),
+    "experiments": EXPERIMENTS,
     "hardened": HARDENED,
+    "hardened, by views": replace(HARDENED, outcome="vote"),
     "synchronous": SYNCHRONOUS,
 }
 
 
 def run_of(
-    readings: Readings, labels: list[list[int]], attack: Attack, network: SendingOrder
+    readings: Readings,
+    labels: list[list[int]],
+    attack: Attack,
+    order: SendingOrder,
+    *,
+    is_plain: bool = False,
 ) -> SimulatedRun:
     config = Config(len(labels), (len(labels) - 1) // 3, readings, keep_early=True)
-    return Simulation(config, vectors_of(labels), attack, network).run()
+    if is_plain:
+        return PlainSimulator(config, attack, order).run(vectors_of(labels))
+    return Simulation(config, vectors_of(labels), attack, order).run()
 
 
 @st.composite
@@ -64,21 +71,16 @@ def test_a_run_is_the_same_with_and_without_the_cache(
     name: str, setting: tuple[list[list[int]], str, tuple[int, ...], int], asynchronous: bool
 ) -> None:
     labels, attack, faulty, seed = setting
-    network = "asynchronous" if asynchronous and name != "synchronous" else "rounds"
+    order = NETWORKS["asynchronous" if asynchronous and name != "synchronous" else "rounds"]
 
-    def run() -> SimulatedRun:
+    def run(*, is_plain: bool = False) -> SimulatedRun:
         lies = ATTACKS[attack](faulty, seed) if faulty else NOBODY
-        return run_of(READINGS[name], labels, lies, NETWORKS[network](seed))
+        return run_of(READINGS[name], labels, lies, order(seed), is_plain=is_plain)
 
     cached = run()
-    with patch.object(step_cache, "MOST_STATES", 40):
+    assert run(is_plain=True) == cached, "the core has taken every step"
+    with patch.object(network, "MOST_CACHED", 40):
         assert run() == cached, "a cache that is full is begun anew"
-    with (
-        patch.object(StepCache, "_compute", lambda *_: step_cache._NOT_CACHEABLE),
-        patch.object(SampleCache, "find", lambda *_: None),
-        patch.object(SimilarSamples, "result_for", lambda *_: None),
-    ):
-        assert run() == cached, "the core has taken every step"
 
 
 def core_steps(samples: list[list[int]]) -> int:
@@ -94,17 +96,11 @@ def core_steps(samples: list[list[int]]) -> int:
     return taken.call_count
 
 
-def test_the_cache_ignores_predictions_that_are_never_sent() -> None:
-    # Nodes 5 and 6 never send their labels, because label 0 is decided.
-    before = [[0, 0, 0, 0, 0, 1, 2]] * 7
-    assert core_steps([*before, [0, 0, 0, 0, 0, 1, 1]]) == core_steps([*before, before[0]])
-
-
-def test_a_conflict_that_went_alike_before_costs_no_step() -> None:
+def test_a_sample_that_went_alike_before_causes_no_cache_miss() -> None:
     """In a repetitive run, only the first samples cause cache misses.
 
-    Samples alternate: the nodes all disagree on one, and all agree on the next.  After a few
-    repetitions, even the reward updates and the decisions on conflict samples cause no misses.
+    Samples alternate: the nodes all disagree on one, and all agree on the next.  So rewards and
+    conflict samples change all the time.
     """
     period = [[0, 1, 2, 3], [0, 0, 0, 0]] * 4
     assert core_steps(period * 3) == core_steps(period * 20)
