@@ -13,7 +13,7 @@ import numpy as np
 
 from poqi_runner.arrays import AnyArray
 from poqi_runner.formats.cells import as_numbers
-from poqi_runner.formats.coded import Coded, Indices, are_distinct, occurrences, texts_of
+from poqi_runner.formats.coded import Coded, Indices, are_distinct, occurrences
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import ROWS_LOOKED_AT, Rows, Table, some_rows, thinned
 from poqi_runner.guessing.layout import (
@@ -53,7 +53,7 @@ def layouts_with_row_for_each_class(
     columns, fractional = table.scalars, shared.fractional
     for name in other_columns:
         if columns[name].is_distinct and role_by_name(name) is ColumnRole.SAMPLE:
-            if not are_consecutive(texts_of(columns[name].texts)):
+            if not are_consecutive([*map(str, columns[name].texts.values)]):
                 return  # Each row is a different sample, so the table is not in long format.
     keys = {
         name: columns[name].texts
