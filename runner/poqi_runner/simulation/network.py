@@ -256,7 +256,12 @@ class MessageExchange:
             node.cached = self._steps.renumbered(node.cached, samples, views)
         numbers.sample += samples
         numbers.view += views
-        numbers.labels = []
+        # A node that has decided can still be in a view in which others begin the new sample.  It
+        # then compares their labels with those of its old sample, so the numbers must stay.
+        states = [node.cached.state for node in self._honest]
+        first_view = min(map(_next_view, states))
+        if not any(state.decided and state.view >= first_view for state in states):
+            numbers.labels = []
 
     def _indices(self, predicted: list[Label], view: int) -> list[int]:
         """Return the numbers in the caches for the labels of a sample that begins in ``view``."""

@@ -13,8 +13,8 @@ from plain_simulator import PlainSimulator
 from poqi_core import EXPERIMENTS, HARDENED, LITERAL, PAPER, SYNCHRONOUS, Config, Readings
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.simulation import network, step_cache
-from poqi_runner.simulation.attacks import ATTACKS, NOBODY, Attack
-from poqi_runner.simulation.network import NETWORKS, SendingOrder
+from poqi_runner.simulation.attacks import ATTACKS, NOBODY, Attack, Equivocating
+from poqi_runner.simulation.network import NETWORKS, RandomOrder, SendingOrder
 from poqi_runner.simulation.run import SimulatedRun, Simulation
 
 READINGS = {
@@ -81,6 +81,14 @@ def test_a_run_is_the_same_with_and_without_the_cache(
     assert run(is_plain=True) == cached, "the core has taken every step"
     with patch.object(network, "MOST_CACHED", 40):
         assert run() == cached, "a cache that is full is begun anew"
+
+
+def test_a_node_that_stays_in_its_view_does_not_mistake_the_labels_of_the_next_sample() -> None:
+    """A liar lets one node decide in a view in which the others then begin the next sample."""
+    vectors = vectors_of([[1] * 6, [1, 0, 0, 0, 0, 1], [1, 0, 0, 1, 0, 1], [0, 0, 1, 0, 0, 0]])
+    config = Config(4, 0, LITERAL, keep_early=True)
+    cached = Simulation(config, vectors, Equivocating((3,), 7), RandomOrder(7)).run()
+    assert cached == PlainSimulator(config, Equivocating((3,), 7), RandomOrder(7)).run(vectors)
 
 
 def core_steps(samples: list[list[int]]) -> int:
