@@ -164,7 +164,7 @@ def _read(path: Path) -> tuple[Note, dict[str, AnyArray]]:
     try:
         with np.load(path) as file:
             arrays = {**file}
-        note = json.loads(str(arrays["note"]))
+        note = note_in(arrays)
         is_ours = "model" in note and "hashes" in arrays
     except (OSError, ValueError, KeyError, TypeError, EOFError, BadZipFile):
         is_ours = False
@@ -177,9 +177,18 @@ def _read(path: Path) -> tuple[Note, dict[str, AnyArray]]:
     return note, arrays
 
 
+def note_in(arrays: Mapping[str, AnyArray]) -> Note:
+    """Return the note among the arrays of an outputs file.
+
+    Raises:
+        KeyError, ValueError, TypeError: they have none.
+    """
+    return {**json.loads(str(arrays["note"]))}
+
+
 def _keys_in(arrays: Mapping[str, AnyArray]) -> object:
     truth = arrays["truth"].tolist() if "truth" in arrays else []
-    about = json.loads(str(arrays["note"])).get("about", {})
+    about = note_in(arrays).get("about", {})
     return arrays["samples"].tolist(), truth, arrays["hashes"].tobytes(), about
 
 

@@ -24,7 +24,7 @@ from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.arrow import SOURCES
 from poqi_runner.formats.cells import as_text, is_missing, to_numbers
 from poqi_runner.formats.numpy import read_arrays
-from poqi_runner.formats.registry import READ, ending_of, read_tables, table_in
+from poqi_runner.formats.registry import READ, ending_of, table_in
 from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.files import READERS, lines_of, naming_file, values_in
@@ -207,9 +207,8 @@ def _at(path: Path, columns: InputColumns, dialect: TableOptions) -> InputSet:
     if ending == ".npz":
         return _of_arrays(path, columns)
     if ending in READ and path.suffix.lower() not in READERS:
-        dialect = dialect._replace(header=dialect.header or 0)
-        table = max(read_tables(path, dialect), key=lambda one: one.rows)
-        cells = {one.name: _cells_in(one.cells) for one in table.columns}
+        table = table_in(path, dialect._replace(header=dialect.header or 0), set())
+        cells = {column.name: _cells_in(column.cells) for column in table.columns}
         if table.skipped and ending in SOURCES:
             return _with_binary_columns(table, cells, columns)
         return _of_records(_rows_of(cells), columns, path)

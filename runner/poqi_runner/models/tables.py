@@ -1,24 +1,22 @@
 """The outputs files of :mod:`.cache` as input of the reader, which need not guess about them."""
 
 import hashlib
-import json
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple, cast
-from zipfile import BadZipFile
 
 import numpy as np
 
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.coded import text_of
-from poqi_runner.formats.numpy import table_of_arrays
+from poqi_runner.formats.numpy import read_arrays, table_of_arrays
 from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import Table
 from poqi_runner.kinds.texts.options import match_option
-from poqi_runner.models.cache import UNANSWERED, hashes_in, unpacked
+from poqi_runner.models.cache import UNANSWERED, hashes_in, note_in, unpacked
 from poqi_runner.models.load import kind_of_digest
 from poqi_runner.models.result import AskedModels
 from poqi_runner.provenance import Note
@@ -120,11 +118,10 @@ def described(
 
 
 def _note_of(name: str, path: Path, source: object) -> Note:
-    with suppress(OSError, ValueError, KeyError, TypeError, EOFError, BadZipFile):
+    with suppress(KeyError, ValueError, TypeError):
         if isinstance(source, AskedModels) and source.arrays:
-            return {**json.loads(str(source.arrays[name]["note"]))}
-        with np.load(path) as file:
-            return {**json.loads(str(file["note"]))}
+            return note_in(source.arrays[name])
+        return note_in(read_arrays(path, mapped=True))
     return {}
 
 
