@@ -17,7 +17,6 @@ from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
 from poqi_core.runs.possible_events import Execution, execute
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.blame import signed_messages
-from poqi_traces.poqi_run import violation_now
 
 FATAL = {"double-commit", "hidden-lock", "commit-against-prepare"}
 """The misbehaviours that can make honest nodes disagree on evidence."""
@@ -136,7 +135,7 @@ def twins(config: Config, faulty: tuple[int, ...], random: Random) -> Run | None
             if step.node in honest:
                 whole.perform(step)
                 deliveries.append(step)
-                if violation_now(property_named("agreement"), whole) is not None:
+                if whole.violation(property_named("agreement")) is not None:
                     return replace(whole.run, deliveries=tuple(deliveries))
     return None
 

@@ -9,6 +9,7 @@ import random
 import sys
 import threading
 import time
+from io import BytesIO
 from pathlib import Path
 
 import pytest
@@ -16,8 +17,9 @@ from trace_runs import at_random, by_name
 
 import poqi_traces
 from poqi.main import main
-from poqi_traces.itf.codec import Json
-from poqi_traces.itf.file import LARGEST_FILE, from_text
+from poqi_traces import LARGEST_FILE
+
+Json = dict[str, "Json"] | list["Json"] | str | float | None
 
 SLOWEST = 10.0
 """The limit on CPU time for each file, in seconds."""
@@ -122,6 +124,10 @@ def test_mutated_files(seeds: range, tmp_path: Path, capsys: pytest.CaptureFixtu
         ("#meta/poqi/losses", 3, "#meta.poqi: only the network lossy takes losses"),
         ("#meta/poqi/command", "\x1b]0;", "#meta.poqi.command: expected a line of text, found"),
         ("states", [], "states: expected a list with at least one state, found []"),
+        *(
+            ("#meta/poqi/predictions", [pattern], "a pattern is made of A to Z")
+            for pattern in ("?aab", "A B", "(1", "(01)", "A(-0)", "()", f"({'9' * 19})")
+        ),
         ("states", [7], "states[0]: expected an object, found 7"),
         ("states/2/delivery", [], "states: every state but the initial one must have a delivery"),
         ("states/1/nodes", {"#map": [[1]]}, "states[1].nodes: expected a list of pairs, found [1]"),
@@ -137,7 +143,7 @@ def test_what_does_not_fit_is_refused_with_its_place(
         inner = inner[int(step)] if isinstance(inner, list) else _object(inner)[step]
     _object(inner)[last] = value
     with pytest.raises(poqi_traces.TraceError) as caught:
-        from_text(json.dumps(document))
+        poqi_traces.read_stream(BytesIO(json.dumps(document).encode()), "the trace")
     assert complaint in str(caught.value)
 
 

@@ -50,11 +50,8 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.prediction import ZERO
 from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
-from poqi_core.runs.possible_events import execute
 from poqi_core.runs.run import Delivery
-from poqi_traces.text.run import with_letters
-from poqi_traces.text.steps import changes, delivery_in_words, message_in_words
-from poqi_traces.text.words import evidence_letters, parse_pattern, pattern
+from poqi_traces.text.words import parse_pattern, pattern
 
 GOLDEN = Path(__file__).parent / "golden"
 
@@ -107,12 +104,9 @@ def test_whatever_changes_is_told(name: str) -> None:
     for network in ("rounds",) if name == "synchronous" else ("asynchronous", "rounds"):
         for patterns in ("?AAB,?ABA", "ABCA,AAAA"):
             asked = question(READINGS[name], patterns, network)
-            for executed in execute(random_run(asked, 1, 0).run):
-                words = list(
-                    changes(asked.config, executed.before, executed.after, executed.outputs)
-                )
-                assert words, executed
-                told.update(words)
+            for step in poqi_traces.story(poqi_traces.record(random_run(asked, 1, 0).run, None)):
+                assert step.changes, step
+                told.update(step.changes)
     if name == "early conflict":
         assert "declares sample 0 a conflict sample" in told
         assert "remembers the labels of conflict sample 0: A - - A" in told
@@ -160,7 +154,14 @@ def test_a_decision_by_a_proof_and_one_for_no_label_are_told() -> None:
     assert "node 1 has finished; decided that sample 0 has no label" in shown
 
 
-LOCK = PreparedCertificate(0, evidence("A-BB"), 0b1011)
+def told_at_node_1(event: Event) -> str:
+    """Return the words for ``event``, as the first step in a file that may not replay."""
+    trace = poqi_traces.record(two_words(), None)
+    first, second = trace.snapshots[:2]
+    delivery = Delivery(1, event)
+    run = replace(trace.run, deliveries=(delivery,))
+    edited = replace(trace, run=run, snapshots=(first, second._replace(delivery=delivery)))
+    return poqi_traces.story(edited)[0].what
 
 
 @pytest.mark.parametrize(
@@ -174,7 +175,7 @@ LOCK = PreparedCertificate(0, evidence("A-BB"), 0b1011)
     ],
 )
 def test_what_happens_is_told_in_words(event: Event, words: str) -> None:
-    assert delivery_in_words(Delivery(1, event), two_words()) == words
+    assert told_at_node_1(event) == words
 
 
 LOCK = PreparedCertificate(0, evidence("A-BB"), 0b1011)
@@ -197,6 +198,10 @@ LOCKED = "lock on evidence A-BB of ballot 0 by nodes 0, 1 and 3"
         ),
         (EvidencePrepare(2, 0, 3, evidence("AA")), "prepare of evidence AA, sample 0, ballot 3"),
         (EvidenceCommit(2, 0, 3, evidence("AA")), "commit of evidence AA, sample 0, ballot 3"),
+        (
+            EvidenceCommit(2, 0, 3, (SignedPrediction(2, 0, 26),)),
+            "commit of evidence --(26), sample 0, ballot 3",
+        ),
         (BallotChange(2, 0, 1, None), "change to ballot 1 of sample 0, without a lock"),
         (
             BallotChange(2, 0, 2, LOCK),
@@ -209,7 +214,7 @@ LOCKED = "lock on evidence A-BB of ballot 0 by nodes 0, 1 and 3"
     ],
 )
 def test_a_message_is_told_in_words(message: Message, words: str) -> None:
-    assert message_in_words(message, 2) == words
+    assert told_at_node_1(Received(2, message)) == f"node 2 -> node 1: {words}"
 
 
 @given(
@@ -222,17 +227,6 @@ def test_every_pattern_can_be_written_and_read(predicted: dict[int, int]) -> Non
     assert {node: label for node, label in enumerate(labels) if label is not None} == predicted
 
 
-@pytest.mark.parametrize("text", ["?aab", "A B", "(1", "(01)", "A(-0)", "()", f"({'9' * 19})"])
-def test_what_is_no_pattern_is_refused(text: str) -> None:
-    with pytest.raises(ValueError, match="a pattern is made of A to Z"):
-        parse_pattern(text)
-
-
-def test_evidence_has_a_letter_a_node() -> None:
-    assert evidence_letters(evidence("A-BB")) == "A-BB"
-    assert evidence_letters((SignedPrediction(2, 0, 26),)) == "--(26)"
-
-
 @pytest.mark.parametrize(
     ("conjunct", "told"),
     [
@@ -243,7 +237,8 @@ def test_evidence_has_a_letter_a_node() -> None:
     ],
 )
 def test_a_reason_names_labels_by_letters_and_nothing_else(conjunct: str, told: str) -> None:
-    assert with_letters(conjunct) == told
+    breach = poqi_traces.Breach("agreement", conjunct, ())
+    assert poqi_traces.reason(replace(by_name()["two words"].trace(), breach=breach)) == told
 
 
 def test_a_file_of_a_core_that_was_edited_since_has_its_own_quorum(

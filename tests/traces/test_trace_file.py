@@ -5,6 +5,7 @@ import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from fractions import Fraction
+from io import BytesIO
 from pathlib import Path
 from types import NoneType
 from typing import get_args, get_type_hints
@@ -22,7 +23,7 @@ from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import DecisionRule
 from poqi_core.runs.run import Delivery
 from poqi_traces.itf.codec import Json, decode, encode, is_record, parse
-from poqi_traces.itf.file import Header, from_text
+from poqi_traces.itf.file import Header
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "trace-format.md"
 
@@ -100,7 +101,8 @@ def test_another_library_reads_the_files_and_what_it_saves_again_replays() -> No
             assert {node: read.view for node, read in nodes.items()} == {
                 node: mine.view for node, mine in snapshot.nodes.items()
             }
-        again = from_text(json.dumps(itf_py.trace_to_json(read)))
+        saved = json.dumps(itf_py.trace_to_json(read)).encode()
+        again = poqi_traces.read_stream(BytesIO(saved), "the trace")
         assert again == trace
         poqi_traces.replay(again)
 

@@ -58,6 +58,14 @@ def test_a_seed_has_one_result_for_any_number_of_workers() -> None:
     assert alone == together
 
 
+@pytest.mark.parametrize("workers", [1, 2])
+def test_progress_rises_to_the_number_of_runs(workers: int) -> None:
+    finished = list[int]()
+    Protocol([Counted]).simulate(60, steps=3, progress=finished.append, workers=workers)
+    assert finished == sorted(finished)
+    assert (finished[0], finished[-1]) == (1, 60)
+
+
 def test_handlers_are_counted_and_those_that_never_ran_are_named() -> None:
     handled = Counter[str]()
     Protocol([Counted, Disturber]).simulate(50, steps=20, handled=handled)
