@@ -14,6 +14,7 @@ from pathlib import Path
 
 from poqi.checking.loading import load_protocol, run_as_json, this_command
 from poqi.checking.members import changes_of, protocol_name
+from poqi.checking.options import other_options
 from poqi.checking.printing import CheckReport, report_of_search
 from poqi.command_line.options import readings_of
 from poqi_checker.actors.scheduler import advice_on_speed
@@ -165,19 +166,6 @@ def refuse_others(
     """
     for option in other_options(arguments, configure, known):
         raise CommandError(f"{option} applies only to PoQI's own protocol, not to {arguments.file}")
-
-
-def other_options(
-    arguments: argparse.Namespace,
-    configure: Callable[[argparse.ArgumentParser], None],
-    known: Collection[str],
-) -> Iterator[str]:
-    """Yield the options that differ from their defaults, except those in ``known``."""
-    alone = argparse.ArgumentParser()
-    configure(alone)
-    for option, usual in vars(alone.parse_args([])).items():
-        if option not in known and getattr(arguments, option) != usual:
-            yield f"--{option.replace('_', '-')}"
 
 
 def check_protocol(arguments: argparse.Namespace) -> CheckReport:

@@ -1,7 +1,7 @@
 """Options of ``check``, ``simulate`` and ``explore``, and warnings about what they ask for."""
 
 import argparse
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 
 from poqi.command_line.options import add_readings_options, readings_of
 from poqi_checker.instance import QuestionError, parse_patterns
@@ -227,3 +227,16 @@ def warnings_about(question: Question, *, named: bool) -> Iterator[str]:
         )
     elif not checks_termination and not named:
         yield "termination is left out; to check it, add --adversary-evidence 2"
+
+
+def other_options(
+    arguments: argparse.Namespace,
+    configure: Callable[[argparse.ArgumentParser], None],
+    known: Collection[str],
+) -> Iterator[str]:
+    """Yield the options that differ from their defaults, except those in ``known``."""
+    alone = argparse.ArgumentParser()
+    configure(alone)
+    for option, usual in vars(alone.parse_args([])).items():
+        if option not in known and getattr(arguments, option) != usual:
+            yield f"--{option.replace('_', '-')}"

@@ -17,7 +17,12 @@ import argparse
 import re
 
 from poqi.checking.loading import load_protocol
-from poqi.checking.options import add_instance_options, add_protocol_options, question_of
+from poqi.checking.options import (
+    add_instance_options,
+    add_protocol_options,
+    other_options,
+    question_of,
+)
 from poqi.checking.recorded import (
     RecordedOwnRun,
     add_protocol_file_option,
@@ -87,14 +92,8 @@ def _pages(arguments: argparse.Namespace) -> Pages:
             return _pages_for(scenario_of_question(question_of(arguments), arguments.profile))
         except QuestionError as error:
             raise CommandError(str(error)) from None
-    of_page = {"file", "port", "protocol"}
-    parser = argparse.ArgumentParser()
-    configure(parser)
-    for option, default in vars(parser.parse_args([name])).items():
-        if option not in of_page and getattr(arguments, option) != default:
-            raise CommandError(
-                f"{name} already says what to explore; leave out --{option.replace('_', '-')}"
-            )
+    for option in other_options(arguments, configure, {"file", "port", "protocol"}):
+        raise CommandError(f"{name} already says what to explore; leave out {option}")
     if re.search(r"\.py(:\w+)?$", name):
         refuse_protocol_file(arguments)
         try:

@@ -143,6 +143,12 @@ def put(step: int, delivery: Delivery) -> Edit:
     return edit
 
 
+def with_two_events_swapped(trace: poqi_traces.Trace) -> poqi_traces.Trace:
+    """Edit the events of the run, but not those in its states."""
+    first, second, *later = trace.run.deliveries
+    return replace(trace, run=replace(trace.run, deliveries=(second, first, *later)))
+
+
 def claim(property_name: str, conjunct: str, *nodes: int) -> Edit:
     return lambda trace: replace(trace, breach=poqi_traces.Breach(property_name, conjunct, nodes))
 
@@ -161,6 +167,7 @@ def claim(property_name: str, conjunct: str, *nodes: int) -> Edit:
             "nodes[1].log.agreed is True in the file and False in the replay",
         ),
         (put(10, Delivery(3, Sample(0, 0))), 10, "node 3 predicts 1 for sample 0"),
+        (with_two_events_swapped, 1, "delivery.node is 1 in the file and 2 in the replay"),
         (claim("agreement", "", 2), 11, "in the replay agreement is not violated here"),
         (
             claim("decided-validity", "node 3", 3),

@@ -13,14 +13,15 @@ from poqi_traces.text.steps import describe_step
 from poqi_traces.trace import Breach, Snapshot
 
 
-class RecordedState(NamedTuple):
-    """A state in a trace file, and the violation that the file claims in it, if any."""
+class RecordedStep(NamedTuple):
+    """A step of a trace, the state after it, and the violation that is claimed there, if any."""
 
+    delivery: Delivery
     snapshot: Snapshot
-    breach: Breach | None = None
+    breach: Breach | None
 
 
-class PoqiRun(Execution, OngoingRun[Delivery, RecordedState]):
+class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
     """A run of PoQI, and the properties that are checked in it.
 
     Attributes:
@@ -66,25 +67,23 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedState]):
             return False
         return True
 
-    def repeat(self, recorded: RecordedState) -> Delivery:
-        """Take the step that led to a recorded state, and compare the result with that state."""
-        delivery = recorded.snapshot.delivery
-        assert delivery is not None, "all but the initial state have one"
-        self.perform(delivery)
-        self.compare(recorded)
-        return delivery
+    def repeat(self, recorded: RecordedStep) -> Delivery:
+        """Take a recorded step, and compare the result with the recorded state."""
+        self.perform(recorded.delivery)
+        self.compare(recorded.snapshot, recorded.breach)
+        return recorded.delivery
 
-    def compare(self, recorded: RecordedState) -> None:
+    def compare(self, snapshot: Snapshot, breach: Breach | None) -> None:
         """Compare the current state with a recorded one.
 
         Raises:
-            DepartureError: they differ, or the run has a violation that the file does not claim.
+            DepartureError: they differ, or the run has a violation other than ``breach``.
         """
-        difference = _difference(recorded.snapshot, self.snapshot())
+        difference = _difference(snapshot, self.snapshot())
         if difference is not None:
             raise DepartureError(self.length, difference)
         for name, violation in self.violations().items():
-            if Breach(name, *violation) != recorded.breach:
+            if Breach(name, *violation) != breach:
                 reason = f"in the replay {name} is violated: {violation.conjunct}"
                 raise DepartureError(self.length, reason)
 

@@ -7,7 +7,7 @@ from poqi_core.runs.run import Run
 from poqi_core.version import __version__
 from poqi_traces.itf.migrations import unknown_settings_error
 from poqi_traces.ongoing import replay_steps
-from poqi_traces.poqi_run import PoqiRun, RecordedState
+from poqi_traces.poqi_run import PoqiRun, RecordedStep
 from poqi_traces.trace import Breach, Origin, Trace, TraceError
 
 
@@ -57,10 +57,13 @@ def replay(trace: Trace) -> tuple[ExecutedStep, ...]:
         raise DepartureError(0, unknown_settings_error(trace.unknown_settings))
     name = None if trace.breach is None else trace.breach.property
     ongoing = PoqiRun(trace.run, [] if name is None else [property_named(name)])
-    states = [RecordedState(snapshot) for snapshot in trace.snapshots]
-    states[-1] = RecordedState(trace.snapshots[-1], trace.breach)
-    ongoing.compare(states[0])
-    replay_steps(ongoing, states[1:], name)
+    breaches = [*[None] * trace.steps, trace.breach]
+    ongoing.compare(trace.snapshots[0], breaches[0])
+    recorded = [
+        RecordedStep(delivery, trace.snapshots[number], breaches[number])
+        for number, delivery in enumerate(trace.run.deliveries, 1)
+    ]
+    replay_steps(ongoing, recorded, name)
     return tuple(ongoing.executed_steps)
 
 
