@@ -101,7 +101,7 @@ def test_a_node_beyond_the_last_ballot_is_not_called_stuck() -> None:
 
     The bound only limits the search; the node itself could continue.
     """
-    with exploring(*options("AAAB", "--profile hardened")) as explorer:
+    with exploring(*options("AAAB", "--profile hardened --ballots 1")) as explorer:
         walk = "0"
         while alone := [
             longer
@@ -109,7 +109,7 @@ def test_a_node_beyond_the_last_ballot_is_not_called_stuck() -> None:
             if not re.match(r"node \d →", text)
         ]:
             walk = alone[0]
-        assert walk.count(".") > 4
+        assert explorer.offered(walk) == {}
         assert "Nothing is violated so far" in explorer.page(walk)
 
 
