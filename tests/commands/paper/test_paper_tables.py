@@ -1,6 +1,7 @@
 """Tests of ``poqi paper tables``: its figures, resuming after an interruption, and its errors."""
 
 import errno
+import json
 import os
 import re
 import subprocess
@@ -11,13 +12,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from poqi.commands import paper_tables
 from poqi.main import main
-from poqi_common.errors import Exit
-from poqi_runner.kinds.classes.scores import softmax
 from poqi_runner.paper.experiments import VARIANTS
 from poqi_runner.paper.published import DATA_SETS, NETWORKS, TABLE_I, TABLE_II
-from poqi_runner.reading.bundled import OutputsFile, rounded, write_outputs
 
 SAMPLES = 20
 
@@ -29,9 +26,10 @@ def data(tmp_path: Path) -> Path:
     true = generator.integers(5, size=SAMPLES)
     logits = 2.0 * generator.standard_normal((4, SAMPLES, 5))
     logits[:, np.arange(SAMPLES), true] += 4.0
-    vectors = np.stack([rounded(softmax(node)) for node in logits])
+    vectors = (np.exp(logits) / np.exp(logits).sum(axis=-1, keepdims=True)).astype(np.float16)
+    names, note = ["resnet20", "resnet32", "vgg11", "vgg16"], json.dumps({"data_set": "cifar10"})
     path = tmp_path / "outputs.npz"
-    write_outputs(path, OutputsFile(tuple(NETWORKS)[:4], vectors, true, {"data_set": "cifar10"}))
+    np.savez(path, names=names, vectors=vectors, labels=true, note=note)
     return path
 
 
@@ -104,8 +102,8 @@ def test_ctrl_c_says_that_the_runs_are_kept(
     def interrupted(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(paper_tables, "in_processes", interrupted)
-    assert main(command(data)) == Exit.INTERRUPTED
+    monkeypatch.setattr(os, "fsync", interrupted)  # While the first run is saved.
+    assert main(command(data, "--workers", "1", "--samples", "5")) == 130
     assert "the same command resumes from there" in capsys.readouterr().err
 
 

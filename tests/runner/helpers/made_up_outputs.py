@@ -1,34 +1,13 @@
 """Network outputs made from given labels, and the results that tests expect from them."""
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Sequence
 from fractions import Fraction
-from typing import NamedTuple
+from pathlib import Path
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
-
-from poqi_core import Config, Readings
-from poqi_runner.simulation.attacks import NOBODY, Attack, AttackView
-from poqi_runner.simulation.network import NETWORKS
-from poqi_runner.simulation.run import SimulatedRun, Simulation
-
-
-@dataclass(frozen=True, eq=False, kw_only=True)
-class FaultyOutputs(Attack):
-    """An attack in which faulty nodes show outputs that the test has chosen.
-
-    Attributes:
-        vectors: float64, shape (faulty nodes, receivers, samples, classes).
-    """
-
-    deceives = True
-    vectors: NDArray[np.float64]
-
-    def show(self, view: AttackView) -> NDArray[np.float64]:
-        """Return the outputs that the test has chosen for the current sample."""
-        result: NDArray[np.float64] = self.vectors[:, :, view.sample]
-        return result
+from read_files import report_on, vote_on
 
 
 def vectors_of(labels: Sequence[Sequence[int]], classes: int = 10) -> NDArray[np.float64]:
@@ -43,35 +22,20 @@ def vectors_of(labels: Sequence[Sequence[int]], classes: int = 10) -> NDArray[np
     return vectors
 
 
-def attack_claiming(
-    labels: Mapping[int, Sequence[Sequence[int]]], classes: int = 10
-) -> FaultyOutputs:
-    """Return an attack in which faulty nodes pretend to predict ``labels``.
-
-    Args:
-        labels: for each faulty node, the labels that it shows: a row for each receiver, and a
-            column for each sample.
-        classes: the number of classes.
-    """
-    nodes = tuple(sorted(labels))
-    vectors = np.stack([vectors_of(labels[node], classes) for node in nodes])
-    return FaultyOutputs(faulty=nodes, vectors=vectors)
-
-
 def simulate(
-    labels: Sequence[Sequence[int]],
-    faults: int,
-    *,
-    readings: Readings | None = None,
-    network: str = "rounds",
-    faulty: Attack = NOBODY,
-    seed: int = 0,
-    classes: int = 10,
-) -> SimulatedRun:
-    """Run the protocol on nodes that predict ``labels``, a row for each node."""
-    vectors = vectors_of(labels, classes)
-    config = Config(len(vectors), faults, readings or Readings(), keep_early=True)
-    return Simulation(config, vectors, faulty, NETWORKS[network](seed)).run()
+    labels: Sequence[Sequence[int]], faults: int, *, profile: str = "paper", **arguments: object
+) -> Any:
+    """Return the run of nodes that predict ``labels``, a row for each node, in ``poqi.agree``."""
+    return vote_on([*vectors_of(labels)], faults=faults, profile=profile, **arguments).run
+
+
+def evaluate(
+    folder: Path, labels: Sequence[Sequence[int]], truth: Sequence[int], *options: object
+) -> dict[str, Any]:
+    """Return the report of ``poqi evaluate`` on nodes that predict ``labels``, a row for each."""
+    np.save(folder / "outputs.npy", vectors_of(labels))
+    np.save(folder / "truth.npy", truth)
+    return report_on(folder / "outputs.npy", "--labels", folder / "truth.npy", *options)
 
 
 class Expected(NamedTuple):

@@ -48,7 +48,7 @@ def test_every_node_decides_every_sample_as_the_plain_loop(nodes: int) -> None:
         [random.choice((0, 1, 2, 3) if sample % 3 == 0 else (0, 0, 0, 0, 1)) for _ in range(nodes)]
         for sample in range(60)
     ] + [[0] * nodes]
-    run = simulate(list(map(list, zip(*rows, strict=True))), (nodes - 1) // 2, readings=EXPERIMENTS)
+    run = simulate(list(zip(*rows, strict=True)), (nodes - 1) // 2, profile="experiments")
     assert {node.labels for node in run.honest} == {tuple(plain_loop(rows))}
     assert set(run.agreed.decided_by) == {"consensus", "experts"}
 

@@ -3,11 +3,15 @@
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from made_up_outputs import expected_without_faults, simulate
+from made_up_outputs import expected_without_faults, simulate, vectors_of
 
+from poqi_core import Config
 from poqi_core.node.step_outputs import DecisionRule
 from poqi_runner.load import read
 from poqi_runner.reading.bundled import shipped_outputs
+from poqi_runner.simulation.attacks import NOBODY
+from poqi_runner.simulation.network import RandomOrder
+from poqi_runner.simulation.run import SimulatedRun, Simulation
 
 SIZES = [(4, 1), (5, 1), (6, 2), (7, 2)]
 
@@ -22,6 +26,12 @@ def _small_data_sets(draw: st.DrawFn) -> tuple[int, list[list[int]]]:
 
 def _by_node(rows: list[list[int]]) -> list[list[int]]:
     return [list(column) for column in zip(*rows, strict=True)]
+
+
+def _with_delays(rows: list[list[int]], faults: int, seed: int) -> SimulatedRun:
+    """Run in the asynchronous network, for which no report has the decisions of each node."""
+    config = Config(len(rows[0]), faults, keep_early=True)
+    return Simulation(config, vectors_of(_by_node(rows)), NOBODY, RandomOrder(seed)).run()
 
 
 @pytest.mark.long
@@ -54,7 +64,7 @@ def test_delays_do_not_change_what_consensus_decides(
     """
     faults, rows = data
     expected, rewards = expected_without_faults(rows, faults)
-    run = simulate(_by_node(rows), faults, network="asynchronous", seed=seed)
+    run = _with_delays(rows, faults, seed)
     for node in run.honest:
         for sample, decided in enumerate(expected):
             if decided.rule == "consensus":
@@ -117,7 +127,7 @@ def test_a_conflict_on_the_last_sample_stays_undecided_without_intervention() ->
 def test_the_first_samples_of_real_networks_end_as_counting_heads_says(network: str) -> None:
     columns = read(shipped_outputs("cifar10")).answers.labels[:, :150].T.tolist()
     expected, rewards = expected_without_faults(columns, 2)
-    run = simulate(_by_node(columns), 2, network=network)
+    run = simulate(_by_node(columns), 2) if network == "rounds" else _with_delays(columns, 2, 0)
     most = [max(map(labels.count, labels)) for labels in columns]
     assert list(run.interventions) == [sample for sample, count in enumerate(most) if count == 4]
     for node in run.honest:

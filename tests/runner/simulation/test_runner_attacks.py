@@ -105,7 +105,7 @@ def test_a_faulty_node_with_the_highest_reward_decides_conflict_samples() -> Non
         labels[generator.choice(6, 2, replace=False)] = (8, 9)
         divided = sample > 150 and sample % 10 == 9
         columns.append([2, 2, 3, 3, 4, 4, 2] if divided else labels.tolist())
-    run = simulate([list(row) for row in zip(*columns, strict=True)], 2, faulty=Experts((6,)))
+    run = simulate(list(zip(*columns, strict=True)), 2, faulty=[6], attack="experts")
     foreign = [
         sample
         for sample, label in enumerate(run.honest[0].labels)
