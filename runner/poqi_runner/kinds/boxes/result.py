@@ -84,8 +84,8 @@ class AgreedBoxes:
             objects[picture] += 1
             name = self.samples[picture] if self.samples else f"picture {picture}"
             names.append(f"{name}, object {objects[picture]}")
-        counted, note = without_strays(replace(self.vote, samples=tuple(names)), are_boxes=True)
-        report = vote_report(counted, "object")
+        rest, note = without_strays(replace(self.vote, samples=tuple(names)), are_boxes=True)
+        report = vote_report(rest, "object")
         return report._replace(notes=(*report.notes, *note))
 
     def _repr_html_(self) -> str:
@@ -103,7 +103,7 @@ class AgreedBoxes:
                 rows.append([str(name), edges, str(label), votes])
         boxes, pictures = len(rows) - 1, len(self.answers)
         summary = (
-            f"{len(self.vote.predictions)} nodes agree on {boxes:,} box{'es' * (boxes != 1)} in "
+            f"{len(self.vote.predictions)} nodes agree on {counted(boxes, 'box')} in "
             f"{counted(pictures, 'picture')}."
         )
         return "\n".join([summary, *map(str, self.vote.suspects), "", table(rows[: _SHOWN + 1])])
