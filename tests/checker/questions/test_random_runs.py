@@ -161,12 +161,6 @@ def test_five_nodes_are_split_by_a_random_run(capsys: Capture) -> None:
     assert result["steps"] >= 20
 
 
-def test_a_forged_final_decision_is_found_at_four_nodes(capsys: Capture) -> None:
-    options = "-n 4 -f 1 --property decided-validity --seed 1 --runs 100"
-    assert simulated(capsys, f"{options} --reading check_final=no")["verdict"] == "violated"
-    assert simulated(capsys, options)["verdict"] == "undetermined"
-
-
 @pytest.mark.parametrize(
     ("profile", "network"),
     [("hardened", "asynchronous"), ("hardened", "rounds"), ("synchronous", "rounds")],

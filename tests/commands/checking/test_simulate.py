@@ -76,6 +76,11 @@ def test_a_single_run_is_found_again_by_its_number(capsys: Capture) -> None:
     assert only_result(again) == {**result, "violating_runs": 1}
 
 
+def test_a_forged_final_decision_needs_the_lax_reading(capsys: Capture) -> None:
+    strict = BROKEN.replace("--reading check_final=no", "--workers 1")
+    assert report(capsys, f"{strict} --runs 100")[1]["verdict"] == "undetermined"
+
+
 def test_finding_nothing_is_undetermined_whatever_was_tried(capsys: Capture) -> None:
     command = "simulate -n 4 -f 1 --property agreement --runs 20 --seed 3"
     assert main(command.split()) == 3
