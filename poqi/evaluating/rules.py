@@ -44,20 +44,21 @@ def rules_of(arguments: argparse.Namespace, reading: LoadedAnswers) -> Rules:
 
 def _for_classes(rules: Rules, arguments: argparse.Namespace, reading: LoadedAnswers) -> Rules:
     nodes, known = len(reading.sources), _known(arguments.known, reading)
-    if arguments.profile is None:
+    if (profile := arguments.profile) is None:
         are_votes = all(source.kind == "votes" for source in reading.sources)
         needs_count = (arguments.weights, arguments.html, arguments.known) != (None, None, None)
         counts_votes = needs_count or (are_votes and not arguments.reading)
-        arguments.profile = "hardened" if counts_votes else "paper"
-    readings, faults = readings_for_classes(arguments), rules.faults
+        profile = "hardened" if counts_votes else "paper"
+    readings = readings_for_classes(argparse.Namespace(profile=profile, reading=arguments.reading))
+    faults = rules.faults
     if faults is not None and not 0 <= faults < nodes:
         raise CommandError(f"--assumed-faults {faults}: f must be from 0 to {nodes - 1}")
-    if faults is None and arguments.profile == "experiments":
+    if faults is None and profile == "experiments":
         faults = (nodes - 1) // 2  # The paper's experiments decide by a simple majority.
     rules = rules._replace(
         faults=faults,
         attack=(rules.attack or DEFAULT_ATTACK) if rules.faulty else None,
-        profile=arguments.profile,
+        profile=profile,
         known=known,
         changed_readings=readings,
         network=arguments.network,
