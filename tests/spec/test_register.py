@@ -217,7 +217,8 @@ def test_the_tests_named_for_a_rule_apply_that_rule() -> None:
     exercised = Exercised()
     names = {name for rule in RULES for name in rule.shown_by if not name.endswith(".txt")}
     chosen = " or ".join(["test_the_core_answers_as_in_the_scenario", *sorted(names)])
-    assert pytest.main(["-q", "-p", "no:xdist", "-k", chosen, str(TESTS)], [exercised]) == 0
+    options = ["-q", "-p", "no:xdist", "-m", "", "-k", chosen]  # Some of them are long.
+    assert pytest.main([*options, str(TESTS)], [exercised]) == 0
     for rule in RULES:
         assert rule.shown_by, rule.sentence
         # By their code, as a class may have inherited the method that the page names.
