@@ -1,8 +1,8 @@
 """A run: its first sample, predictions, faults, which nodes take steps, and all events.
 
 Byzantine nodes have no state here, since they can send anything that they can sign.  Nodes that can
-crash run the protocol until they crash.  :func:`poqi_core.runs.possible_events.execute` replays a
-run, and refuses events that are not possible.
+crash run the protocol until they crash.  :class:`.Execution` replays a run, and refuses events
+that are not possible.
 """
 
 from collections.abc import Mapping, Sequence

@@ -5,6 +5,7 @@ from random import Random
 
 import pytest
 import trace_runs
+from core_runs import execute
 from trace_runs import NOTHING
 
 import poqi_traces
@@ -14,7 +15,7 @@ from poqi_core.messages.message_types import Prepare, PrePrepare, Relay, SignedP
 from poqi_core.properties import property_named
 from poqi_core.protocols.running_timers import TIME_OUTS
 from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
-from poqi_core.runs.possible_events import Execution, execute
+from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.blame import signed_messages
 

@@ -9,6 +9,7 @@ from dataclasses import replace
 from itertools import combinations
 
 import pytest
+from core_runs import execute
 
 from poqi_checker.poqi_protocol.proofs.agreement import ACTIONS
 from poqi_checker.poqi_protocol.proofs.conformance import AllowedSteps, NotAllowedError, comparison
@@ -25,7 +26,6 @@ from poqi_core.messages.message_types import (
     SignedPrediction,
 )
 from poqi_core.node.step_outputs import Send
-from poqi_core.runs.possible_events import execute
 
 EVERY_ACTION = {action.name for action in ACTIONS}
 

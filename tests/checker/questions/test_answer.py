@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 from check_command import report
+from core_runs import execute
 
 from poqi_checker import budget
 from poqi_checker.answer import answer
@@ -17,7 +18,6 @@ from poqi_checker.progress import Progress
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
-from poqi_core.runs.possible_events import execute
 from poqi_core.runs.run import Run
 
 FORGED = Question(

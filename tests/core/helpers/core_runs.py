@@ -1,5 +1,6 @@
 """Helpers to build a run of a few nodes event by event."""
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 import pytest
@@ -10,7 +11,7 @@ from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.messages.message_types import PrePrepare
 from poqi_core.readings import with_changes
 from poqi_core.runs.faults_and_networks import Fault
-from poqi_core.runs.possible_events import DepartureError, Execution
+from poqi_core.runs.possible_events import DepartureError, ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
 
 PROPOSAL = PrePrepare(0, A, 0, ONE)
@@ -60,3 +61,14 @@ HEARD = Received(0, PROPOSAL)
 def lossy(made: Execution, **lost: object) -> Execution:
     run: Run = replace(made.run, network="lossy", **lost)
     return Execution(run)
+
+
+def execute(run: Run) -> Iterator[ExecutedStep]:
+    """Replay all events of ``run`` in order, and yield each step.
+
+    Raises:
+        DepartureError: an event is not possible.
+    """
+    execution = Execution(run)
+    for delivery in run.deliveries:
+        yield execution.perform(delivery)

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from fractions import Fraction
 
 import pytest
-from core_runs import PROPOSAL, classify, execution, faulty, perform, refused
+from core_runs import PROPOSAL, classify, execute, execution, faulty, perform, refused
 from simulated_nodes import ONE, A, B, evidence
 
 from poqi_core import HARDENED, PAPER, SYNCHRONOUS, Config, Softmax
@@ -40,7 +40,7 @@ from poqi_core.messages.quoted_signatures import Statement, quoted, statements
 from poqi_core.node.state import initial
 from poqi_core.node.step_outputs import Conflicted, Decided, DecisionRule, Rejected
 from poqi_core.runs.faults_and_networks import CRASH, SILENCE
-from poqi_core.runs.possible_events import DepartureError, execute
+from poqi_core.runs.possible_events import DepartureError
 from poqi_core.runs.run import Delivery, Run
 
 PREPARE = Prepare(0, A, A, 0, ONE)
