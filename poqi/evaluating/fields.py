@@ -7,6 +7,7 @@ import numpy as np
 
 from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_core.protocols.rules import EARNED
 from poqi_core.version import format_fields
 from poqi_runner.guessing import guess
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -45,7 +46,7 @@ def as_json(
     if run is None:
         earning = np.where(vote.tied | vote.overruled, ABSTAINS, vote.labels)
         rewards = dict.fromkeys(
-            range(nodes), (*(1.0 + matches_of(vote.votes, earning)[0]).tolist(),)
+            range(nodes), (*(EARNED * (1.0 + matches_of(vote.votes, earning)[0])).tolist(),)
         )
         decided_by_node = dict.fromkeys(range(nodes), decided_by)
         each = _messages_of_sample(config)

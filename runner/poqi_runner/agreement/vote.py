@@ -17,6 +17,7 @@ from poqi_runner.simulation.run import NodeRun, Simulation
 from poqi_runner.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.voting.blocs import choose_bloc, without_models
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
+from poqi_runner.voting.conformance import counts_like_the_core
 from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide
 from poqi_runner.voting.known import KnownLabels, KnownSamples
 from poqi_runner.voting.rules import Rules
@@ -55,6 +56,11 @@ def vote_on(answers: NodeAnswers, rules: Rules) -> Agreement:
     nodes = answers.votes.shape[0]
     rules.tolerated_faults(nodes)
     rules.check(nodes)
+    if not rules.exchanges_messages and not counts_like_the_core():
+        raise ValueError(
+            "the plurality rule in poqi_core was edited, but its form for tables was not; make the "
+            "same edit in poqi_runner/voting/decisions.py, or simulate the nodes with poqi evaluate"
+        )
     if rules.known is not None:
         return _with_known(answers, rules, rules.known)
     if rules.exchanges_messages:

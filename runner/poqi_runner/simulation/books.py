@@ -1,17 +1,33 @@
 """The real rewards, conflict samples and decisions of a simulated node.
 
-Messages are simulated with blank books (:mod:`.step_cache`).  What a step did to them is then
-done to the real ones.  If a conflict sample arises in a step, or waits for its decision, the core
-takes this step again with the real books.
+Messages are simulated with blank books (:mod:`.step_cache`).  If a step ends a view, changes a
+reward or concerns a conflict sample, the core takes it again with the real books.  So no rule for
+rewards stands here.  Nodes that hold the same rewards, and whose steps had the same effect on blank
+ones, share the result.
 """
 
 from collections.abc import Callable, Sequence
+from fractions import Fraction
+from typing import NamedTuple, TypeAlias
 
 from poqi_core import Config, Label, initial, step
 from poqi_core.messages.message_types import Evidence
 from poqi_core.node.state import Conflict
 from poqi_core.node.step_outputs import Decided
 from poqi_runner.simulation.step_cache import BookEntry, Renumbering
+
+
+class _RewardChange(NamedTuple):
+    """What a step with a certain :attr:`.BookEntry.reward_effect` has done to real books."""
+
+    effect: object
+    before: list[Fraction]
+    after: list[Fraction]
+    decided: list[Decided]
+
+
+RewardChanges: TypeAlias = list[_RewardChange]
+"""The changes that the core has computed for the current sample."""
 
 
 class Books:
@@ -21,6 +37,7 @@ class Books:
         node: its number.
         rewards: the rewards of all nodes, as this node counts them.
         decided: its decisions in order.
+        conflicts: the conflict samples that wait for their decision.
         settled: the evidence agreed for the latest sample, or empty.  Its labels are indices in
             :attr:`Renumbering.labels`.
     """
@@ -31,20 +48,43 @@ class Books:
         self.rewards = list(initial(config, node).rewards)
         self.decided: list[Decided] = []
         self.settled: Evidence = ()
-        self._conflicts: tuple[Conflict, ...] = ()
+        self.conflicts: tuple[Conflict, ...] = ()
 
-    def record(self, entries: Sequence[BookEntry], numbers: Renumbering) -> None:
-        """Record what the node did for one sample, which ``numbers`` translates."""
+    def record(
+        self, entries: Sequence[BookEntry], numbers: Renumbering, changes: RewardChanges
+    ) -> None:
+        """Record what the node did for one sample, which ``numbers`` translates.
+
+        All nodes share ``changes``, which is empty when the sample begins.
+        """
         heard: dict[int, Label | None] = {}
         for entry in entries:
-            if entry.needs_real_books or (entry.decided and self._conflicts):
+            if entry.ends_in_conflict or (entry.decided and self.conflicts):
                 self._take_again(entry, heard, numbers)
             else:
-                for node, rule in entry.rewards:
-                    self.rewards[node] = rule(self.rewards[node])
+                if entry.reward_effect is not None:
+                    self._change_rewards(entry, heard, numbers, changes)
                 heard.update(entry.heard)
-                self.decided += map(numbers.decided, entry.decided)
             self.settled = entry.settled or self.settled
+
+    def _change_rewards(
+        self,
+        entry: BookEntry,
+        heard: dict[int, Label | None],
+        numbers: Renumbering,
+        changes: RewardChanges,
+    ) -> None:
+        """Take over the result of another node's step, or else let the core take this one."""
+        for change in changes:
+            if change.effect is entry.reward_effect and change.before == self.rewards:
+                self.rewards = change.after
+                self.decided += change.decided
+                return
+        before, known = self.rewards, len(self.decided)
+        self._take_again(entry, heard, numbers)
+        changes.append(
+            _RewardChange(entry.reward_effect, before, self.rewards, self.decided[known:])
+        )
 
     def _take_again(
         self, entry: BookEntry, heard: dict[int, Label | None], numbers: Renumbering
@@ -53,12 +93,12 @@ class Books:
         before = entry.before._replace(
             rewards=tuple(self.rewards),
             heard=tuple(map(heard.get, range(self._config.nodes))),
-            conflicts=_translated(self._conflicts, -numbers.sample, numbers.index),
+            conflicts=_translated(self.conflicts, -numbers.sample, numbers.index),
         )
         after, outputs = step(self._config, before, entry.event)
         self.rewards = list(after.rewards)
         heard.update(enumerate(after.heard))
-        self._conflicts = _translated(after.conflicts, numbers.sample, numbers.label)
+        self.conflicts = _translated(after.conflicts, numbers.sample, numbers.label)
         self.decided += [numbers.decided(fact) for fact in outputs if isinstance(fact, Decided)]
 
 

@@ -14,6 +14,7 @@ of a node is computed once (:mod:`.step_cache`).  In the order of sending, so is
 that begins in the same states and with the same pattern of labels.
 """
 
+import copy
 import random
 from collections import Counter, deque
 from collections.abc import Mapping, Sequence
@@ -21,11 +22,11 @@ from fractions import Fraction
 from itertools import count
 from typing import NamedTuple, TypeAlias
 
-from poqi_core import Config, Label, NodeState
+from poqi_core import Config, Label, NodeState, initial
 from poqi_core.messages.events import Event, NextSample
 from poqi_core.messages.prediction import labels_of
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
-from poqi_runner.simulation.books import Books
+from poqi_runner.simulation.books import Books, RewardChanges
 from poqi_runner.simulation.step_cache import BookEntry, CachedState, Renumbering, StepCache
 
 MOST_CACHED = 200_000
@@ -65,6 +66,10 @@ class SendingOrder:
         """Remove and return the oldest message in flight, or None if there is none."""
         return self.pending.popleft() if self.pending else None
 
+    def twin(self) -> "SendingOrder":
+        """Return an empty network that will deliver messages in the same order as this one."""
+        return SendingOrder()
+
     def __len__(self) -> int:
         """Return the number of messages in flight."""
         return len(self.pending)
@@ -80,7 +85,13 @@ class RandomOrder(SendingOrder):
 
     def __init__(self, seed: int = 0) -> None:
         super().__init__()
-        self._draw = random.Random(f"delivery {seed}").random
+        self._random = random.Random(f"delivery {seed}")
+
+    def twin(self) -> "RandomOrder":
+        """Return an empty network that will deliver messages in the same order as this one."""
+        twin = RandomOrder()
+        twin._random = copy.copy(self._random)
+        return twin
 
     def deliver(self) -> InFlight | None:
         """Remove and return a random message in flight, or None if there is none."""
@@ -88,7 +99,7 @@ class RandomOrder(SendingOrder):
         if not pending:
             return None
         last = pending.pop()
-        index = int(self._draw() * (len(pending) + 1))
+        index = int(self._random.random() * (len(pending) + 1))
         if index == len(pending):
             return last
         chosen = pending[index]
@@ -98,6 +109,23 @@ class RandomOrder(SendingOrder):
 
 NETWORKS = {"rounds": SendingOrder, "asynchronous": RandomOrder}
 """Command-line name -> network class."""
+
+
+class NodeCopy(NamedTuple):
+    """The whole state of an honest node, or of the copy of a faulty node for ``receiver``."""
+
+    state: NodeState
+    receiver: int | None
+
+
+def initial_copies(config: Config, faulty: Sequence[int]) -> list[NodeCopy]:
+    """Return the honest nodes and the copies of the faulty ones, as they wait for sample 0."""
+    return [
+        NodeCopy(initial(config, node), receiver)
+        for node in range(config.nodes)
+        for receiver in (range(config.nodes) if node in faulty else (None,))
+        if receiver != node
+    ]
 
 
 class RunningNode:
@@ -149,15 +177,13 @@ class MessageExchange:
         self._numbers = Renumbering()
         self._steps = StepCache(config)
         self._known_samples: dict[tuple[object, ...], SampleResult] = {}
-        self._nodes: tuple[tuple[RunningNode, ...], ...] = tuple(
-            tuple(
-                RunningNode(self._steps.waiting_state(node, 0, 0), receiver)
-                for receiver in (range(config.nodes) if node in faulty else (None,))
-                if receiver != node
-            )
-            for node in range(config.nodes)
-        )
-        self._all = [node for nodes in self._nodes for node in nodes]
+        self._all = [
+            RunningNode(self._steps.waiting_state(state.node, 0, 0), receiver)
+            for state, receiver in initial_copies(config, faulty)
+        ]
+        self._nodes = [
+            [node for node in self._all if node.node == number] for number in range(config.nodes)
+        ]
         self._honest = [node for node in self._all if node.receiver is None]
         self._faulty = [node for node in self._all if node.receiver is not None]
         self.books = [Books(config, node.node) for node in self._honest]
@@ -187,6 +213,36 @@ class MessageExchange:
         )
         return self._numbers.view + first.view if is_common else None
 
+    def views(self) -> list[int]:
+        """Return the view that each honest node is in."""
+        return [self._numbers.view + node.cached.state.view for node in self._honest]
+
+    def next_primary(self) -> int:
+        """Return the primary of the view in which the first honest node begins the next sample."""
+        return self.config.primary(self._numbers.view + next_view(self._honest[0].cached.state))
+
+    def real_copies(self) -> list[NodeCopy] | None:
+        """Return the nodes between two samples, with their real numbers and books.
+
+        Return None if a node still needs a message or a label that has the caches' numbers.
+        """
+        if any(node.cached.state.early for node in self._all) or self._shares_a_view():
+            return None
+        books_of = {books.node: books for books in self.books}
+        numbers, copies = self._numbers, []
+        for node in self._all:
+            state = node.cached.state
+            books = books_of.get(node.node, self.books[0])  # Faulty nodes keep no books.
+            real = state._replace(
+                sample=state.sample + numbers.sample,
+                view=state.view + numbers.view,
+                opened=state.opened + numbers.view,
+                rewards=tuple(books.rewards),
+                conflicts=books.conflicts,
+            )
+            copies.append(NodeCopy(real, node.receiver))
+        return copies
+
     def evidence(self) -> Mapping[int, Label] | None:
         """Map each node's number to the label that it signed in the latest sample's evidence.
 
@@ -212,7 +268,7 @@ class MessageExchange:
         if len(self._steps) + len(self._known_samples) > MOST_CACHED:
             self._clear_caches()
         numbers = self._numbers
-        view = max([_next_view(node.cached.state) for node in self._honest])
+        view = max([next_view(node.cached.state) for node in self._honest])
         for node in self._faulty:
             self._catch_up(node, sample - numbers.sample, view)
         # The numbers in a message that a node has stored must keep their meaning.
@@ -225,8 +281,9 @@ class MessageExchange:
         result = self._result(sample - numbers.sample, self._indices(predicted, view))
         for node, cached in zip(self._all, result.after, strict=True):
             node.cached = cached
+        changes: RewardChanges = []
         for books, entries in zip(self.books, result.entries, strict=True):
-            books.record(entries, numbers)
+            books.record(entries, numbers, changes)
         self.sent.update(result.sent)
         if result.is_given_up:
             self.interventions.append(sample)
@@ -243,7 +300,7 @@ class MessageExchange:
         if node.cached.state.sample == sample - 1 and not node.cached.state.decided:
             self._trigger(node, NextSample(sample, view))
         state = node.cached.state
-        if state.sample + state.decided != sample or _next_view(state) != view:
+        if state.sample + state.decided != sample or next_view(state) != view:
             node.cached = self._steps.waiting_state(node.node, view, sample)
 
     def _renumber(self, sample: int) -> None:
@@ -256,12 +313,17 @@ class MessageExchange:
             node.cached = self._steps.renumbered(node.cached, samples, views)
         numbers.sample += samples
         numbers.view += views
-        # A node that has decided can still be in a view in which others begin the new sample.  It
-        # then compares their labels with those of its old sample, so the numbers must stay.
-        states = [node.cached.state for node in self._honest]
-        first_view = min(map(_next_view, states))
-        if not any(state.decided and state.view >= first_view for state in states):
+        if not self._shares_a_view():
             numbers.labels = []
+
+    def _shares_a_view(self) -> bool:
+        """Return whether a node that has decided is in a view in which others begin a new sample.
+
+        It then compares their labels with those of its old sample, so the numbers must stay.
+        """
+        states = [node.cached.state for node in self._honest]
+        first_view = min(map(next_view, states))
+        return any(state.decided and state.view >= first_view for state in states)
 
     def _indices(self, predicted: list[Label], view: int) -> list[int]:
         """Return the numbers in the caches for the labels of a sample that begins in ``view``."""
@@ -300,7 +362,7 @@ class MessageExchange:
         self._deliver(arriving)
         while self._run_out_timers(sample):
             self._deliver(len(self._network))
-        is_given_up = any(_is_undecided(node.cached.state, sample) for node in self._honest)
+        is_given_up = any(is_undecided(node.cached.state, sample) for node in self._honest)
         if is_given_up:
             view = max(node.cached.state.view for node in self._honest) + 1
             for node in self._honest:
@@ -379,16 +441,16 @@ class MessageExchange:
         run_out = [
             self._trigger(node, time_out(config, node.cached.state))
             for node in self._all
-            if _is_undecided(node.cached.state, sample)
+            if is_undecided(node.cached.state, sample)
         ]
         return any(run_out)
 
 
-def _is_undecided(state: NodeState, sample: int) -> bool:
+def is_undecided(state: NodeState, sample: int) -> bool:
     """Return whether a node has neither decided ``sample`` nor moved on to a later one."""
     return state.sample <= sample and not state.decided
 
 
-def _next_view(state: NodeState) -> int:
+def next_view(state: NodeState) -> int:
     """Return the view in which a node will begin its next sample."""
     return state.view + 1 if state.decided else state.view

@@ -7,14 +7,18 @@ leader, and each liar splits the nodes into the same groups by telling them diff
 
 The labels and rewards of skipped samples are computed directly from the predictions, many samples
 at once (:func:`poqi_core.protocols.outcome_from_evidence.compute_outcome`).
+
+Some samples are also simulated without any of these shortcuts
+(:mod:`poqi_runner.simulation.spot_checks`).  If a result differs, the run starts over without them.
 """
 
 import gc
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from copy import deepcopy
 from dataclasses import dataclass, replace
 from fractions import Fraction
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
@@ -28,8 +32,12 @@ from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_runner.arrays import row_slices
 from poqi_runner.simulation.attacks import Attack, AttackView
 from poqi_runner.simulation.equivalence import SimilarSamples
-from poqi_runner.simulation.network import MessageExchange, SendingOrder, SentCounts
+from poqi_runner.simulation.network import MessageExchange, SendingOrder, SentCounts, initial_copies
+from poqi_runner.simulation.plain import PlainExchange
+from poqi_runner.simulation.spot_checks import CacheDiffersError, SampleChoice, SpotCheck
 from poqi_runner.votes import labels_or_abstentions
+
+Watch: TypeAlias = Callable[["slice[int, int, None]", NDArray[np.float64]], object]
 
 
 @dataclass(frozen=True)
@@ -173,6 +181,7 @@ class Simulation:
             int64, shape (nodes, samples).
         signed: the label that honest nodes accept as each node's prediction, even if it is a lie;
             int64, shape (nodes, samples).
+        is_cached: False once the caches were found to differ from the plain simulation.
     """
 
     def __init__(
@@ -189,6 +198,12 @@ class Simulation:
         self.predictions = votes_in_protocol(config, vectors)
         self.signed = self.predictions.copy() if attack.faulty else self.predictions
         self.attack = attack
+        self.is_cached = True
+        self._network = network
+        self._at_the_start = deepcopy(attack), network.twin()
+        """The attack and the network before they have drawn any random number."""
+        self._choice = SampleChoice()
+        self._is_check_due = False
         self._exchange = MessageExchange(self.config, attack.faulty, network)
         self._similar_samples = SimilarSamples(self.config, attack.faulty, network)
         self._sent: SentCounts = Counter()
@@ -200,110 +215,186 @@ class Simulation:
 
     def run(
         self,
-        watch: Callable[
-            ["slice[int, int, None]", NDArray[np.float64]], object
-        ] = lambda here, faulty_outputs: None,
+        watch: Watch = lambda here, faulty_outputs: None,
         progress: Callable[[int], object] = lambda done: None,
     ) -> SimulatedRun:
         """Let the nodes decide all samples.
 
         Args:
             watch: called for each chunk of finished samples, with their slice and the outputs that
-                faulty nodes sent for them: shape (faulty nodes, receivers, samples, classes).
+                faulty nodes sent for them: shape (faulty nodes, receivers, samples, classes).  If
+                the run begins again without its caches, so do these calls.
             progress: called with the number of finished samples.
         """
         # The garbage collector would rescan the caches repeatedly, taking a quarter of the time.
         collects = gc.isenabled()
         gc.disable()
         try:
-            self._run(watch, progress)
+            return self._run_with_caches(watch, progress)
+        except CacheDiffersError:
+            return self.run_plainly(watch, progress)
         finally:
             if collects:
                 gc.enable()
-        messages, sent = self._exchange.sent + self._sent, Counter[str]()
-        for (kind, _), number in messages.items():
-            sent[kind] += number
-        return SimulatedRun(
-            honest=self._results(),
-            interventions=tuple(self._exchange.interventions),
-            sent_by_kind=dict(sent.most_common()),
-            sent_by_faulty=sum(n for (_, by_faulty), n in messages.items() if by_faulty),
-        )
 
-    def _run(
+    def run_plainly(
         self,
-        watch: Callable[["slice[int, int, None]", NDArray[np.float64]], object],
+        watch: Watch = lambda here, faulty_outputs: None,
+        progress: Callable[[int], object] = lambda done: None,
+    ) -> SimulatedRun:
+        """Do what :meth:`run` does, but let the core take every step."""
+        self.is_cached = False
+        self.attack, network = self._at_the_start
+        self.signed[:] = self.predictions
+        plain = PlainExchange(self.config, initial_copies(self.config, self.attack.faulty), network)
+
+        def decide(sample: int, claimed: Mapping[int, Sequence[Label]]) -> None:
+            plain.simulate_sample(sample, self.predictions[:, sample].tolist(), claimed)
+
+        self._each_sample(decide, lambda: plain.honest[0].state.rewards, watch, progress)
+        nodes = [(node.state.node, node.decided, node.state.rewards) for node in plain.honest]
+        return self._result(nodes, plain.interventions, plain.sent)
+
+    def _run_with_caches(self, watch: Watch, progress: Callable[[int], object]) -> SimulatedRun:
+        if not self.attack.deceives and self._skip_all():
+            self._each_sample(None, self._rewards, watch, progress)
+        else:
+            self._each_sample(self._decide_and_check, self._rewards, watch, progress)
+        self._compute_skipped(self.signed.shape[1])
+        nodes = [(books.node, books.decided, books.rewards) for books in self._exchange.books]
+        return self._result(nodes, self._exchange.interventions, self._exchange.sent + self._sent)
+
+    def _each_sample(
+        self,
+        decide: Callable[[int, Mapping[int, Sequence[Label]]], None] | None,
+        rewards: Callable[[], Sequence[Fraction]],
+        watch: Watch,
         progress: Callable[[int], object],
     ) -> None:
+        """Call ``decide`` with each sample, and with what each faulty node tells each receiver.
+
+        ``decide`` is None if all samples are decided already.  ``rewards`` returns the current
+        rewards, for the attack.
+        """
         nodes, samples, classes = self._vectors.shape
-        is_known = not self.attack.deceives and self._are_all_known()
         for here in row_slices(samples, classes):
             own = self._vectors[list(self.attack.faulty), np.newaxis, here]
             faulty_outputs = np.repeat(own, nodes, axis=1).astype(np.float64)
-            for sample in () if is_known else range(here.start, here.stop):
-                if self.attack.deceives:
-                    faulty_outputs[:, :, sample - here.start] = self._faulty_outputs(sample)
-                self._decide(sample, faulty_outputs[:, :, sample - here.start])
-                progress(sample + 1)
+            if decide is not None:
+                for sample in range(here.start, here.stop):
+                    outputs = faulty_outputs[:, :, sample - here.start]
+                    if self.attack.deceives:
+                        outputs[:] = self._faulty_outputs(sample, rewards)
+                    labels = votes_in_protocol(self.config, outputs).tolist()
+                    decide(sample, dict(zip(self.attack.faulty, labels, strict=True)))
+                    progress(sample + 1)
             watch(here, faulty_outputs)
             progress(here.stop)
-        self._compute_skipped(samples)
 
-    def _faulty_outputs(self, sample: int) -> NDArray[np.float64]:
+    def _rewards(self) -> Sequence[Fraction]:
+        return self._exchange.books[0].rewards
+
+    def _faulty_outputs(
+        self, sample: int, rewards: Callable[[], Sequence[Fraction]]
+    ) -> NDArray[np.float64]:
         """Return the outputs that faulty nodes send for a sample.
 
         Returns:
             Shape (faulty nodes, receivers, classes).
         """
-        if self.attack.depends_on_rewards:
+        if self.is_cached and self.attack.depends_on_rewards:
             self._compute_skipped(sample)
         vectors = self._vectors[:, sample].astype(np.float64)
-        labels = self.signed[:, sample].tolist()
-        rewards = tuple(self._exchange.books[0].rewards)
-        return self.attack.show(AttackView(sample, vectors, labels, rewards))
+        labels = self.predictions[:, sample].tolist()
+        return self.attack.show(AttackView(sample, vectors, labels, tuple(rewards())))
 
-    def _decide(self, sample: int, faulty_outputs: NDArray[np.float64]) -> None:
+    def _decide_and_check(self, sample: int, claimed: Mapping[int, Sequence[Label]]) -> None:
+        """Let the nodes decide a sample, and compare the result if the sample is chosen for it."""
+        labels, primary = self.predictions[:, sample].tolist(), self._exchange.next_primary()
+        self._is_check_due |= self._choice.includes(labels, primary, self._rewards()[primary])
+        if self._is_check_due:
+            self._is_check_due = not self._decide_twice(sample, claimed)
+        else:
+            self._decide(sample, claimed)
+
+    def _decide_twice(self, sample: int, claimed: Mapping[int, Sequence[Label]]) -> bool:
+        """Let the nodes decide a sample; return whether the plain simulation could check it.
+
+        Raises:
+            CacheDiffersError: the plain simulation has another result.
+        """
+        self._compute_skipped(sample)
+        copies = self._exchange.real_copies()
+        if copies is None:
+            self._decide(sample, claimed)
+            return False
+        plain = PlainExchange(self.config, copies, self._network.twin())
+        plain.simulate_sample(sample, self.predictions[:, sample].tolist(), claimed)
+        check = SpotCheck(self._exchange, plain, self._exchange.sent + self._sent)
+        self._decide(sample, claimed)
+        self._compute_skipped(sample + 1)
+        check.compare(self._exchange.sent + self._sent)
+        return True
+
+    def _decide(self, sample: int, claimed: Mapping[int, Sequence[Label]]) -> None:
         """Let the nodes decide a sample, by simulating it or by reusing an earlier simulation.
 
         The simulation of any similar sample can be reused (see :class:`.SimilarSamples`).
-        ``faulty_outputs`` contains the scores that faulty nodes send; shape (faulty nodes,
-        receivers, classes).
         """
-        labels = votes_in_protocol(self.config, faulty_outputs).tolist()
-        claimed = dict(zip(self.attack.faulty, labels, strict=True))
         if not self._is_known(sample, claimed):
             self._compute_skipped(sample)
             self._exchange.simulate_sample(sample, self.signed[:, sample].tolist(), claimed)
             self._first_skipped = sample + 1
             self._can_skip = self._are_in_same_state()
 
-    def _results(self) -> tuple[NodeRun, ...]:
+    def _result(
+        self,
+        nodes: Iterable[tuple[int, Sequence[Decided], Sequence[Fraction]]],
+        interventions: Sequence[int],
+        messages: SentCounts,
+    ) -> SimulatedRun:
+        """Put a run together from the number, decisions and rewards of each honest node."""
         runs: list[NodeRun] = []
-        samples = self.signed.shape[1]
-        for books in self._exchange.books:
-            decided = tuple(books.decided)
+        for node, decisions, rewards in nodes:
+            decided = tuple(decisions)
             same = (run.decided for run in runs if run.decided == decided)
-            runs.append(NodeRun(books.node, samples, next(same, decided), tuple(books.rewards)))
-        return tuple(runs)
+            runs.append(NodeRun(node, self.signed.shape[1], next(same, decided), tuple(rewards)))
+        sent = Counter[str]()
+        for (kind, _), number in messages.items():
+            sent[kind] += number
+        return SimulatedRun(
+            honest=tuple(runs),
+            interventions=tuple(interventions),
+            sent_by_kind=dict(sent.most_common()),
+            sent_by_faulty=sum(n for (_, by_faulty), n in messages.items() if by_faulty),
+        )
 
     def _are_in_same_state(self) -> bool:
         return self._similar_samples.can_be_used and self._exchange.common_view() is not None
 
-    def _are_all_known(self) -> bool:
-        """Return whether it is enough to simulate one sample per leader, and skip the rest.
+    def _skip_all(self) -> bool:
+        """Decide all samples from one simulation per leader; return False if that is not enough.
 
-        If so, also add the message counts of all samples to ``_sent``.  Call this only if no node
-        lies, because lies can make samples with the same leader differ.
+        Call this only if no node lies, because lies can make samples with the same leader differ.
+        The samples 0, 1, 2, 4, 8 and so on are compared with the plain simulation.
         """
         nodes, samples = self.config.nodes, self.signed.shape[1]
-        claimed = {node: [0] * nodes for node in self.attack.faulty}
+        alike = {node: [0] * nodes for node in self.attack.faulty}
+        counts = []
         for first in range(min(nodes, samples)):
-            known = self._similar_samples.result_for(first, claimed)
+            known = self._similar_samples.result_for(first, alike)
             if known is None:
-                self._sent.clear()
                 return False
+            counts.append(known.sent)
+        for power in range(samples.bit_length() + 1):
+            sample = (1 << power) // 2
+            if sample < samples:
+                own = self.predictions[:, sample].tolist()
+                self._decide_twice(sample, {node: [own[node]] * nodes for node in alike})
+        self._sent.clear()
+        for first, sent in enumerate(counts):
             times = len(range(first, samples, nodes))
-            self._sent.update({kind: times * sent for kind, sent in known.sent.items()})
+            self._sent.update({kind: times * number for kind, number in sent.items()})
         return True
 
     def _is_known(self, sample: int, claimed: Mapping[int, Sequence[Label]]) -> bool:

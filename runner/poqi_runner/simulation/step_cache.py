@@ -6,30 +6,21 @@ influence on which messages a node sends, or on the view and sample that it is i
 takes every step with blank books, and :mod:`.books` keeps the real ones.
 
 All else being equal, nodes behave the same for sample 705 as for sample 5.  So samples, views and
-labels are numbered from 0 (:class:`Renumbering`).
+labels are numbered from 0 (:class:`Renumbering`).  :mod:`.spot_checks` tests both assumptions.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from fractions import Fraction
-from functools import partial
-from operator import add
 from typing import NamedTuple, TypeAlias, cast
 
 from poqi_core import Config, Label, NodeState, initial, step
 from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.messages.message_types import Evidence
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_core.node.step_outputs import Conflicted, Decided, Output, Send, Settled
-from poqi_core.protocols.rules import EARNED, penalised
-
-RewardRule: TypeAlias = Callable[[Fraction], Fraction]
+from poqi_core.node.step_outputs import Conflicted, Decided, Output, Rejected, Send, Settled
 
 _BLANK_REWARD = cast("Fraction", 1 << 64)  # An int, because hashing a Fraction is slow.
 """Every node's reward in blank books."""
-
-_REWARD_RULES = {rule(_BLANK_REWARD): rule for rule in (partial(add, EARNED), penalised)}
-"""What a step has made of a blank reward -> the function that does the same to a real one.  A step
-with any other result is taken again with the real books."""
 
 
 # Renumbering preserves behaviour, because the protocol compares labels only with labels, and
@@ -89,16 +80,15 @@ class BookEntry(NamedTuple):
 
     before: NodeState
     event: Event
-    rewards: tuple[tuple[int, RewardRule], ...]
-    """The nodes whose rewards change, each with the rule that is applied."""
+    reward_effect: object | None
+    """What the step did to blank rewards, and how it ended views.  Steps with the same effect share
+    this object.  None if it did neither."""
     heard: Mapping[int, Label]
     """Primary -> the label that the node hears it propose."""
     decided: tuple[Decided, ...]
     settled: Evidence
     """Evidence agreed in this step, or empty."""
-    needs_real_books: bool
-    """True if the step has to be taken again with the real books, because it ends in a
-    conflict, or changes a reward in another way than by one rule."""
+    ends_in_conflict: bool
 
 
 SentMessage: TypeAlias = tuple[tuple[int, ...], str, Event]
@@ -123,6 +113,7 @@ class StepCache:
         self._events: dict[Event, Event] = {}
         self._inputs: dict[tuple[int, Label], Event] = {}
         self._waiting: dict[tuple[int, int, int], CachedState] = {}
+        self._effects: dict[object, object] = {}
         self._renumbered: dict[tuple[CachedState, int, int], CachedState] = {}
 
     def __len__(self) -> int:
@@ -185,10 +176,31 @@ class StepCache:
                 for send in outputs
                 if isinstance(send, Send)
             ]
-            entry = _book_entry(before, event, after, outputs)
+            entry = self._book_entry(before, event, after, outputs)
             taken = CachedStep(self.state(after), tuple(sent), entry)
         cached.steps[id(event)] = taken
         return taken
+
+    def _book_entry(
+        self, before: NodeState, event: Event, after: NodeState, outputs: tuple[Output, ...]
+    ) -> BookEntry | None:
+        """Return what a step did with blank books; None if it does not concern the books."""
+        ends = tuple([output for output in outputs if isinstance(output, Decided | Rejected)])
+        if _books(after) == _books(before) and after.sample == before.sample and not ends:
+            return None
+        effect: object | None = None
+        # The end of a view can change real rewards although it leaves blank ones as they are.
+        if ends or after.rewards != before.rewards:
+            effect = after.rewards, ends
+            effect = self._effects.setdefault(effect, effect)
+        heard = {node: label for node, label in enumerate(after.heard) if label is not None}
+        decided = tuple([output for output in ends if isinstance(output, Decided)])
+        settled: Evidence = ()
+        for output in outputs:
+            if isinstance(output, Settled):
+                settled = output.evidence
+        ends_in_conflict = any(isinstance(output, Conflicted) for output in outputs)
+        return BookEntry(before, event, effect, heard, decided, settled, ends_in_conflict)
 
     def _arrival(self, sender: int, send: Send) -> Event:
         return self.event(Received(sender, send.message))
@@ -202,30 +214,9 @@ class StepCache:
         self._events.clear()
         self._inputs.clear()
         self._waiting.clear()
+        self._effects.clear()
         self._renumbered.clear()
 
 
 def _books(state: NodeState) -> tuple[object, ...]:
     return state.rewards, state.heard, state.conflicts
-
-
-def _book_entry(
-    before: NodeState, event: Event, after: NodeState, outputs: tuple[Output, ...]
-) -> BookEntry | None:
-    """Return what a step did with blank books; None if it does not concern the books."""
-    decided = tuple([output for output in outputs if isinstance(output, Decided)])
-    if _books(after) == _books(before) and after.sample == before.sample and not decided:
-        return None
-    changed = {node: reward for node, reward in enumerate(after.rewards) if reward != _BLANK_REWARD}
-    rules = tuple(
-        (node, _REWARD_RULES[reward]) for node, reward in changed.items() if reward in _REWARD_RULES
-    )
-    heard = {node: label for node, label in enumerate(after.heard) if label is not None}
-    settled: Evidence = ()
-    needs_real_books = len(rules) < len(changed)
-    for output in outputs:
-        if isinstance(output, Settled):
-            settled = output.evidence
-        elif isinstance(output, Conflicted):
-            needs_real_books = True
-    return BookEntry(before, event, rules, heard, decided, settled, needs_real_books)

@@ -8,7 +8,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from made_up_outputs import vectors_of
-from plain_simulator import PlainSimulator
 
 from poqi_core import EXPERIMENTS, HARDENED, LITERAL, PAPER, SYNCHRONOUS, Config, Readings
 from poqi_core.messages.prediction import ABSTAINS
@@ -41,9 +40,12 @@ def run_of(
     is_plain: bool = False,
 ) -> SimulatedRun:
     config = Config(len(labels), (len(labels) - 1) // 3, readings, keep_early=True)
+    simulation = Simulation(config, vectors_of(labels), attack, order)
     if is_plain:
-        return PlainSimulator(config, attack, order).run(vectors_of(labels))
-    return Simulation(config, vectors_of(labels), attack, order).run()
+        return simulation.run_plainly()
+    run = simulation.run()
+    assert simulation.is_cached, "with today's rules, no spot check finds a difference"
+    return run
 
 
 @st.composite
@@ -87,8 +89,11 @@ def test_a_node_that_stays_in_its_view_does_not_mistake_the_labels_of_the_next_s
     """A liar lets one node decide in a view in which the others then begin the next sample."""
     vectors = vectors_of([[1] * 6, [1, 0, 0, 0, 0, 1], [1, 0, 0, 1, 0, 1], [0, 0, 1, 0, 0, 0]])
     config = Config(4, 0, LITERAL, keep_early=True)
-    cached = Simulation(config, vectors, Equivocating((3,), 7), RandomOrder(7)).run()
-    assert cached == PlainSimulator(config, Equivocating((3,), 7), RandomOrder(7)).run(vectors)
+    cached, plain = (
+        Simulation(config, vectors, Equivocating((3,), 7), RandomOrder(7)) for _ in range(2)
+    )
+    assert cached.run() == plain.run_plainly()
+    assert cached.is_cached
 
 
 def core_steps(samples: list[list[int]]) -> int:

@@ -16,6 +16,7 @@ from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.accuracy import METHODS, accuracy_of, accuracy_of_models
 from poqi_runner.voting.baselines import aggregated, received
 from poqi_runner.voting.certainty import Evidence, certainty_of
+from poqi_runner.voting.conformance import counts_like_the_core
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
@@ -29,6 +30,7 @@ def needs_no_messages(rules: Rules, nodes: int) -> bool:
         and rules.readings.outcome == "plurality"
         and rules.network == Rules().network
         and (rules.faults or 0) <= most_faults(nodes)
+        and counts_like_the_core()
     )
 
 

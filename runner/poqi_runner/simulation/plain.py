@@ -1,0 +1,131 @@
+"""The simulation without caches and renumbering: the core takes every step, with the whole state.
+
+It follows the schedule of :mod:`.network`.  It checks the caches while they run, and replaces them
+if they give another result, as they can after a rule was edited.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import count
+
+from poqi_core import Config, Label, NodeState, initial, step
+from poqi_core.messages.events import Event, NextSample, Received, Sample
+from poqi_core.node.step_outputs import Decided, Send
+from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
+from poqi_runner.simulation.network import (
+    NodeCopy,
+    SendingOrder,
+    SentCounts,
+    is_undecided,
+    next_view,
+)
+
+
+@dataclass
+class PlainNode:
+    """An honest node, or the copy of a faulty node that sends only to ``receiver``."""
+
+    state: NodeState
+    receiver: int | None
+    decided: list[Decided] = field(default_factory=list)
+
+
+class PlainExchange:
+    """Simulated nodes and the network between them, without any cache.
+
+    Attributes:
+        honest: the honest nodes, in ascending order.
+        sent: the message counts so far.
+        interventions: the samples that were given up, because a node would have waited forever.
+    """
+
+    def __init__(self, config: Config, nodes: Iterable[NodeCopy], network: SendingOrder) -> None:
+        """Create nodes in the given states; ``network`` must be empty."""
+        self._config = config
+        self._network = network
+        self._all = [PlainNode(state, receiver) for state, receiver in nodes]
+        self._copies = [
+            [node for node in self._all if node.state.node == number]
+            for number in range(config.nodes)
+        ]
+        self.honest = [node for node in self._all if node.receiver is None]
+        self.sent: SentCounts = Counter()
+        self.interventions: list[int] = []
+
+    def simulate_sample(
+        self, sample: int, labels: Sequence[Label], claimed: Mapping[int, Sequence[Label]]
+    ) -> None:
+        """Do what :meth:`.MessageExchange.simulate_sample` does."""
+        view = max(next_view(node.state) for node in self.honest)
+        for node in self._all:
+            if node.receiver is not None:
+                self._catch_up(node, sample, view)
+        for node in self.honest:
+            self._network.send([node.state.node], Sample(sample, labels[node.state.node]))
+        arriving = len(self._network)
+        for node in self._all:
+            if node.receiver is not None:
+                self._handle(node, Sample(sample, claimed[node.state.node][node.receiver]))
+        self._deliver(arriving)
+        while self._expire_timers(sample):
+            self._deliver(len(self._network))
+        if any(is_undecided(node.state, sample) for node in self.honest):
+            self._give_up(sample)
+
+    def _catch_up(self, node: PlainNode, sample: int, view: int) -> None:
+        if node.state.sample == sample - 1 and not node.state.decided:
+            self._handle(node, NextSample(sample, view))
+        state = node.state
+        if state.sample + state.decided != sample or next_view(state) != view:
+            node.state = initial(self._config, state.node, view, sample)
+
+    def _give_up(self, sample: int) -> None:
+        self.interventions.append(sample)
+        view = max(node.state.view for node in self.honest) + 1
+        for node in self.honest:
+            self._handle(node, NextSample(sample + 1, view))
+
+    def _deliver(self, arriving: int) -> None:
+        for _ in range(arriving) if self._config.has_broadcast else count():
+            delivery = self._network.deliver()
+            if delivery is None:
+                return
+            recipient, event = delivery
+            for node in self._copies[recipient]:
+                self._handle(node, event)
+
+    def _expire_timers(self, sample: int) -> bool:
+        """Let the shortest timers expire that have an effect; return whether any had one."""
+        if self._config.has_broadcast:
+            return self._trigger(
+                [(node, round_end(self._config, node.state)) for node in self._all]
+            )
+        undecided = [node for node in self._all if is_undecided(node.state, sample)]
+        collections = [(node, collection_timer(self._config, node.state)) for node in self._all]
+        if self._trigger(collections):
+            return True
+        return self._trigger([(node, time_out(self._config, node.state)) for node in undecided])
+
+    def _trigger(self, events: Iterable[tuple[PlainNode, Event | None]]) -> bool:
+        effects = [event is not None and self._handle(node, event) for node, event in events]
+        return any(effects)
+
+    def _handle(self, node: PlainNode, event: Event) -> bool:
+        """Apply an event to a node, and send its replies; return whether it had an effect."""
+        after, outputs = step(self._config, node.state, event)
+        if after is node.state:
+            return False
+        node.state = after
+        for output in outputs:
+            if isinstance(output, Decided):
+                node.decided.append(output)
+            elif isinstance(output, Send):
+                self._send(node, output)
+        return True
+
+    def _send(self, node: PlainNode, send: Send) -> None:
+        recipients = [peer for peer in send.recipients if node.receiver in (None, peer)]
+        if recipients:
+            self._network.send(recipients, Received(node.state.node, send.message))
+            self.sent[type(send.message).__name__, node.receiver is not None] += len(recipients)
