@@ -274,8 +274,9 @@ class ProtocolCells:
             route: _Traffic(sent=self._channels[route].arranged(copies))
             for route, copies in sent.items()
         }
-        _, packet, _, is_lie, is_lost = system.event(step.event)
-        if packet is not None and not is_lie and (is_lost or self._network.arrives_once):
+        event = system.event(step.event)
+        packet = event.packet
+        if packet is not None and not event.lie and (event.lost or self._network.arrives_once):
             route, (number,) = (packet.sender, process), system.needs(step.event)
             taken = MessageCopy(*route, MessageNumber(number))
             traffic[route] = traffic.get(route, _Traffic())._replace(taken=taken)

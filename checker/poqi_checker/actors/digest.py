@@ -12,6 +12,7 @@ from poqi_checker.actors.diagnostics.guard import GuardedObserver
 from poqi_checker.actors.fingerprint import name_of
 from poqi_checker.actors.freeze import PLAIN, Strict
 from poqi_checker.actors.properties.observation import Seen
+from poqi_checker.actors.state import ProcessEvent
 
 _BYTES = 12
 
@@ -51,6 +52,9 @@ class Digests:
                 )
             case frozenset() | Unordered():
                 parts = sorted(map(self._text, value))
+            case ProcessEvent(cut=False):
+                # Checkpoints from before the last field existed have this digest.
+                parts = list(map(self._text, value[:-1]))
             case tuple():
                 parts = list(map(self._text, value))
             case _ if is_dataclass(value):

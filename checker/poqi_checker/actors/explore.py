@@ -163,6 +163,7 @@ class ProtocolRuns(Generic[Kind]):
             network=network,
             crashing=faults.crashing,
             restarts=self._settings.restarts,
+            mid_step=faults.mid_step,
             records=bool(self._settings.histories.rules),
             within=self.within,
         )

@@ -7,7 +7,8 @@ both a list and a queue stays one object (:class:`Shared`).
 
 Frozen values are compared with their types (:func:`same_types`).  ``Prepare(0, 1)`` equals
 ``Commit(0, 1)`` in Python if both are named tuples, and ``1`` equals ``True``, but in a protocol
-they mean different things.
+they mean different things.  An object whose ``==`` may ignore a part of it is taken apart, so that
+no ``__eq__`` of a user's class decides whether two states are the same.
 """
 
 from array import array
@@ -16,7 +17,7 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from copy import copy
 from dataclasses import fields, is_dataclass
 from enum import Enum
-from functools import partial
+from functools import cached_property, partial
 from itertools import repeat
 from operator import is_
 from sys import stdlib_module_names
@@ -54,7 +55,7 @@ def _kind(value: object) -> type:
 
 
 def same_types(one: object, other: object) -> bool:
-    """Return whether two equal values also have the same types, recursively."""
+    """Return whether two equal values also agree in what ``==`` ignores, such as their types."""
     if one is other:
         return True
     if type(one) is not type(other) and _kind(one) is not _kind(other):
@@ -72,7 +73,9 @@ def same_types(one: object, other: object) -> bool:
         return all(same_types(part, twins[part]) for part in one if part in twins)
     if is_dataclass(one):
         pairs = [(getattr(one, each.name), getattr(other, each.name)) for each in fields(one)]
-        return all(same_types(part, its) for part, its in pairs if part == its)
+        return all(part is its or (part == its and same_types(part, its)) for part, its in pairs)
+    if type(one).__module__ in ("decimal", "datetime") or type(one) is range:
+        return repr(one) == repr(other)  # 1.0 equals 1.00, and noon in Paris equals 11 in London.
     return True
 
 
@@ -223,7 +226,7 @@ class _Freezing:
         kind = type(value)
         if kind in PLAIN:
             return value
-        freezer, can_change, _ = _class(kind)
+        freezer, can_change, _, _, _ = _class(kind)
         if not can_change:
             return freezer(value, self)
         self.met.append(id(value))
@@ -240,9 +243,11 @@ class _Freezing:
 
     def attributes(self, value: object) -> tuple[tuple[str, Hashable], ...]:
         """Return the attributes of ``value`` as ``(name, frozen value)`` pairs."""
-        slots = _class(type(value)).slots
-        held = {name: getattr(value, name) for name in slots if hasattr(value, name)}
+        known = _class(type(value))
+        held = {name: getattr(value, name) for name in known.slots if hasattr(value, name)}
         held |= getattr(value, "__dict__", {})
+        for name in known.cached:
+            held.pop(name, None)
         return tuple([(name, self.freeze(part)) for name, part in held.items()])
 
 
@@ -316,7 +321,7 @@ def _freeze_primitive(value: Hashable, freezing: _Freezing) -> Hashable:
     """Freeze an object whose class inherits from an immutable type, such as ``int``."""
     base: type = next(one for one in _PRIMITIVES if isinstance(value, one))
     attributes = freezing.attributes(value)
-    if attributes:
+    if attributes or _has_own_equality(type(value)):
         return Frozen(type(value), (), freezing.freeze(base(value)), attributes)
     return _freeze_tuple(value, freezing) if isinstance(value, tuple) else value
 
@@ -324,9 +329,12 @@ def _freeze_primitive(value: Hashable, freezing: _Freezing) -> Hashable:
 def _freeze_constant_record(value: Hashable, freezing: _Freezing) -> Hashable:
     """Freeze an instance of a frozen dataclass, whose fields can still hold mutable objects."""
     attributes = freezing.attributes(value)
+    compared = _class(type(value)).compared
+    if any(name not in compared for name, _ in attributes):
+        return Frozen(type(value), (), None, attributes)
     if all(part is getattr(value, name) for name, part in attributes):
         return value
-    if all(part == getattr(value, name) for name, part in attributes):  # It has a reversed set.
+    if all(thaw(part) is part for _, part in attributes):  # It has a reversed set.
         return _with_attributes(value, attributes)
     return Frozen(type(value), (), None, attributes)
 
@@ -429,11 +437,15 @@ class _Class(NamedTuple):
 
     Attributes:
         can_change: whether instances are mutable, so that aliasing matters.
+        compared: the fields of a frozen dataclass that its ``==`` is known to compare.
+        cached: the cached properties of a frozen dataclass, which follow from its fields.
     """
 
     freezer: _Freezer
     can_change: bool
     slots: tuple[str, ...]
+    compared: frozenset[str] = frozenset()
+    cached: tuple[str, ...] = ()
 
 
 _classes: dict[type, _Class] = {}
@@ -443,8 +455,26 @@ def _class(kind: type) -> _Class:
     known = _classes.get(kind)
     if known is None:
         freezer, can_change = _freezer_of(kind)
-        known = _classes[kind] = _Class(cast("_Freezer", freezer), can_change, _slots(kind))
+        known = _Class(cast("_Freezer", freezer), can_change, _slots(kind))
+        if freezer is _freeze_constant_record:
+            cached = (
+                it for it in dir(kind) if isinstance(getattr(kind, it, None), cached_property)
+            )
+            known = known._replace(compared=_compared_fields(kind), cached=tuple(cached))
+        _classes[kind] = known
     return known
+
+
+def _compared_fields(kind: type) -> frozenset[str]:
+    """Return the fields that ``==`` of a dataclass compares; none if the user has written it."""
+    code = getattr(vars(kind).get("__eq__"), "__code__", None)
+    is_generated = code is not None and code.co_qualname.startswith("__create_fn__")
+    return frozenset(field.name for field in fields(kind) if field.compare and is_generated)
+
+
+def _has_own_equality(kind: type) -> bool:
+    """Return whether ``==`` of a class is written in Python."""
+    return isinstance(kind.__eq__, FunctionType)
 
 
 def _freezer_of(kind: type) -> tuple[object, bool]:
@@ -465,6 +495,8 @@ def _freezer_of(kind: type) -> tuple[object, bool]:
     if issubclass(kind, _PRIMITIVES):
         if in_python and (kind.__dictoffset__ or _slots(kind)):
             return _freeze_primitive, True
+        if _has_own_equality(kind):
+            return _freeze_primitive, False
         freezers = {tuple: _freeze_tuple, frozenset: _freeze_frozenset}
         found = (freezer for base, freezer in freezers.items() if issubclass(kind, base))
         return next(found, _keep), False

@@ -1,6 +1,6 @@
 """The ``Process`` base class for a custom protocol: send, sign, choose, timers, record."""
 
-from collections.abc import Collection, Hashable, Iterable, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from typing import NamedTuple, TypeVar, cast
 
 from poqi_checker.actors.freeze import freeze, thaw
@@ -41,7 +41,10 @@ class Turn:
         chosen: an ``(index, number of options)`` pair for each call of :meth:`Process.choose`.  For
             example, ``(0, 3)`` means that the call returned the first of three options.
         options: the value that each of these calls returned.
+        on_send: if set, it is called with the process before each message is sent.
     """
+
+    on_send: "Callable[[Process], object] | None" = None
 
     def __init__(
         self, me: int, kinds: Sequence[type["Process"]], script: Sequence[int] = ()
@@ -127,7 +130,11 @@ class Process:
                 f"{message!r} is sent to {strangers.pop()!r}, but no process has that number; "
                 "write self.send(to, message)"
             )
-        self._turn.sent.append(Packet(self.me, tuple(sorted(recipients)), freeze(message)))
+        turn = self._turn
+        packet = Packet(turn.me, tuple(sorted(recipients)), freeze(message))
+        if turn.on_send is not None:
+            turn.on_send(self)
+        turn.sent.append(packet)
 
     def sign(self, value: object) -> Signed:
         """Return ``value`` with the signature of this process, to be sent in a message.

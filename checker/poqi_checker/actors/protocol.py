@@ -22,7 +22,7 @@ from poqi_checker.actors.diagnostics.lint import (
 )
 from poqi_checker.actors.diagnostics.purity import changed_globals, global_values
 from poqi_checker.actors.explore import ProcessRunSetup, ProtocolRuns, ProtocolSettings
-from poqi_checker.actors.faults import check_faults, check_lies, every_choice
+from poqi_checker.actors.faults import check_faults, check_lies, every_choice, possible_liars
 from poqi_checker.actors.network.byzantine import Lies
 from poqi_checker.actors.network.channels import CAPACITY, chosen_network
 from poqi_checker.actors.process import Process
@@ -76,6 +76,8 @@ class Protocol(Runnable, Generic[Kind]):
         history: Mapping[str, object] | None = None,
         refines: tuple[type[Process], Callable[[Sequence[Kind]], object]] | None = None,
         lies: str = "auto",
+        may_lie: type[Process] | Collection[type[Process]] | None = None,
+        mid_step_crashes: bool = False,
     ) -> None:
         """Define a protocol.
 
@@ -112,6 +114,9 @@ class Protocol(Runnable, Generic[Kind]):
             lies: ``assembled`` lets liars replace parts of messages, and ``whole`` does not.
                 ``auto`` is ``assembled``, but answers for ``whole``, and says so, if only that
                 search ends.
+            may_lie: the class or classes of the processes that can lie; by default all can.
+            mid_step_crashes: whether a process can crash while it sends, so that only some of the
+                messages get out and the rest of the method does not run.
 
         Raises:
             ModelError: an argument is invalid.
@@ -136,7 +141,11 @@ class Protocol(Runnable, Generic[Kind]):
         check_lies(lies)
         self._lies_asked, self._lies = lies, Lies(assembles=lies != "whole")
         self._network, self._restarts = chosen_network(network, capacity, loses=loses), restarts
-        check_faults(len(self._prototypes), crashes, liars, restarts=restarts)
+        self._mid_step = mid_step_crashes
+        check_faults(
+            len(self._prototypes), crashes, liars, restarts=restarts, mid_step=mid_step_crashes
+        )
+        self._may_lie = possible_liars(self._prototypes, liars, may_lie)
 
     @property
     def properties(self) -> tuple[str, ...]:
@@ -173,9 +182,16 @@ class Protocol(Runnable, Generic[Kind]):
         settings = ProtocolSettings(
             self._network, self._restarts, Histories(self.history), self.refines, tested
         )
+        choices = every_choice(
+            len(self._prototypes),
+            self.crashes,
+            self.liars,
+            may_lie=self._may_lie,
+            mid_step=self._mid_step,
+        )
         several = [
             ProtocolRuns(self._prototypes, conditions, faults, self._within, settings, lies)
-            for faults in every_choice(len(self._prototypes), self.crashes, self.liars)
+            for faults in choices
         ]
         if self.liars and not lies:
             for runs in several:
@@ -227,8 +243,16 @@ class Protocol(Runnable, Generic[Kind]):
                 restarts=self._restarts,
                 has_bounds=self._within is not None,
                 assembles=self._lies.assembles and ONLY_WHOLE not in found.notes,
+                mid_step=self._mid_step,
+                honest=self._honest_classes,
             ),
         )
+
+    @property
+    def _honest_classes(self) -> list[str]:
+        """The names of the classes whose processes never lie."""
+        honest = (one for me, one in enumerate(self._prototypes) if me not in self._may_lie)
+        return list(dict.fromkeys(type(one).__name__ for one in honest))
 
     def _with_doubt(self, result: ModelResult, tested: Collection[str] | None) -> ModelResult:
         """Return ``result``, weakened if a rule had to guess or nothing could break the property.
@@ -274,7 +298,9 @@ class Protocol(Runnable, Generic[Kind]):
         network = () if self._network.is_default else astuple(self._network)
         lies = () if self._lies.assembles else (self._lies_asked,)
         faults = self.crashes, self.liars, self._restarts
-        settings = repr((*faults, self.properties, *network, *lies))
+        options: list[object] = [self._may_lie] if self._honest_classes else []
+        options += ["mid_step_crashes"] if self._mid_step else []
+        settings = repr((*faults, self.properties, *network, *lies, *options))
         hashes = hash_of_protocol(settings, self._prototypes, functions)
         with noting_files() as noted:
             yield SearchFolder(Path(path), hashes, noted)

@@ -189,13 +189,17 @@ def scope_of_search(
     restarts: bool,
     has_bounds: bool,
     assembles: bool = False,
+    mid_step: bool = False,
+    honest: Sequence[str] = (),
 ) -> str:
     """Return a sentence that says which runs were searched.
 
     ``crashes`` and ``liars`` are the maximum numbers of crashing and lying processes.
-    ``assembles`` says whether liars replace parts of messages.
+    ``assembles`` says whether liars replace parts of messages, and ``mid_step`` whether a crash
+    can interrupt a step.  ``honest`` names the classes whose processes never lie.
     """
-    lying = f"; up to {liars} of them {'lies' if liars == 1 else 'lie'}, " + (
+    who = f", but no {' or '.join(honest)}," if honest else ""
+    lying = f"; up to {liars} of them{who} {'lies' if liars == 1 else 'lie'}, " + (
         "sending any message of any run, also with one part or certificate replaced by another "
         "that it can have, but forging no signature"
         if assembles
@@ -205,6 +209,10 @@ def scope_of_search(
         crashing = "crashes and restarts" if crashes == 1 else "crash and restart"
     else:
         crashing = f"crash{'es' * (crashes == 1)} for good"
+    if mid_step:
+        crashing += ", also while sending"
+    else:
+        crashing += ", but a crash never cuts a step short (see mid_step_crashes=True)"
     return (
         f"every run of {processes} process{'' if processes == 1 else 'es'}"
         f"{lying if liars else ''}"

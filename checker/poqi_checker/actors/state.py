@@ -43,6 +43,7 @@ class ProcessEvent(NamedTuple):
         packet: the message that arrives or is lost; None for a timer or a crash.
         branch: which of the handler's possible results occurs, as an index.  A handler has several
             results if it calls :meth:`.Process.choose`, and each result is a separate event.
+        cut: whether the process crashes in the middle of the step (:mod:`.interruption`).
     """
 
     timer: str = ""
@@ -50,11 +51,12 @@ class ProcessEvent(NamedTuple):
     branch: int = 0
     lie: bool = False
     lost: bool = False
+    cut: bool = False
 
     @property
     def happens_finitely(self) -> bool:
         """True if the event happens only finitely often in a run, as crashes and losses do."""
-        return self.lost or self.timer in (RESTART, CRASH)
+        return self.lost or self.cut or self.timer in (RESTART, CRASH)
 
     @property
     def must_happen(self) -> bool:
@@ -69,6 +71,7 @@ class ProcessEvent(NamedTuple):
         return (
             self.packet is other.packet
             and (self.timer, self.lie, self.lost) == (other.timer, other.lie, other.lost)
+            and self.cut == other.cut
             and self.branch > other.branch
         )
 
@@ -103,6 +106,8 @@ def process_as_text(kind: type[Process], number: int) -> str:
 
 def event_as_text(event: ProcessEvent, name: Callable[[int], str]) -> str:
     """Describe an event at a process, such as "receives vote 3 from server 1"."""
+    if event.cut:
+        return f"{event_as_text(event._replace(cut=False), name)}, but crashes while sending"
     if event.packet is None:
         return _EVENTS.get(event.timer) or timer_as_text(event.timer)
     verb = "never gets" if event.lost else "receives"
@@ -176,6 +181,8 @@ def counted_event_as_text(kind: type[Process], event: ProcessEvent) -> str:
 
     Examples are ``Candidate.asks_for_votes`` for a timer and ``Voter receives "vote for me"``.
     """
+    if event.cut:
+        return f"{kind.__name__} crashes while sending"
     if event.packet is None:
         return f"{kind.__name__}.{event.timer}"
     verb = "never gets" if event.lost else "receives"

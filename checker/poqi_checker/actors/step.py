@@ -21,6 +21,7 @@ from poqi_checker.actors.diagnostics.purity import (
     difference_as_text,
 )
 from poqi_checker.actors.freeze import Strict, freeze_together, same_types, thaw
+from poqi_checker.actors.interruption import Moment, interruptions
 from poqi_checker.actors.network.delivery import MessageListener, MessageNetwork
 from poqi_checker.actors.network.signatures import Publication
 from poqi_checker.actors.order import Shuffle
@@ -56,12 +57,14 @@ class _MethodResult(NamedTuple):
     Attributes:
         local: the state of the process after the call.
         chosen: the options that :meth:`.Process.choose` returned, as text.
+        moments: how far the method had got at each message; only for a step that can be cut.
     """
 
     local: ProcessState
     sends: tuple[Packet, ...]
     chosen: tuple[str, ...]
     records: tuple[tuple[Hashable, ...], ...] = ()
+    moments: tuple[Moment, ...] = ()
 
 
 @dataclass
@@ -93,6 +96,26 @@ def _receive(packet: Packet, one: Process, shuffle: Shuffle | None) -> None:
     handle = getattr(one, "receive", None)
     if handle is not None:
         handle(packet.sender, thaw(packet.message, None, shuffle))
+
+
+def _in_steady_order(
+    results: list[_MethodResult], repetitions: Sequence[list[_MethodResult]]
+) -> list[_MethodResult]:
+    """Return ``results``, with their messages sorted if a repetition sent them in another order.
+
+    That order comes from a set, and would differ from one Python process to the next.
+    """
+    if len(results) == 1 and len(results[0].sends) < 2:
+        return results
+    sends = {one.sends for one in results}
+    if all(one.sends in sends for other in repetitions for one in other):
+        return results
+
+    def key(packet: Packet) -> tuple[tuple[int, ...], str]:
+        message = packet.message
+        return packet.to, message_as_text(message.value if isinstance(message, Strict) else message)
+
+    return [one._replace(sends=tuple(sorted(one.sends, key=key))) for one in results]
 
 
 class MoreResultsError(LearnedError):
@@ -127,6 +150,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         network: MessageNetwork,
         crashing: Collection[int] = (),
         restarts: bool = True,
+        mid_step: bool = False,
         records: bool = False,
         within: Callable[[Process], object] | None = None,
     ) -> None:
@@ -141,6 +165,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         self._tracker, self.facts = tracker, method_facts
         self._processes, self.network = processes, network
         self._crashing, self._restarts, self._within = crashing, restarts, within
+        self._mid_step = mid_step
         self._records, self._has_unused_records = records, False
         self._known_results = method_facts.results
         self._last: tuple[int, ProcessState, ProcessEvent, list[_MethodResult]] | None = None
@@ -212,6 +237,10 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         if process in self._crashing:
             found.append(ProcessEvent(RESTART if self._restarts else CRASH))
         found += self.network.arrivals(process, sent)
+        if self._mid_step and process in self._crashing:
+            found += [
+                one._replace(cut=True) for one in found if not one.lost and one.timer != CRASH
+            ]
         for one in found:
             yield from (one._replace(branch=branch) for branch in range(self._known_results))
 
@@ -256,15 +285,12 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             return None
         if event.lost or state.crashed:
             return self._without_effect(process, state, event)
-        if event.timer == START:
-            results = [_MethodResult(ProcessState(state.memory), state.unsent, ())]
-        else:
-            results = self._results_of(process, state, event)
+        results = self._results_of(process, state, event)
         if event.branch >= len(results):
             return None
-        after, sends, _, records = results[event.branch]
+        after, sends, _, records, _ = results[event.branch]
         if self._is_idle(state, results[event.branch]):
-            if all(self._is_idle(state, result) for result in results):
+            if not event.cut and all(self._is_idle(state, result) for result in results):
                 return self._without_effect(process, state, event)
             return Outcome(state, (), self._tracker.seen(process, state.memory))
         if event.packet is None:
@@ -282,7 +308,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         The outcome is None unless the event removes a message from the network, by losing it or by
         delivering it in a network without duplicates.
         """
-        if event.packet is None or event.lie or event.branch:
+        if event.packet is None or event.lie or event.branch or event.cut:
             return None
         if not (event.lost or self.network.kind.arrives_once):
             return None
@@ -297,7 +323,12 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
     def _comparable(self, results: Sequence[_MethodResult]) -> set[Hashable]:
         """Return the results as a set, so that they can be compared regardless of order."""
         return {
-            (Strict((one.local, one.records)), comparable_messages(one.sends, self.network.kind))
+            (
+                Strict(
+                    (one.local, one.records, frozenset(zip(one.moments, one.sends, strict=False)))
+                ),
+                comparable_messages(one.sends, self.network.kind),
+            )
             for one in results
         }
 
@@ -310,17 +341,57 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
     def _results_of(
         self, process: int, state: ProcessState, event: ProcessEvent
     ) -> list[_MethodResult]:
-        """Call the method that handles ``event``, and return a result for each of its branches.
-
-        Raises:
-            ModelError: the method is not deterministic.
-        """
+        """Return a result for each branch of ``event``."""
         # Cache the last results, because the caller asks for one branch at a time.
         if self._last is not None:
             its_process, its_state, its_event, results = self._last
             if process == its_process and state is its_state and event.follows(its_event):
                 return results
+        results = self._whole_results(process, state, event)
+        if event.cut:
+            results = self._cut_short(process, results)
+        if len(results) > self._known_results:
+            self.facts.results = len(results)
+            raise MoreResultsError
+        self._last = process, state, event, results
+        return results
+
+    def _cut_short(self, process: int, whole: Sequence[_MethodResult]) -> list[_MethodResult]:
+        """Return the results of crashing in a step, given those of the ``whole`` step."""
+        crashing = ProcessEvent(RESTART if self._restarts else CRASH)
+        after_crash = dict[Strict, list[_MethodResult]]()
+        results = dict[Strict, _MethodResult]()
+        for result in whole:
+            sent = [one for one in result.sends if not isinstance(one.message, Publication)]
+            # The messages of a start or a restart are one burst at its end.
+            end = Moment(result.local.memory, len(result.chosen), len(result.records))
+            moments = result.moments or [end] * len(sent)
+            for moment, out in interruptions(sent, moments, self.network.kind):
+                key = Strict(moment.memory)
+                if key not in after_crash:
+                    state = ProcessState(moment.memory)
+                    after_crash[key] = self._whole_results(process, state, crashing)
+                for then in after_crash[key]:
+                    cut = _MethodResult(
+                        then.local,
+                        self.network.with_publications(out) + then.sends,
+                        result.chosen[: moment.choices] + then.chosen,
+                        result.records[: moment.records] + then.records,
+                    )
+                    results.setdefault(Strict(cut), cut)
+        return list(results.values())
+
+    def _whole_results(
+        self, process: int, state: ProcessState, event: ProcessEvent
+    ) -> list[_MethodResult]:
+        """Call the method that handles ``event``, and return its results if it is not cut short.
+
+        Raises:
+            ModelError: the method is not deterministic.
+        """
         memory, kind = state.memory, self._kinds[process]
+        if event.timer == START:
+            return [_MethodResult(ProcessState(memory), state.unsent, ())]
         if event.timer == RESTART:
             fresh = self._before_start(process)
             both = self._run_twice(process, fresh, restart_after(memory, kind), "restarts")
@@ -329,10 +400,12 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         elif event.packet is None:
             doing = timer_as_text(event.timer)
             both = self._run_twice(
-                process, memory, lambda one, _: getattr(one, event.timer)(), doing
+                process, memory, lambda one, _: getattr(one, event.timer)(), doing, cut=event.cut
             )
         else:
-            both = self._run_twice(process, memory, partial(_receive, event.packet), event.packet)
+            both = self._run_twice(
+                process, memory, partial(_receive, event.packet), event.packet, cut=event.cut
+            )
         results, others = both
         if others:
             first, second = (self._tell_results(process, state, those) for those in both)
@@ -340,21 +413,29 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             raise ModelError(difference_as_text(self.name(process), doing, first, second))
         if event.timer == CRASH:
             results = [one._replace(local=one.local._replace(crashed=True)) for one in results]
-        if len(results) > self._known_results:
-            self.facts.results = len(results)
-            raise MoreResultsError
-        self._last = process, state, event, results
         return results
 
     def _run_twice(
-        self, process: int, memory: Memory, method: _Method, doing: str | Packet
+        self,
+        process: int,
+        memory: Memory,
+        method: _Method,
+        doing: str | Packet,
+        *,
+        cut: bool = False,
     ) -> tuple[list[_MethodResult], list[_MethodResult]]:
         """Return the results of :meth:`_run`, and those of a repetition if they differ."""
-        results = self._run(process, memory, method, doing, None)
-        others = self._tracker.repeated(
-            partial(self._run, process, memory, method, doing),
-            lambda other: self._are_same(other, results),
-        )
+        results = self._run(process, memory, method, doing, None, cut=cut)
+        repetitions = list[list[_MethodResult]]()
+
+        def is_same(other: list[_MethodResult]) -> bool:
+            repetitions.append(other)
+            return self._are_same(other, results)
+
+        run = partial(self._run, process, memory, method, doing, cut=cut)
+        others = self._tracker.repeated(run, is_same)
+        if not (others or cut) and self.network.kind.name != "fifo":
+            results = _in_steady_order(results, repetitions)
         return results, others[0] if others else []
 
     def _run(
@@ -364,15 +445,21 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         method: _Method,
         doing: str | Packet,
         shuffle: Shuffle | None,
+        *,
+        cut: bool,
     ) -> list[_MethodResult]:
         """Call ``method`` once for each combination of ``choose`` options, and return the results.
 
         ``doing`` describes the step in error messages: a verb phrase, or the received message.
+        With ``cut``, the results tell how far the method had got at each message.
         """
         kind, results, script = self._kinds[process], list[_MethodResult](), list[int]()
         while True:
             turn = Turn(process, self._kinds, script)
             one = process_with(kind, memory, turn, shuffle)
+            moments = list[Moment]()
+            if cut:
+                turn.on_send = partial(self._note_moment, moments)
             try:
                 method(one, shuffle)
                 after = self._tracker.remember(kind, vars(one), memory)
@@ -394,6 +481,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
                 after = ((FAILURE, words), *memory)
                 turn.sent.clear()
                 turn.recorded.clear()
+                moments.clear()
             chosen = turn.chosen
             records = tuple(turn.recorded) if self._records else ()
             self._has_unused_records |= len(turn.recorded) > len(records)
@@ -406,10 +494,17 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
                     self._container_choices.setdefault((kind, name), option)
             choices = tuple(map(str, turn.options)) if shuffle is None else ()
             sends = self.network.with_publications(turn.sent)
-            results.append(_MethodResult(ProcessState(after), sends, choices, records))
+            results.append(
+                _MethodResult(ProcessState(after), sends, choices, records, tuple(moments))
+            )
             script = turn.next_script()
             if not script:
                 return results
+
+    def _note_moment(self, moments: list[Moment], one: Process) -> None:
+        memory = self._tracker.remember(type(one), vars(one))
+        records = len(one._turn.recorded) if self._records else 0
+        moments.append(Moment(memory, len(one._turn.chosen), records))
 
     def shown_at_first(self, process: int, state: ProcessState) -> Seen:
         """Return the attributes that properties read in the initial state ``state``."""
@@ -500,7 +595,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
     def tell(self, process: int, state: ProcessState, event: ProcessEvent) -> str:
         """Return an event as text, such as "tosses a coin, choosing heads"."""
         words = event_as_text(event, self.name)
-        if event.timer != START and not (event.lost or state.crashed):
+        if (event.timer != START or event.cut) and not (event.lost or state.crashed):
             results = self._results_of(process, state, event)
             chosen = results[event.branch].chosen if event.branch < len(results) else ()
             words += f", choosing {', '.join(chosen)}" if chosen else ""

@@ -5,7 +5,7 @@ given ones.  So a message that fails a test of the view is tried once for each v
 for each state.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from threading import RLock
 
@@ -62,15 +62,25 @@ class Unread:
             return usual(process, name)
 
         hooks = {"__getattribute__": look, "__delattr__": lambda process, name: want(EVERYTHING)}
-        # The class itself is changed, since a method could tell a subclass by ``type(self)``.
-        with _patching:
-            own = {name: vars(kind)[name] for name in hooks if name in vars(kind)}
-            try:
-                for name, hook in hooks.items():
-                    setattr(kind, name, hook)
-                yield
-            finally:
-                for name in hooks.keys() & vars(kind):
+        with hooked([kind], hooks):
+            yield
+
+
+@contextmanager
+def hooked(kinds: Iterable[type[Process]], hooks: Mapping[str, object]) -> Iterator[None]:
+    """Give classes other special methods, by name, for the duration of a block.
+
+    The classes themselves are changed, since a user's code could tell a subclass by ``type(one)``.
+    """
+    with _patching:
+        before = [(kind, name, vars(kind).get(name)) for kind in kinds for name in hooks]
+        try:
+            for kind, name, _ in before:
+                setattr(kind, name, hooks[name])
+            yield
+        finally:
+            for kind, name, own in before:
+                if own is not None:
+                    setattr(kind, name, own)
+                elif name in vars(kind):
                     delattr(kind, name)
-                for name, hook in own.items():
-                    setattr(kind, name, hook)

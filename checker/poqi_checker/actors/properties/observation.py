@@ -7,11 +7,13 @@ the search restarts and takes that attribute into account.
 """
 
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from typing import NamedTuple, TypeAlias, TypeVar
 
 from poqi_checker.actors.freeze import PLAIN, Strict, freeze, freeze_together, thaw, without_order
 from poqi_checker.actors.order import Attribute, KeptOrders, Shuffle, order_error, shuffles
 from poqi_checker.actors.process import Process, Turn
+from poqi_checker.actors.unread import hooked
 from poqi_checker.system import LearnedError, ModelError
 
 Result = TypeVar("Result", bound=Hashable)
@@ -47,6 +49,18 @@ class OrderError(LearnedError):
     """States must begin or cease to keep the order of a dictionary; the search must restart."""
 
 
+class _Observed(Turn):
+    """The turn of a process that a property gets, which reports each attribute that is read."""
+
+    look: Callable[[Process, str], object]
+
+
+def _look(one: Process, name: str) -> object:
+    turn = object.__getattribute__(one, "__dict__").get("_turn")
+    # A copy that a property makes has no turn at first, and another thread may be taking a step.
+    return turn.look(one, name) if type(turn) is _Observed else object.__getattribute__(one, name)
+
+
 class AttributeTracker:
     """A tracker of which attributes the processes have, and which of these the properties read.
 
@@ -76,7 +90,7 @@ class AttributeTracker:
 
         The name ``__dict__`` stands for all attributes.
         """
-        self._tracked = {kind: self._tracked_class(kind) for kind in kinds}
+        self._looks = {kind: self._tracked_look(kind) for kind in kinds}
 
     def remember(
         self, kind: type[Process], attributes: Mapping[str, object], before: Memory | None = None
@@ -195,10 +209,19 @@ class AttributeTracker:
     def seen(self, process: int, memory: Memory) -> Seen:
         """Return those attributes in ``memory`` that properties read."""
         read = self.read[process]
-        return Seen(process, tuple(part for part in memory if part[0] in read))
+        shown = tuple(part for part in memory if part[0] in read)
+        if len(shown) < len(read) - 1:
+            # A missing attribute, such as ``crashed`` before the crash, is a value of its own.
+            missing = read.difference(name for name, _ in shown)
+            self._changes.update((self._kinds[process], name) for name in missing)
+        return Seen(process, shown)
+
+    def tracking(self) -> AbstractContextManager[None]:
+        """Return a context in which the objects from :meth:`process` report what is read."""
+        return hooked(self._looks, {"__getattribute__": _look})
 
     def process(self, seen: Seen, shuffle: Shuffle | None) -> Process:
-        """Return a process object to pass to the user's properties.
+        """Return a process object to pass to the user's properties, within :meth:`tracking`.
 
         The object has only the attributes in ``seen``.  Reading any other attribute of the process
         raises :class:`FirstReadError`, which restarts the search with that attribute tracked.
@@ -211,9 +234,9 @@ class AttributeTracker:
 
     def _awake(self, seen: Seen, shuffle: Shuffle | None) -> Process:
         kind = self._kinds[seen.process]
-        return process_with(
-            self._tracked[kind], seen.memory, Turn(seen.process, self._kinds), shuffle
-        )
+        turn = _Observed(seen.process, self._kinds)
+        turn.look = self._looks[kind]
+        return process_with(kind, seen.memory, turn, shuffle)
 
     def _learn(self, process: int, names: Sequence[str]) -> None:
         """Record that a property reads the attributes ``names`` of a process."""
@@ -226,7 +249,7 @@ class AttributeTracker:
             for read in alike if everywhere else [self.read[process]]:
                 read.add(name)
 
-    def _tracked_class(self, kind: type[Process]) -> type[Process]:
+    def _tracked_look(self, kind: type[Process]) -> Callable[[Process, str], object]:
         order, missed, methods = self.order[kind], self._missed[kind], set[str]()
         get = object.__getattribute__
 
@@ -234,11 +257,8 @@ class AttributeTracker:
             # Fast path: ``__getattribute__`` is also called for methods and ``__class__``.
             if name in methods and name not in order:
                 return get(one, name)
-            turn = get(one, "__dict__").get("_turn")
-            if turn is None:  # The object is a copy made by a property, so it is not tracked.
-                return get(one, name)
             if name in order or name == "__dict__":
-                process = turn.me
+                process = get(one, "_turn").me
                 names = [name] if name in order else list(order)
                 if not self.read[process].issuperset(names):
                     self._learn(process, names)
@@ -248,7 +268,7 @@ class AttributeTracker:
                 (methods if callable(getattr(kind, name, None)) else missed).add(name)
             return get(one, name)
 
-        return type(kind.__name__, (kind,), {"__getattribute__": look})
+        return look
 
 
 def process_with(

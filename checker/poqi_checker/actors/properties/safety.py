@@ -177,7 +177,8 @@ class ConditionObserver(Generic[Kind]):
             processes = [self._tracker.process(one, shuffle) for one in seen if one]
             return function(cast("list[Kind]", processes))
 
-        return self._tracker.answer(name, call)
+        with self._tracker.tracking():
+            return self._tracker.answer(name, call)
 
     def is_true(self, name: str, condition: Condition[Kind], seen: Sequence[Seen | None]) -> bool:
         """Return whether a condition is true of the processes, from a cache if possible.
