@@ -81,12 +81,13 @@ def policy_of(cluster: ClusterDescription) -> str:
     origin, members = cluster.history, cluster.members
     names = [f"node{number}" for number in range(len(members))]
     lines = [f"# {MARK} for the members of epoch {cluster.epoch}."]
-    for member in members:
-        url = f"https://{member.http}{TLOG}{history_id(origin)}"
+    urls = [f"https://{member.http}{TLOG}{history_id(origin)}" for member in members]
+    for member, url in zip(members, urls, strict=True):
         lines.append(f"log {verifier_key(origin, member.key)} {url}")
-    for name, member in zip(names, members, strict=True):
+    # The format lets a witness go without a URL, but the parser of transparency-dev does not.
+    for name, member, url in zip(names, members, urls, strict=True):
         witness = verifier_key(_witness(origin, member.key), member.key, _COSIGNATURE)
-        lines.append(f"witness {name} {witness}")
+        lines.append(f"witness {name} {witness} {url}")
     lines += [f"group members {cluster.faults + 1} {' '.join(names)}", "quorum members"]
     return "".join(f"{line}\n" for line in lines)
 
