@@ -67,7 +67,8 @@ def _told(before: ClusterDescription, after: ClusterDescription) -> Iterator[str
         elif member not in before.members:
             yield f"node {number} gets another address or TLS certificate, at {member.address}"
     if after.history != before.history:
-        yield "the nodes begin a history" + ", and give up the old one" * bool(before.history)
+        instead = ", and give up the old one" if before.history else ""
+        yield f"the nodes begin a history{instead}"
     if after.history_limits != before.history_limits:
         yield f"the nodes prune their history at {limits_in_words(after.history_limits)}"
     if after.faults != before.faults:

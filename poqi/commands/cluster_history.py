@@ -22,7 +22,7 @@ import json
 import math
 import sys
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from contextlib import nullcontext, suppress
 from datetime import datetime
 from pathlib import Path
@@ -116,46 +116,63 @@ def _selection(arguments: argparse.Namespace) -> Selection:
     return Selection(since, until, requests or ())
 
 
-def run(arguments: argparse.Namespace) -> int:
-    """List, export or begin the history."""
-    selection, out = _selection(arguments), arguments.out
-    is_search = selection != Selection() or arguments.since is not None
-    days, gigabytes = arguments.days or UNSET, arguments.gigabytes or UNSET
-    has_limits = (days, gigabytes) != (UNSET, UNSET)
+def _is_search(arguments: argparse.Namespace, selection: Selection) -> bool:
+    return selection != Selection() or arguments.since is not None
+
+
+def _check_options(arguments: argparse.Namespace, selection: Selection) -> None:
+    """Refuse options that do not go together."""
+    has_limits = arguments.days or arguments.gigabytes
     of_whole = arguments.tiles, arguments.policy, arguments.start, has_limits
+    out = arguments.out
     if sum(map(bool, (arguments.json, out, *of_whole))) > 1:
         raise CommandError("give only one of --json, --out, --tiles, --policy, --start and limits")
-    if any(of_whole) and (is_search or arguments.last):
+    if any(of_whole) and (_is_search(arguments, selection) or arguments.last):
         raise CommandError("that option is about the whole history; leave out the search")
+    if out not in (None, STANDARD_STREAM) and out.suffix.lower() != ".csv":
+        raise CommandError(f"the table is written as CSV; name {out.with_suffix('.csv')}")
+
+
+def run(arguments: argparse.Namespace) -> int:
+    """List, export or begin the history."""
+    selection = _selection(arguments)
+    _check_options(arguments, selection)
     if arguments.start:
         print(start_history(arguments.cluster))
         return Exit.OK
-    if has_limits:
-        print(set_limits(arguments.cluster, (days, gigabytes)))
+    if arguments.days or arguments.gigabytes:
+        limits = arguments.days or UNSET, arguments.gigabytes or UNSET
+        print(set_limits(arguments.cluster, limits))
         return Exit.OK
-    if out not in (None, STANDARD_STREAM) and out.suffix.lower() != ".csv":
-        raise CommandError(f"the table is written as CSV; name {out.with_suffix('.csv')}")
-    check_writable(out)
+    check_writable(arguments.out)
     with opened_history(arguments.cluster, arguments.file) as reader:
         if arguments.policy:
             return _write_policy(reader.cluster, arguments.policy)
-        print_warnings("cluster history", reader.left_out())
-        if has_stopped(reader):
-            stopped = "the history lacks the latest decisions; poqi cluster audit says which"
-            print_warnings("cluster history", [stopped])
+        print_warnings("cluster history", list(_what_may_be_missing(reader)))
         if arguments.tiles:
             return _export(reader, arguments.tiles)
-        listing = Listing(reader)
-        listed: Iterable[Listed] = listing.selected(selection)
-        if not is_search and (arguments.last or not out):
-            listed = listing.latest(arguments.last or _LAST)
-        elif arguments.last:
-            listed = deque(listed, arguments.last)
-        found = (
-            _write(listed, reader.cluster, out) if out else _print(listed, reader, arguments.json)
-        )
-        if (is_search or out) and (pruned := listing.pruned_since(selection.since)):
-            print_warnings("cluster history", [f"the entries before {pruned:,} are pruned"])
+        return _list(reader, selection, arguments)
+
+
+def _what_may_be_missing(reader: HistoryReader) -> Iterator[str]:
+    yield from reader.left_out()
+    if has_stopped(reader):
+        yield "the history lacks the latest decisions; poqi cluster audit says which"
+
+
+def _list(reader: HistoryReader, selection: Selection, arguments: argparse.Namespace) -> int:
+    """Print the selected lines or write their table, and return the exit status."""
+    out = arguments.out
+    is_search = _is_search(arguments, selection)
+    listing = Listing(reader)
+    listed: Iterable[Listed] = listing.selected(selection)
+    if not is_search and (arguments.last or not out):
+        listed = listing.latest(arguments.last or _LAST)
+    elif arguments.last:
+        listed = deque(listed, arguments.last)
+    found = _write(listed, reader.cluster, out) if out else _print(listed, reader, arguments.json)
+    if (is_search or out) and (pruned := listing.pruned_since(selection.since)):
+        print_warnings("cluster history", [f"the entries before {pruned:,} are pruned"])
     if not found:
         why = _NOT_BY_INPUT if selection.requests else ""
         print(f"poqi cluster history: nothing was found{why}", file=sys.stderr)
@@ -204,10 +221,8 @@ def _told(listed: Listed, cluster: ClusterDescription) -> str:
         case ListedMembers(_, _, epoch, nodes):
             return f"epoch {epoch} begins with {joined(nodes)}"
         case ListedModel(_, _, node, (name, digest)):
-            return (
-                f"{node} declares the model {name}"
-                + f", {kind_of_digest(digest)} {digest}" * bool(digest)
-            )
+            hashed = f", {kind_of_digest(digest)} {digest}" if digest else ""
+            return f"{node} declares the model {name}{hashed}"
     votes = (f"{voter.node} {cluster.class_name(label)}" for voter, label in listed.votes.items())
     return (
         f"sample {listed.sample}  request {listed.request.hex()[:8]}  "

@@ -37,7 +37,9 @@ def _history_line(history: HistoryStatus) -> str:
     told += f"; votes are kept from entry {history.first_body:,} on" if history.first_body else ""
     if history.days > 0:
         told += f"; {history.bytes / 1e6:,.1f} MB; {Retention(history.days, history.gigabytes)}"
-    return told + "; it is fetching those that it lacks" * history.has_gap
+    if history.has_gap:
+        told += "; it is fetching those that it lacks"
+    return told
 
 
 def run(arguments: argparse.Namespace) -> int:

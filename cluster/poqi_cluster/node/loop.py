@@ -470,6 +470,25 @@ class ClusterNode:
         match frame:
             case MessageFrame():
                 self._handle_message(sender, frame)
+            case AnswerFrame():
+                self._handle_answer(sender, frame)
+            case BatchFrame() | InputsFrame() | ForwardedFrame() | AwaitedFrame() | FetchFrame():
+                self._handle_requests(sender, frame, data)
+            case CatchUpFrame() | KnownSignaturesFrame() | StateFrame() | MemberChangesFrame():
+                self._handle_catching_up(sender, frame)
+            case Declaration():
+                self._declarations.receive(sender, frame)
+            case _ if self.history and isinstance(frame, HistoryFrame):
+                self.history.receive(sender, frame)
+
+    def _handle_answer(self, sender: int, frame: AnswerFrame) -> None:
+        for part in self._answers.add_signature(sender, frame):
+            if frame.sample < self.state.sample:
+                self._requests.decide(part.request, part.inputs)
+
+    def _handle_requests(self, sender: int, frame: Frame, data: bytes) -> None:
+        """Handle a frame by which nodes share their clients' requests; ``data`` encodes it."""
+        match frame:
             case BatchFrame(_, parts):
                 batch_digest(parts)
                 self._batch.announced[sender] = frame
@@ -484,10 +503,10 @@ class ClusterNode:
                 self._wake()
             case FetchFrame(names):
                 self._sender.send_missing(sender, names)
-            case AnswerFrame():
-                for part in self._answers.add_signature(sender, frame):
-                    if frame.sample < self.state.sample:
-                        self._requests.decide(part.request, part.inputs)
+
+    def _handle_catching_up(self, sender: int, frame: Frame) -> None:
+        """Handle a frame by which a node finds out what it has missed, or gets it."""
+        match frame:
             case CatchUpFrame(sample):
                 self._missed.note_missing(sender, sample)
                 self._wake()
@@ -500,10 +519,6 @@ class ClusterNode:
                 self._handle_state(sender, frame)
             case MemberChangesFrame() if self._result is not None and not self._result.done():
                 self.end_epoch(read_proofs(frame, self.folder.cluster))
-            case Declaration():
-                self._declarations.receive(sender, frame)
-            case _ if self.history and isinstance(frame, HistoryFrame):
-                self.history.receive(sender, frame)
 
     def _store_inputs(self, sender: int, data: bytes, client: str = "") -> None:
         """Store inputs forwarded by a peer, or reply with the cached answer if there is one."""
