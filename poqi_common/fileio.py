@@ -8,6 +8,8 @@ from pathlib import Path
 from typing import BinaryIO
 from uuid import uuid4
 
+from poqi_common.ownership import inherit_owner
+
 
 def cache_folder() -> Path:
     """Return the folder for what PoQI can fetch or compute again; it may not exist yet.
@@ -75,6 +77,7 @@ def replacing(path: Path, *, private: bool = False) -> Iterator[BinaryIO]:
     mode = 0o600 if private else 0o666
     try:
         with open(temporary, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
+            inherit_owner(temporary)
             yield file
             file.flush()
             flush_file(file.fileno())

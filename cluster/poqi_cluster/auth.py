@@ -14,7 +14,6 @@ a member may read it, too: that node has it anyway.
 
 import hmac
 import math
-import shutil
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from time import monotonic
@@ -190,4 +189,4 @@ def copy_clients(sources: Iterable[Path], folder: Path) -> None:
     """Give a node that has no clients those of the first of the folders ``sources`` with some."""
     for source in sources:
         if (source / CLIENTS_FILE).exists() and not (folder / CLIENTS_FILE).exists():
-            shutil.copy(source / CLIENTS_FILE, folder)
+            write_file(folder / CLIENTS_FILE, (source / CLIENTS_FILE).read_bytes(), private=True)

@@ -33,6 +33,7 @@ from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.membership.keys import LAST_PORT, new_node, write_first_keys, write_node
 from poqi_cluster.storage.documents import read_table, toml_text
 from poqi_common.fileio import write_file
+from poqi_common.ownership import inherit_owner_throughout
 from poqi_common.words import counted
 from poqi_core.protocols.rules import most_faults
 
@@ -217,6 +218,7 @@ def _new_folder(folder: Path, mode: int = 0o777) -> Iterator[None]:
             raise ClusterError(f"{folder} exists; name a new folder") from None
         try:
             yield
+            inherit_owner_throughout(folder)
         except BaseException:
             shutil.rmtree(folder, ignore_errors=True)
             raise

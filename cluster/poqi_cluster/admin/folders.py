@@ -11,6 +11,7 @@ from poqi_cluster.membership.epochs import was_member
 from poqi_cluster.membership.keys import NewNode, read_new_node
 from poqi_cluster.storage.lock import is_running, lock_folder
 from poqi_common.errors import CommandError
+from poqi_common.ownership import make_folder
 
 NEW = ".new"
 """Suffix of the folder of a replacement node, dropped once the old node is gone."""
@@ -125,6 +126,6 @@ def move_away(folder: Path) -> None:
         return
     removed = folder.with_name(REPLACED)
     with trying_to("move", folder):
-        removed.mkdir(mode=0o700, exist_ok=True)
+        make_folder(removed, 0o700, exist_ok=True)
         names = (removed / f"{folder.name}.{number}" for number in range(1, 1 << 20))
         folder.rename(next(name for name in names if not name.exists()))

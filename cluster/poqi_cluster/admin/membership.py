@@ -10,7 +10,6 @@ but its settings and journal are not the node's.  The folder from which a node r
 If a command is interrupted, the next one for the same cluster brings all folders up to date.
 """
 
-import shutil
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
@@ -339,7 +338,7 @@ class Operator:
         """
         with trying_to("write", path):
             if path != self.folder and (self.folder / EPOCHS_FILE).exists():
-                shutil.copy(self.folder / EPOCHS_FILE, path)
+                write_file(path / EPOCHS_FILE, (self.folder / EPOCHS_FILE).read_bytes())
             write_cluster(path, self.cluster)
 
     def use_next_keys(self, path: Path) -> None:

@@ -43,6 +43,7 @@ from poqi_cluster.storage.journal import JOURNAL, has_run, latest_entries, lates
 from poqi_cluster.storage.lock import lock_folder
 from poqi_cluster.storage.records import MessageEntry
 from poqi_common.errors import CommandError
+from poqi_common.ownership import inherit_owner
 from poqi_core.ledger import origin_after
 from poqi_core.protocols.rules import most_faults
 
@@ -239,6 +240,7 @@ def _share_latest(folder: Path, backups: Mapping[Path, NodeBackup]) -> None:
         token = (backups.get(newest) or read_node_file(newest)).token
         write_token(folder, token)
         (folder / CERTIFICATES_FILE).touch()
+        inherit_owner(folder / CERTIFICATES_FILE)
     for path in paths:
         if path not in known or known[path].epoch < latest.epoch:
             with suppress(RunsError), nullcontext() if path == folder else lock_folder(path):

@@ -25,6 +25,7 @@ from poqi_cluster.history.checkpoint import history_id
 from poqi_cluster.history.entry import PREFIX
 from poqi_cluster.history.tree import SHA256, TILE, completed_by, halves, read_leaf, with_leaves
 from poqi_cluster.network.wire import HASH_BYTES, HistoryEntry
+from poqi_common.ownership import inherit_owner
 from poqi_core.ledger import Ledger, Span, Tree, spans
 from poqi_core.version import too_new_error
 
@@ -328,6 +329,7 @@ class HistoryStore(HistoryFile):
 
     def _connect(self) -> sqlite3.Connection:
         self.path.touch(0o600)
+        inherit_owner(self.path)  # SQLite gives its other files the owner of this one.
         return sqlite3.connect(self.path)
 
     def _prepare(self) -> None:

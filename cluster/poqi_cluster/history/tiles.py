@@ -14,6 +14,7 @@ from poqi_cluster.history.checkpoint import policy_of, verifier_key
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.history.tree import TILE, bundle_of, leaf_hash
 from poqi_common.fileio import write_file
+from poqi_common.ownership import make_folder
 
 KEYS_FILE = "keys"
 
@@ -37,7 +38,7 @@ def export_tiles(
 
     def write(name: str, content: bytes | str) -> None:
         with trying_to("write", folder / name):
-            (folder / name).parent.mkdir(parents=True, exist_ok=True)
+            make_folder((folder / name).parent, exist_ok=True)
             write_file(folder / name, content)
 
     origin, size, _ = reader.head

@@ -27,6 +27,7 @@ from poqi_cluster.network.tls import new_certificate
 from poqi_cluster.storage.documents import toml_text
 from poqi_cluster.storage.journal import JOURNAL, UNUSED_JOURNAL
 from poqi_common.fileio import flush_folder, write_file
+from poqi_common.ownership import make_folder
 
 _END = "-----END CERTIFICATE-----"
 """Last line of the certificate in ``tls.pem``.  The private key follows it."""
@@ -93,7 +94,7 @@ def write_node(folder: Path, cluster: ClusterDescription, node: NewNode) -> None
     Raises:
         OSError: the folder already exists, or cannot be written.
     """
-    folder.mkdir(mode=0o700)
+    make_folder(folder, 0o700)
     write_cluster(folder, cluster)
     write_first_keys(folder, node)
 
@@ -142,7 +143,7 @@ def write_next_keys(folder: Path, node: NewNode) -> None:
     """
     following = folder / NEXT_KEYS
     with trying_to("write", following):
-        following.mkdir(mode=0o700, exist_ok=True)
+        make_folder(following, 0o700, exist_ok=True)
         _write_keys(following, node)
 
 

@@ -47,6 +47,7 @@ from poqi_cluster.storage.records import (
     WriterEntry,
 )
 from poqi_common.fileio import flush_file, flush_folder
+from poqi_common.ownership import inherit_owner
 from poqi_core import BEHAVIOUR
 from poqi_core.version import __version__, too_new_error
 
@@ -314,6 +315,7 @@ class Journal:
         """
         following = self.path.with_name(_NEXT_JOURNAL)
         self._file = following.open("wb", buffering=0)
+        inherit_owner(following)
         self.size, self._flushed, self._unsigned = 0, 0, None
         self._write([self._writer])
         self._write(written, ballot)

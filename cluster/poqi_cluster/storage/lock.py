@@ -8,6 +8,7 @@ from time import monotonic, sleep
 from typing import TextIO
 
 from poqi_cluster.errors import RunsError, trying_to
+from poqi_common.ownership import inherit_owner
 
 LOCK = "lock"
 """Name of the locked file, which contains the process ID of the node."""
@@ -29,6 +30,7 @@ def lock_folder(folder: Path) -> TextIO:
     ends = monotonic() + _MOMENT
     with trying_to("write", folder), ExitStack() as closing:
         file = closing.enter_context((folder / LOCK).open("a+", encoding="utf-8"))
+        inherit_owner(folder / LOCK)
         while not _locks(file):
             if monotonic() > ends:
                 process = (folder / LOCK).read_text("utf-8")
