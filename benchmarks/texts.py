@@ -1,26 +1,35 @@
 """Compare what PoQI reads in published texts of language models with their authors' parsers.
 
-    python benchmarks/texts.py PATH...
+    python benchmarks/texts.py PATH... [--beside FOLDER]
 
 A path is ``example_model_solutions.jsonl`` of GSM8K, a file of ``eval_results`` of MMLU-Pro (JSON,
-or zipped), a file of ``outputs`` of JudgeBench, or a folder of such files.  docs/results/reading.md
-says where they come from.
+or zipped), a file of ``outputs`` of JudgeBench, a file of ``result_dirs/math-l5`` of ZeroEval, or a
+folder of such files.  docs/results/reading.md says where they come from.
+
+FOLDER has the source of another release, which then reads the same texts.
 """
 
 import argparse
 import json
+import os
 import re
+import subprocess
+import sys
+import warnings
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from fractions import Fraction
-from functools import partial
+from inspect import signature
 from pathlib import Path
 from time import process_time
+from typing import Any
 from zipfile import ZipFile
 
-from poqi import match_option
-from poqi_runner.kinds.texts.statements import TextType, read_text
-from poqi_runner.reading.replies import extracted
+import poqi
+
+HEADER = (
+    "| data | release | reading | texts | parsed | same | other | unread | only PoQI | ms a text |"
+)
 
 
 def texts_in(path: Path) -> Iterator[tuple[str, str | None]]:
@@ -44,19 +53,28 @@ def texts_in(path: Path) -> Iterator[tuple[str, str | None]]:
     else:
         content = path.read_bytes()
     for row in json.loads(content):
-        if isinstance(row, dict):
+        if isinstance(row, dict) and "pred" in row:
             yield row.get("generated_text") or row.get("model_outputs", ""), row["pred"]
+        elif isinstance(row, dict):
+            # ZeroEval compares only numbers.
+            found = re.search(r'"answer"\s*:\s*"?(-?\d+(?:\.\d+)?)["\n]', row["output"][0])
+            yield row["output"][0], found[1] if found else None
 
 
-def spelling(text_type: TextType | None, text: str) -> str | None:
-    """Return the answer that PoQI reads in a text."""
-    stated = read_text(text, text_type)
-    return stated and stated.spelling
+def true_answers(path: Path) -> list[str]:
+    """Return the true answers in a file of ZeroEval; none for any other file."""
+    rows = json.loads(path.read_bytes()) if path.suffix == ".json" else []
+    return [row["answer"] for row in rows if isinstance(row, dict) and "chat_history" in row]
 
 
-def verdict(text: str) -> str | None:
-    """Return what ``extract`` finds in the text of a judge."""
-    return extracted(text, None, r"\[\[([AB<>=]+)\]\]").text
+def readings(path: Path) -> dict[str, dict[str, Any]]:
+    """Return the ways to read the texts of a file: a name -> keywords for ``poqi.agree``."""
+    if "judgebench" in path.name:
+        has_extract = "extract" in signature(poqi.agree).parameters
+        return {"extract": {"extract": r"\[\[([AB<>=]+)\]\]"}} if has_extract else {}
+    if path.suffix == ".jsonl":
+        return {"number": {"text_type": "number"}}
+    return {} if true_answers(path) else {"options A to J": {"options": [*"ABCDEFGHIJ"]}}
 
 
 def outcome(ours: str | None, theirs: str | None) -> str:
@@ -67,39 +85,51 @@ def outcome(ours: str | None, theirs: str | None) -> str:
         return "unread"
     try:
         return "same" if Fraction(ours) == Fraction(theirs) else "other"
-    except ValueError:
+    except (ValueError, ZeroDivisionError):
         # JudgeBench does not tell "much better" from "better".
-        return "same" if ours.replace(">>", ">") == theirs else "other"
+        return "same" if ours.upper().replace(">>", ">") == theirs else "other"
+
+
+def measure(path: Path) -> None:
+    """Print a row for each way of reading, and how often the vote is right if that is known."""
+    files = sorted(path.iterdir()) if path.is_dir() else [path]
+    by_model = [[*texts_in(file)] for file in files]
+    texts, theirs = zip(*(pair for pairs in by_model for pair in pairs), strict=True)
+    for name, keywords in ({"no type": {}} | readings(files[0])).items():
+        start = process_time()
+        ours = poqi.agree({"model": [*texts]}, kind="texts", **keywords).answers
+        each = 1000 * (process_time() - start) / len(texts)
+        counts = Counter(map(outcome, ours, theirs))
+        parsed = counts["same"] + counts["other"] + counts["unread"]
+        shares = " | ".join(f"{counts[one] / parsed:.2%}" for one in ("same", "other", "unread"))
+        print(
+            f"| {path} | {poqi.__version__} | {name} | {len(texts):,} | {parsed:,} | {shares} | "
+            f"{counts['only PoQI']:,} | {each:.2f} |"
+        )
+    if truth := true_answers(files[0]):
+        agreed = poqi.agree([[text for text, _ in own] for own in by_model], kind="texts").answers
+        right = [*map(outcome, agreed, truth)].count("same")
+        print(f"| {path} | {poqi.__version__} | the vote is right in {right / len(truth):.1%} |")
 
 
 def main() -> None:
-    """Print a row for each path and way of reading."""
+    """Print the rows of each path, and below them those of the other release."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("paths", nargs="+", type=Path)
-    paths = parser.parse_args().paths
-    print("| data | reading | texts | parsed | same | other | unread | only PoQI | ms a text |")
-    for path in paths:
-        files = sorted(path.iterdir()) if path.is_dir() else [path]
-        texts = [pair for file in files for pair in texts_in(file)]
-        readers: dict[str, Callable[[str], str | None]] = {"no type": partial(spelling, None)}
-        if "judgebench" in files[0].name:
-            readers["extract"] = verdict
-        elif files[0].suffix == ".jsonl":
-            readers["number"] = partial(spelling, "number")
-        else:
-            readers["options A to J"] = partial(match_option, options=[*"ABCDEFGHIJ"])
-        for name, read in readers.items():
-            start = process_time()
-            counts = Counter(outcome(read(text), theirs) for text, theirs in texts)
-            each = 1000 * (process_time() - start) / len(texts)
-            parsed = counts["same"] + counts["other"] + counts["unread"]
-            shares = " | ".join(
-                f"{counts[one] / parsed:.2%}" for one in ("same", "other", "unread")
-            )
-            print(
-                f"| {path} | {name} | {len(texts):,} | {parsed:,} | {shares} | "
-                f"{counts['only PoQI']:,} | {each:.2f} |"
-            )
+    parser.add_argument("--beside", metavar="FOLDER", type=Path, help="source of another release")
+    parser.add_argument("--no-header", action="store_true", help=argparse.SUPPRESS)
+    arguments = parser.parse_args()
+    warnings.simplefilter("ignore")
+    if not arguments.no_header:
+        print(HEADER)
+    for path in arguments.paths:
+        measure(path)
+        if arguments.beside:
+            sys.stdout.flush()
+            packages = [arguments.beside / part for part in ("", "runner", "checker", "traces")]
+            environment = os.environ | {"PYTHONPATH": os.pathsep.join(map(str, packages))}
+            command = [sys.executable, __file__, "--no-header", str(path)]
+            subprocess.run(command, env=environment, check=True)
 
 
 if __name__ == "__main__":

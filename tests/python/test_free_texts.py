@@ -138,6 +138,15 @@ STATED = {
     "Paris (France)": "Paris",
     "Paris. It lies on the Seine.": "Paris",
     "Let me think. There are many cities in France, and": None,
+    "The answer is 5! Hope this helps.": "5!",
+    "The answer is $18!": "18",
+    "The answer is B!": "B",
+    "The answer is 3 (or 4).": "3 (or 4)",
+    "We factor 1 term. So x = 1 or x = 2.": None,
+    "We check all 9. Of the 6 bars, three are red.": None,
+    "We check all 9. So no bar is smaller than 6.": None,
+    "We add 1 and 2. So the two trains meet after 3 hours.": "3",
+    "We add 20 and 30. In two weeks he earns $50.": "50",
 }
 
 
@@ -151,7 +160,9 @@ EQUAL_ANSWERS = [
     ["\\frac{1}{3}", "\\frac{2}{6}"],
     ["0.333"],
     ["1\\frac{1}{2}", "1 1/2", "1\xbd", "3/2"],
-    ["25", "5\xb2", "\\sqrt{625}", "25.0", "\\$25", "25\\%", "25^\\circ"],
+    ["25", "5\xb2", "\\sqrt{625}", "25.0", "25\\%"],
+    ["26", "\\$26"],
+    ["27", "27^\\circ"],
     ["52"],
     ["6", "2*3", "2 \\times 3"],
     ["23"],
@@ -173,12 +184,25 @@ EQUAL_ANSWERS = [
     ["\\int_0^1 f(x) dx", "\\int_0^1 f(x)\\,dx"],
     ["9^{9^{9^9}}"],
     ["\\frac{1}{0}"],
+    ["4!", "24", "\\frac{4!}{1! \\cdot 0!}"],
+    ["4"],
+    ["n!"],
+    ["n"],
+    ["2 a", "2a"],
+    ["2 xy"],
+    ["2x = 6"],
+    ["x + 4 = 6"],
+    ["x = 4, x = 6"],
+    ["x = 4; x = 2"],
+    ["4, 6", "4} \\text{ and } \\boxed{6", "4}$ or $x = \\boxed{6", "4}\\]\n\\[\\boxed{6"],
+    ["7", "4}. Wait, it is \\boxed{7", "7.0} or \\boxed{7", "4}, but no: \\boxed{7"],
+    ["6 (mod 9)"],
 ]
 
 
 def test_numbers_and_formulas_are_equal_if_their_values_are() -> None:
     texts = [f"\\boxed{{{one}}}" for group in EQUAL_ANSWERS for one in group]
-    labels = iter(poqi.agree([texts] * 4, kind="texts").labels.tolist())
+    labels = iter(labels_of(*texts))
     found = [{next(labels) for _ in group} for group in EQUAL_ANSWERS]
     assert [group for group, own in zip(EQUAL_ANSWERS, found, strict=True) if len(own) > 1] == []
     assert len(set.union({-1}, *found)) == len(EQUAL_ANSWERS) + 1
@@ -260,6 +284,22 @@ def test_one_model_changes_the_support_of_an_answer_by_one_vote_at_most() -> Non
     assert abs(counts[0] - counts[1]).max() == 1
 
 
+def test_an_answer_is_spelled_as_most_models_spell_it_for_that_question() -> None:
+    random = Random(0)
+    pools = [["CO", "Co"], ["5", "5.0", "35/7"], ["Yes", "yes", "YES"], ["0.5", "1/2"]]
+    questions = [random.choices(random.choice(pools), k=5) for _ in range(60)]
+    result = poqi.agree([*map(list, zip(*questions, strict=True))], kind="texts")
+    for said, agreed in zip(questions, result.answers, strict=True):
+        assert said.count(agreed) == max(map(said.count, said))
+
+
+@pytest.mark.filterwarnings("ignore:no text of")
+def test_a_number_in_words_is_not_taken_for_the_digits_of_the_question() -> None:
+    texts = ["Three bars are below 6.", "Two of the values are 6.", "It is smaller than 6."]
+    for options in {"kind": "texts"}, {"text_type": "number"}:
+        assert "6" not in poqi.agree([texts] * 3, **options).answers
+
+
 def test_a_true_answer_in_another_unit_is_not_met() -> None:
     table = pd.DataFrame({name: ["5 km", "5 km"] for name in "abc"} | {"gold": ["5 m", "5"]})
     result = poqi.agree(table, kind="texts", answer=[*"abc"], truth="gold")
@@ -315,6 +355,24 @@ VERDICTS = {
     '{"answer": "B", "verdict": "wrong"}': None,
     '{"style": 3, "facts": 5}': None,
     '{"reason": "The answer is Oslo. But': None,
+    '{"answer": "B", "verd': None,
+    '{"reason": "It is 12.", "answer": 1': None,
+    '{"steps": [{"answer": "3"}, {"answer": "5"}': None,
+    '{"reason": "\\(x\\)\nis.", "answer": "2 \\times \\frac{1}{6}"}': "2 \\times \\frac{1}{6}",
+    "{'why': 'As \\(x > 0\\).', 'answer': '\\frac{\\theta}{2}'}": "\\frac{\\theta}{2}",
+    '{"reason": "It is 67" tall.", "answer": "67"}': "67",
+    '{"answer": "B", "reason": "The "key" says so."}': "B",
+    '{"reason": "No comma."\n"answer": 7}': "7",
+    '{"reason": "No brace.", "answer": "7"': "7",
+    '{"reason": "The answer is 5\n```json\n{"reason": "No.", "answer": "7"}\n```': "7",
+    "<|channel>thought\nThe answer is 5.<channel|>7<turn|>": "7",
+    "<|channel>thought\nThe answer is 5.": None,
+    "<unused94>thought\nThe answer is 5.<unused95>7<end_of_turn>": "7",
+    "<|channel|>analysis<|message|>Answer: 5<|end|><|channel|>commentary<|message|>Answer: 6"
+    "<|end|><|channel|>final <|constrain|>json<|message|>7": "7",
+    "analysisWe add. The answer is 5.assistantfinal7": "7",
+    "analysisWe add. The answer is 5.": None,
+    "[THINK]The answer is 5.[/THINK]7</s>": "7",
     f"Great question! {ESSAY}": None,
     f"1. {ESSAY}": None,
     f"{ESSAY} The answer is detailed. {ESSAY}": None,

@@ -22,12 +22,32 @@ _REASONING = re.compile(
     rf"[<\u25c1]\|?(?P<slash>/)?(?:{_NAMES_OF_REASONING})(?: [\w-]+=[^<>]{{1,80}})?\|?[>\u25b7]"
     r"|(?-i:\[(?P<bracket>/)?THINK(?:ING)?\])"
     r"|<\|(?:begin|start|(?P<end>end))_(?:of_)?(?:thought|thinking)\|>"
-    r"|<\|channel\|>(?:analysis|(?P<final>final))<\|message\|>|(?P<joined>assistantfinal)",
+    r"|<\|channel>thought|<unused94>|(?P<gemma><channel\|>|<unused95>)"
+    # The tags of gpt-oss, and what is left of them if special tokens are dropped.
+    r"|<\|channel\|> ?(?:analysis|commentary)|(?-i:\Aanalysis(?=[A-Z]))"
+    r"|(?P<final><\|channel\|> ?final(?: ?<\|constrain\|> ?\w+)?|assistantfinal)",
     re.I,
 )
 """Tag before or after reasoning; one of the groups matches in a tag that ends it."""
 
+_SPECIAL_TOKEN = re.compile(r"<\|?\w+\|>|<end_of_turn>|<eos>|</s>\s*\Z")
+
 _OBJECT = re.compile(r"""\{\s*["']""")
+
+_ESCAPE = re.compile(
+    r"\\(?:[bf](?=[a-zA-Z])|(?:n(?:abla|e|eg|eq|geq?|leq?|mid|ot|otin|u)|r(?:angle|ceil|floor|ho"
+    r"|ight(?:arrow)?|m)|t(?:anh?|au|ext[a-z]*|frac|herefore|heta|ilde|imes|op?|riangle))"
+    r"(?![a-zA-Z])|(?P<valid>[\"'\\/bfnrt]|u[0-9a-fA-F]{4})|)"
+)
+r"""Backslash in JSON.  It is LaTeX in ``\(x\)``, and also in ``\frac`` and ``\times``."""
+
+_BARE = "\ufdd0"
+"""Stands for a backslash that escapes nothing, so that positions in the text stay the same."""
+
+_KEY = re.compile(r'(?<=[{,"\s])"(\w[\w -]{0,40})"\s*:\s*')
+
+_CLOSING = re.compile(r'(?<=")\s*(?:```\s*)?\Z|\s*(?:,\s*)?\}')
+"""End of an object.  Models forget its brace, but a number without one may have been cut off."""
 
 _MOST_TRIES = 50
 """Number of opening braces in a text at which an object is looked for."""
@@ -66,7 +86,7 @@ def without_reasoning(reply: str) -> str:
         >>> without_reasoning("<reasoning>Is it Rome?</reasoning>Paris")
         'Paris'
     """
-    if not any(mark in reply for mark in ("<", "\u25c1", "THINK", "assistantfinal")):
+    if not any(mark in reply for mark in ("<", "\u25c1", "THINK", "analysis", "assistantfinal")):
         return reply
     said, start, depth = "", 0, 0
     for tag in _REASONING.finditer(reply):
@@ -74,34 +94,93 @@ def without_reasoning(reply: str) -> str:
             if not depth and reply[start : tag.start()].strip():
                 said = reply[start : tag.start()]
             depth += 1
-        else:  # A chat template can have opened the reasoning in the prompt.
-            depth, start = max(depth - 1, 0), tag.end()
-    rest = re.sub(r"<\|\w+\|>", " ", reply[start:])
-    return "" if depth else rest if rest.strip() else said
+        else:
+            # A chat template can have opened the reasoning in the prompt, and the final channel
+            # ends all earlier ones.
+            depth = 0 if tag["final"] else max(depth - 1, 0)
+            start = tag.end()
+    if depth:
+        return ""
+    rest = _SPECIAL_TOKEN.sub(" ", reply[start:])
+    return rest if rest.strip() else _SPECIAL_TOKEN.sub(" ", said)
 
 
 def objects_in(text: str) -> Iterator[ObjectInText]:
-    """Yield the outermost objects in a text, up to the first one that is damaged or cut off."""
+    """Yield the outermost objects in a text, up to the first one that is cut off or unreadable.
+
+    JSON is read as models write it: with line breaks, bare backslashes and quotes in its strings.
+    """
+    text = _ESCAPE.sub(lambda escape: escape[0] if escape["valid"] else _BARE + escape[0][1:], text)
     end = 0
     for brace in islice(_OBJECT.finditer(text), _MOST_TRIES):
-        if brace.start() >= end:
-            if (parsed := _object_at(text, brace.start())) is None:
-                return
+        start = brace.start()
+        if start < end:
+            continue
+        parsed = _json_at(text, start) or _literal_at(text, start) or _damaged_at(text, start)
+        if parsed is not None:
             yield parsed
             end = parsed.end
+        elif (end := _second_attempt(text, start)) < 0:
+            return
 
 
-def _object_at(text: str, start: int) -> ObjectInText | None:
+def _second_attempt(text: str, start: int) -> int:
+    """Return where a model begins again the object that it left open at ``start``; or -1."""
+    first_key = _KEY.search(text, start)
+    if first_key is None:
+        return -1
+    again = re.compile(rf'(?<![\[,])\n\{{\s*"{re.escape(first_key[1])}"').search(text, start)
+    return -1 if again is None else again.start()
+
+
+def _escaped(source: str) -> str:
+    return source.replace(_BARE, "\\\\")
+
+
+def _json_at(text: str, start: int) -> ObjectInText | None:
     with suppress(ValueError, RecursionError):
-        fields, end = _JSON.raw_decode(text, start)
-        return ObjectInText(fields, start, end)
+        _, end = _JSON.raw_decode(text, start)
+        return ObjectInText(_JSON.decode(_escaped(text[start:end])), start, end)
+    return None
+
+
+def _literal_at(text: str, start: int) -> ObjectInText | None:
+    """Read an object that is written as Python prints it."""
     end = text.rfind("}", start, start + _LONGEST_LITERAL) + 1
     with suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
-        with catch_warnings(action="ignore"):  # Python warns of backslashes, as in LaTeX.
-            fields = ast.literal_eval(text[start:end])
+        with catch_warnings(action="ignore"):  # Python warns of escapes that only JSON has.
+            fields = ast.literal_eval(_escaped(text[start:end]))
         if isinstance(fields, dict):
             return ObjectInText({str(key): value for key, value in fields.items()}, start, end)
     return None
+
+
+def _damaged_at(text: str, start: int) -> ObjectInText | None:
+    """Read the intact fields of an object with stray quotes or missing commas; others are None."""
+    keys = [*islice(_KEY.finditer(text, start), _MOST_TRIES + 1)]
+    # In nested or further objects, it is unclear to which of them a field belongs.
+    if not 0 < len(keys) <= _MOST_TRIES or re.search(r'\{\s*"[\w -]*"\s*:', text[start + 1 :]):
+        return None
+    closing = _end_of_damaged(text, keys[-1].end())
+    if closing is None:
+        return None
+    fields: dict[str, object] = {}
+    ends = [key.start() for key in keys[1:]] + [closing.start()]
+    for key, end in zip(keys, ends, strict=True):
+        value = None
+        with suppress(ValueError, RecursionError):
+            value = _JSON.decode(_escaped(text[key.end() : end].rstrip().removesuffix(",")))
+        fields[key[1]] = value if fields.get(key[1], value) == value else None
+    return ObjectInText(fields, start, closing.end())
+
+
+def _end_of_damaged(text: str, last_value: int) -> re.Match[str] | None:
+    """Find where an object ends whose last value starts at ``last_value``; None if it is cut."""
+    with suppress(ValueError, RecursionError):
+        _, end = _JSON.raw_decode(text, last_value)
+        if closing := _CLOSING.match(text, end):
+            return closing
+    return re.compile(r'(?<=")\s*\}').search(text, last_value)
 
 
 def text_of_json(value: object) -> str | None:

@@ -11,6 +11,7 @@ from itertools import accumulate
 from typing import NamedTuple
 from unicodedata import normalize
 
+from poqi_runner.kinds.texts.formulas import formula_key
 from poqi_runner.reading.replies import objects_in, text_of_json, without_reasoning
 
 LONGEST_ANSWER = 300
@@ -72,6 +73,8 @@ _LABELS = (
 )
 """Further words under which a text, or an object in JSON, gives its answer."""
 
+_ANSWERS = f"{_VERDICTS}|{_LABELS}"
+
 _REMARK = re.compile(
     r"expla|reason|rational|justif|confiden|certain|probab|sourc|referenc|citat|note|comment|step"
     r"|feedback|critique|thought|think|analys|eviden|question|summary|\bwhy\b|\bid\b",
@@ -121,11 +124,23 @@ _CONDITION = re.compile(r"\b(?:if|whether|suppose|assume)(?: that)?(?: the)? $",
 _QUESTION = re.compile(r"(?:^|(?<=[.!?] ))[^.!?\n]*+\?\s(?=\S)", re.M)
 """A question that the text repeats before it answers."""
 
+EXCLAMATION = r"(?<![\d)}!\\])(?<!(?<![a-zA-Z'])[a-zK-Z])!+"
+"""Exclamation mark that cannot be a factorial, as those in ``8!`` and ``n!`` can."""
+
 END_OF_SENTENCE = re.compile(
-    r"(?<!\b[A-Z])(?<!\b[A-Z][a-z])(?<!\bMrs)\. |(?<!\\)(?:[!?] |; (?=(?:[^\s;]+ ){2}[^\s;]))|\n"
-    r"|(?<=\b[A-Z][a-z])\. (?=It |Th)"
+    r"(?<!\b[A-Z])(?<!\b[A-Z][a-z])(?<!\bMrs)\. |(?<=\b[A-Z][a-z])\. (?=It |Th)|\n"
+    rf"|{EXCLAMATION} |(?<=!) (?=[A-Z][a-z]|I\b)"
+    r"|(?<!\\)(?:\? |; (?=[^\s;=]+ [^\s;=]+ [^\s;]))"
 )
 """A sentence goes on after a full stop as in "St. Louis", and after a semicolon in a list."""
+
+_BETWEEN_PARTS = re.compile(
+    r"(?!.*(?:[.!?]\s|\b(?:so|thus|hence|therefore|answer|option|choice|which|not|no|but|wait"
+    r"|actually|rather|instead|equivalently|approximately)\b))"
+    r"(?:.*(?:\b(?:and|or)\b|[,;]).*|(?:\s|[$&]|\\[\[\]()\\]|\\q?quad|\b[a-z](?:_\w)? ?=)*)",
+    re.I | re.S,
+)
+"""What stands between two boxes of one answer, unlike between an answer and its correction."""
 
 _HEDGE = re.compile(r"^(?:probably|(?:most )?likely|clearly|simply|I think),? ")
 
@@ -175,26 +190,33 @@ def _both_ends(text: str) -> str:
 
 def _without_objects(text: str) -> str:
     """Replace objects in JSON by conclusions; return "" if one is damaged, or has no answer."""
+    objects = [*objects_in(text)]
+    if not objects and re.match(r"""(?:.*\n){0,2}\[?\{\s*["'][\w ]+["']\s*:""", text):
+        return ""
     parts, end = [], 0
-    for fields, start, stop in objects_in(text):
-        key, is_whole = _key_of_answer(fields), stop - start == len(text)
-        is_reply = is_whole or any(
-            _REMARK.search(name) or _is_called(name, f"{_VERDICTS}|{_LABELS}") for name in fields
-        )
-        if not is_reply:
-            continue
-        value = None
-        with suppress(RecursionError):
-            value = key and text_of_json(fields[key])
-        if value and isinstance(unit := fields.get("unit", fields.get("units")), str):
-            value = f"{value} {unit}"
-        if not value or is_whole:
-            return value or ""
-        mark = "Verdict" if key and _is_called(key, _VERDICTS) else "Final answer"
+    for fields, start, stop in objects:
+        key = _key_of_answer(fields)
+        if stop - start == len(text):
+            return _value_with_unit(fields, key)
+        if not any(_REMARK.search(name) or _is_called(name, _ANSWERS) for name in fields):
+            continue  # The object is data that the text talks about.
+        if key is None or not (value := _value_with_unit(fields, key)):
+            return ""
+        mark = "Verdict" if _is_called(key, _VERDICTS) else "Final answer"
         parts += [text[end:start], f"\n{mark}: {value}\n"]
         end = stop
-    is_damaged = not end and re.match(r"""(?:.*\n){0,2}\[?\{\s*["'][\w ]+["']\s*:""", text)
-    return "" if is_damaged and not any(objects_in(text)) else "".join([*parts, text[end:]])
+    return "".join([*parts, text[end:]])
+
+
+def _value_with_unit(fields: Mapping[str, object], key: str | None) -> str:
+    """Return the text of a field, with the unit that another field gives; "" if there is none."""
+    value = None
+    with suppress(RecursionError):
+        value = key and text_of_json(fields[key])
+    unit = fields.get("unit", fields.get("units"))
+    if value and isinstance(unit, str):
+        return f"{value} {unit}"
+    return value or ""
 
 
 def _is_called(label: str, words: str) -> bool:
@@ -207,7 +229,7 @@ def _key_of_answer(fields: Mapping[str, object]) -> str | None:
     """Return the one key of an object that can have the answer; None if there are several."""
     keys = [key for key in fields if not _REMARK.search(key)]
     for narrower in (
-        [key for key in keys if _is_called(key, f"{_VERDICTS}|{_LABELS}")],
+        [key for key in keys if _is_called(key, _ANSWERS)],
         [key for key in keys if key.casefold().startswith("final")],
         [key for key in keys if not _is_called(key, "score")],
         [key for key in keys if _is_called(key, f"{_VERDICTS}|answer|label|prediction")],
@@ -254,11 +276,10 @@ def _is_announced(mark: re.Match[str]) -> bool:
 def _after_marks(marks: list[re.Match[str]]) -> Iterator[Conclusion]:
     for mark in marks:
         text, before = mark.string, _before(mark)
-        after = text[mark.end() : mark.end() + LONGEST_ANSWER]
         if mark.lastgroup == "boxed":
-            after = _in_braces(after)
+            after = _in_boxes([box for box in marks if box.start() <= mark.start()])
         else:
-            after += CUT * (len(text) > mark.end() + LONGEST_ANSWER)
+            after = shortened(text[mark.end() : mark.end() + LONGEST_ANSWER + 1])
             after = re.sub(r"^(?:[\s:=,]|\\\[|\$\$)+", "", after)
             after = CUT if _LIST.match(after) else after.partition("\n")[0]
         after = _HEDGE.sub("", without_latex(after))
@@ -273,31 +294,49 @@ def _after_marks(marks: list[re.Match[str]]) -> Iterator[Conclusion]:
 def _verdict(text: str, answers: list[re.Match[str]]) -> Conclusion | None:
     """Return the verdict of a judge; None if the text has none, so that its ``answers`` count."""
     announced = [mark for mark in answers if not mark["weak"] and _is_announced(mark)]
-    # A solution can pass a grade or a matrix on the way to the answer that it announces.
-    start = max((mark.start() for mark in announced if "verdict" not in mark[0].lower()), default=0)
-    brackets = [*_IN_BRACKETS.finditer(text)] if "[[" in text else []
     lower = text.lower()
     is_judged = any(word in lower for word in _WORDS_OF_VERDICTS)
     verdicts = [*_VERDICT.finditer(text, 0 if is_judged else max(len(text) - _LINE, 0))]
-    if brackets and (brackets[-1].start() >= start or verdicts or "verdict" in lower):
-        last = brackets[-1]
-        if not verdicts or verdicts[-1].start() < last.start():
-            line = text[text.rfind("\n", 0, last.start()) + 1 :].lower()
-            is_closing = "verdict" in line and "\n" not in line and line.count("[[") == 1
-            is_clear = is_closing or len({match[1] for match in brackets}) == 1
-            return Conclusion(last[1].strip() if is_clear else "")
-    if verdicts and not any(
-        mark.start() > verdicts[-1].end() and (mark["boxed"] or mark[0][0] in "<#")
-        for mark in announced
-    ):
-        is_bare = not verdicts[-1][0]  # A last line such as "Yes" can also repeat the answer.
-        if not is_bare or (answers and not announced):
-            return next(_after_marks(verdicts[-1:]), Conclusion(""))
+    if in_brackets := _verdict_in_brackets(text, verdicts, announced):
+        return in_brackets
+    if verdicts and _beats_answers(verdicts[-1], answers, announced):
+        return next(_after_marks(verdicts[-1:]), Conclusion(""))
     # A judge can copy a boxed answer, and then give it a score.
     is_scored = re.search(r"\n\W*(?:\w+ )?(?:score|rating):.*\Z", lower[-_LINE:])
     if any(mark[0].endswith(":") or not is_scored for mark in announced):
         return None
     return _labelled_line(text, answers)
+
+
+def _verdict_in_brackets(
+    text: str, verdicts: list[re.Match[str]], announced: list[re.Match[str]]
+) -> Conclusion | None:
+    """Return a verdict such as ``[[A>B]]``, unless one of the other ``verdicts`` follows it."""
+    brackets = [*_IN_BRACKETS.finditer(text)] if "[[" in text else []
+    if not brackets:
+        return None
+    last = brackets[-1]
+    if verdicts and verdicts[-1].start() >= last.start():
+        return None
+    # A solution can pass a grade or a matrix on the way to the answer that it announces.
+    is_passed = any(mark.start() > last.start() for mark in announced)
+    if is_passed and not verdicts and "verdict" not in text.lower():
+        return None
+    line = text[text.rfind("\n", 0, last.start()) + 1 :].lower()
+    is_closing = "verdict" in line and "\n" not in line and line.count("[[") == 1
+    is_clear = is_closing or len({match[1] for match in brackets}) == 1
+    return Conclusion(last[1].strip() if is_clear else "")
+
+
+def _beats_answers(
+    verdict: re.Match[str], answers: list[re.Match[str]], announced: list[re.Match[str]]
+) -> bool:
+    """Return whether a verdict counts, and not the ``answers`` in the same text."""
+    later = [mark for mark in announced if mark.start() > verdict.end()]
+    if any(mark["boxed"] or mark[0][0] in "<#" for mark in later):
+        return False
+    is_bare = not verdict[0]  # A last line such as "Yes" can also repeat the answer.
+    return not is_bare or bool(answers and not announced)
 
 
 def _labelled_line(text: str, answers: list[re.Match[str]]) -> Conclusion | None:
@@ -322,6 +361,27 @@ def _labelled_line(text: str, answers: list[re.Match[str]]) -> Conclusion | None
 def first_sentence(text: str) -> str:
     """Return a text up to the end of its first sentence."""
     return END_OF_SENTENCE.split(text, maxsplit=1)[0]
+
+
+def shortened(text: str) -> str:
+    """Return a text, or its first :data:`LONGEST_ANSWER` characters and :data:`CUT`."""
+    return text if len(text) <= LONGEST_ANSWER else text[:LONGEST_ANSWER] + CUT
+
+
+def _in_boxes(marks: list[re.Match[str]]) -> str:
+    """Return what the last mark boxes, after the other parts of that answer, such as a root."""
+    text = marks[-1].string
+    parts: dict[str, str] = {}
+    following = None
+    for box in reversed([mark for mark in marks if mark.lastgroup == "boxed"]):
+        part = _in_braces(text[box.end() : box.end() + LONGEST_ANSWER])
+        if following is not None:
+            gap = text[box.end() + len(part) + 1 : following]
+            if not gap or len(gap) > _LINE or not _BETWEEN_PARTS.fullmatch(gap):
+                break
+        parts.setdefault(formula_key(without_latex(part)), part)  # The same value can stand twice.
+        following = box.start()
+    return ", ".join(reversed(parts.values()))
 
 
 def _in_braces(text: str) -> str:

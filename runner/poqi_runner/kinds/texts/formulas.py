@@ -6,6 +6,7 @@ formula and the size of its numbers are limited, so that any text takes at most 
 """
 
 import cmath
+import math
 import re
 from collections.abc import Callable, Mapping
 from fractions import Fraction
@@ -20,6 +21,8 @@ _LONGEST = 300
 
 _MOST_BITS = 2000
 """Size of an exact power above which a formula is compared by its spelling alone."""
+
+_LARGEST_FACTORIAL = 200
 
 _SPELLINGS = {
     r"\\(?:left|right|displaystyle|[bB]igg?[lr]?)(?![a-zA-Z])|\\[,;:! ]|\\?\$|~": " ",
@@ -145,6 +148,8 @@ class _Evaluation:
         if self._take("+"):
             return self._power()
         base = self._atom()
+        if self._take("!"):
+            base = _factorial(base)
         return _raised(base, self._power()) if self._take("^") else base
 
     def _atom(self) -> _Value:
@@ -167,6 +172,12 @@ class _Evaluation:
             # A checksum alone is linear in the letters, so that a + d could equal b + c.
             return self._sign * (1 + Fraction(pow(crc32(name), 3, 1_000_003), 1_000_003))
         return Fraction(token)
+
+
+def _factorial(value: _Value) -> Fraction:
+    if not isinstance(value, Fraction) or value.denominator != 1 or value > _LARGEST_FACTORIAL:
+        raise ValueError("only small whole numbers are evaluated")
+    return Fraction(math.factorial(value.numerator))
 
 
 def _raised(base: _Value, exponent: _Value) -> _Value:

@@ -6,6 +6,7 @@ Once they are read, they are votes for classes.
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from functools import cache, partial
+from itertools import chain
 from typing import NamedTuple, TypeAlias, cast
 
 import numpy as np
@@ -23,6 +24,7 @@ from poqi_runner.kinds.truth import Known, true_labels
 from poqi_runner.reading.answers import MatchedAnswers, check_names, check_shapes
 from poqi_runner.reading.request import Match, Options
 from poqi_runner.votes import NodeAnswers
+from poqi_runner.voting.tally import Integers
 
 __all__ = ["compare", "read", "vote", "write"]
 
@@ -91,40 +93,62 @@ def _votes_of(
     check_names(matched.samples, len(texts[0]))
     if options:
         lists = _option_lists(options, matched.samples or range(len(texts[0])))
-        chosen = cache(lambda text, among: text and (match or match_option)(text, [*among]))
-        *stated, true_read = ([*map(chosen, column, lists)] for column in (*texts, true))
-        classes = tuple(dict.fromkeys(option for among in lists for option in among))
+        *stated, true_read = _options_named([*texts, true], lists, match or match_option)
+        classes = tuple(dict.fromkeys(chain.from_iterable(lists)))
     else:
-        state = cache(partial(read_text, text_type=text_type))
-        questions = (
-            _told_apart([None if text is None else state(text) for text in row])
-            for row in zip(*texts, true, strict=True)
-        )
-        *stated, true_read = _spelled([*zip(*questions, strict=True)])
-        classes = tuple(
-            sorted({answer for column in stated for answer in column if answer is not None})
-        )
-    numbers: dict[str | None, int] = {None: ABSTAINS}
-    numbers |= {name: number for number, name in enumerate(classes)}
-    if unknown := {answer for column in stated for answer in column} - {*numbers}:
-        raise ValueError(f"match= has returned {unknown.pop()!r}, which is none of the options")
-    written = [len(column) - column.count(None) for column in texts]
+        *stated, true_read = _answers_stated([*texts, true], text_type)
+        classes = tuple(sorted(filter(None, {*chain.from_iterable(stated)})))
     unread = [
         column.count(None) - own.count(None) for column, own in zip(stated, texts, strict=True)
     ]
     warnings = tuple(
-        f"{name} names none of the options in any of its answers"
-        if options
-        else f"no text of {name} states an answer; to compare whole texts, use "
-        f"{setting('kind', 'votes')}"
-        for name, total, count in zip(nodes, written, unread, strict=True)
-        if count == total > 1  # Refusing a single question is not suspicious.
+        _about_unread_model(name, has_options=bool(options))
+        for name, own, count in zip(nodes, texts, unread, strict=True)
+        if count == len(own) - own.count(None) > 1  # Refusing a single question is not suspicious.
     )
-    votes = np.array([[numbers[answer] for answer in column] for column in stated], dtype=np.int64)
+    votes = _class_numbers(stated, classes)
     return TextVotes(
         NodeAnswers(votes, (*nodes,), classes, matched.samples, warnings, unreadable=sum(unread)),
         [answer or text for answer, text in zip(true_read, true, strict=True)],
     )
+
+
+def _options_named(
+    columns: list[_Column], lists: list[tuple[str, ...]], match: Match
+) -> list[_Column]:
+    """Return the option that each text names, among the ``lists`` of its question."""
+    chosen = cache(lambda text, among: text and match(text, [*among]))
+    return [[*map(chosen, column, lists)] for column in columns]
+
+
+def _answers_stated(columns: list[_Column], text_type: str | None) -> list[_Column]:
+    """Return the answer that each text states; the last of ``columns`` has the true ones."""
+    state = cache(partial(read_text, text_type=text_type))
+    questions = (
+        _spelled(_told_apart([None if text is None else state(text) for text in row]))
+        for row in zip(*columns, strict=True)
+    )
+    return [*map(list, zip(*questions, strict=True))]
+
+
+def _class_numbers(stated: list[_Column], classes: Sequence[str]) -> Integers:
+    """Return the table of votes.
+
+    Raises:
+        ValueError: an answer is none of the ``classes``.
+    """
+    numbers: dict[str | None, int] = {None: ABSTAINS}
+    numbers |= {name: number for number, name in enumerate(classes)}
+    if unknown := {*chain.from_iterable(stated)} - {*numbers}:
+        raise ValueError(f"match= has returned {unknown.pop()!r}, which is none of the options")
+    return np.array([[numbers[answer] for answer in column] for column in stated], dtype=np.int64)
+
+
+def _about_unread_model(name: str, *, has_options: bool) -> str:
+    if has_options:
+        return f"{name} names none of the options in any of its answers"
+    whole = setting("kind", "votes")
+    return f"no text of {name} states an answer; to compare whole texts, use {whole}"
 
 
 def _as_texts(cells: Iterable[Hashable]) -> _Column:
@@ -178,17 +202,15 @@ def _told_apart(answers: Sequence[Statement | None]) -> Sequence[Statement | Non
     return [answer and apart(answer) for answer in answers]
 
 
-def _spelled(stated: Sequence[Sequence[Statement | None]]) -> list[_Column]:
-    """Spell each stated answer as most models spell it."""
-    spellings: defaultdict[str, Counter[str]] = defaultdict(Counter)
-    for column in stated:
-        for answer in filter(None, dict.fromkeys(column)):
-            spellings[answer.key][answer.spelling] += 1
+def _spelled(answers: Sequence[Statement | None]) -> _Column:
+    """Spell the answers to one question as most models spell them there.
+
+    Other questions have no say: ``CO`` and ``Co`` can answer different ones.  Nor has the last of
+    ``answers``, which is the true one.
+    """
+    counts = Counter(answer[:2] for answer in filter(None, answers[:-1]))
+    usual: dict[str, str] = {}
     # The order of the models must not choose among equally frequent spellings.
-    usual = {
-        key: min((-times, spelling.isupper(), spelling) for spelling, times in counts.items())[-1]
-        for key, counts in spellings.items()
-    }
-    return [
-        [None if answer is None else usual[answer.key] for answer in column] for column in stated
-    ]
+    for key, spelling in sorted(counts, key=lambda one: (-counts[one], one[1].isupper(), one[1])):
+        usual.setdefault(key, spelling)
+    return [usual.get(answer.key, answer.spelling) if answer else None for answer in answers]

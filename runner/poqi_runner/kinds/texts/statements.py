@@ -11,11 +11,14 @@ from typing import Literal, NamedTuple, TypeAlias
 from poqi_runner.kinds.texts.conclusions import (
     CUT,
     END_OF_SENTENCE,
+    EXCLAMATION,
     LONGEST_ANSWER,
     NEGATION,
+    Conclusion,
     conclusions,
     first_sentence,
     plain_text,
+    shortened,
     without_latex,
     without_questions,
 )
@@ -59,7 +62,8 @@ _REFUSAL = re.compile(
 )
 
 _EXPLANATION = re.compile(
-    r",? (?:because|since|where)\b|, (?:which|as|so)\b| \((?=[A-Za-z]{2})|</|\]\]"
+    r",? (?:because|since|where)\b|, (?:which|as|so)\b| \((?=[A-Za-z]{2})(?!(?:or|and) \W?\d|mod )"
+    r"|</|\]\]"
 )
 
 _LEAD_IN = re.compile(
@@ -74,7 +78,7 @@ _ARTICLE = re.compile(r"^(?:an?|the) (?=.)", re.I)
 
 _LETTER = re.compile(
     r"(?:(?i:option|choice|letter):? )?"
-    r"(?:[(\[](?P<enclosed>[A-Za-z])(?:[)\]]|$)(?![-+*/^(\w])|(?P<alone>[A-Za-z])[.!)}\]]*$"
+    r"(?:[(\[](?P<enclosed>[A-Za-z])(?:[)\]]|$)(?![-+*/^(\w])|(?P<alone>[A-J]|[A-Za-z](?!!))[.!)}\]]*$"
     r"|(?P<first>[A-Z])(?=[):,;<\]]|\.(?! ?[A-Z]\.|\w)| [-(] ?\w\w| (?:because|since|as|is)\b))"
 )
 
@@ -102,9 +106,36 @@ _POWERS_OF_TEN = {"thousand": 3, "million": 6, "billion": 9, "trillion": 12}
 _UNIT = re.compile(
     r"(?: ?(?:%|\N{DEGREE SIGN}[CF]?))?(?: (?!(?:or|and|to|than|not|am|pm|pi|squared|cubed|plus|"
     r"minus|below|root|factorial|hundred|dozen|lakhs?|crores?|[mb]n|\w+illions?|halves|thirds|"
-    r"quarters of|(?!mon|len|pa|bir|dea|mou)\w+ths)\b)(?:[a-z][a-z'/]+|[amgs]\b)(?:\^[23])?){0,6}"
+    r"quarters of|(?!mon|len|pa|bir|dea|mou)\w+ths|a?bc|a[bc]|[xyz]{2,3}|pq|uv|alpha|beta|theta|"
+    r"sqrt|sin|cos|tan|ln)\b)(?:[a-z][a-z'/]+|[mgs]\b|a(?= ))(?:\^[23])?){0,6}"
 )
-"""Words after a number that do not change it, such as "dollars a day"."""
+"""Words after a number that do not change it, such as "dollars a day", but unlike ``xy``."""
+
+_CALCULATION = re.compile(
+    r"(?:[a-zA-Z] ?= ?)*(?:(?:[-+*/\d.$() ]|,(?=\d{3})|(?<=[\d) ])x(?= ?[\d($]))*=)*"
+    r"(?P<result>[^=]+)"
+)
+"""Steps that lead to a result, as in ``n = 3 x 4 = 12``; not an equation such as ``2x = 12``."""
+
+_NO_CALCULATION = re.compile(
+    r"=[^=]*(?:\b(?:or|and)\b|[,;]) [a-z](?:_?\d)? ?="
+    r"|(?:\d[a-z]|\b[xyz](?:\^\d)? ?[-+] ?\d+) ?=[^=]*$"
+)
+"""Several solutions, or an equation, of which the last number alone is not the answer."""
+
+_NUMBER_WORD = re.compile(
+    r"(?:\b(?P<before>\w+) )?\b(?:no|none|zero|one|two|three|four|five|six|seven|eight|nine|ten"
+    r"|eleven|twelve|(?:thir|four|fif|six|seven|eigh|nine)teen"
+    r"|(?:twen|thir|for|fif|six|seven|eigh|nine)ty(?:-\w+)?)\b(?!-)",
+    re.I,
+)
+
+_BEFORE_GIVEN = re.compile(
+    r"the|these|those|all|each|every|first|last|next|other|his|her|its|their|in|for|after|over"
+    r"|during|from|with|on|to|by|per",
+    re.I,
+)
+"""Word after which a number describes the task, as in "the two trains" and "in three weeks"."""
 
 _MEASURES = {
     spelling: spellings.split()[0]
@@ -147,7 +178,10 @@ _MEASURES = {
 _FILLERS = frozenset({"a", "an", "the", "per", "each", "every", "in", "of", "total", "altogether"})
 """Words after a number that do not tell it from another."""
 
-_MATH = re.compile(r"[\\^=+*/<>\N{SQUARE ROOT}\N{GREEK SMALL LETTER PI}]|\d ?[-,]|-\w|^\d+[a-z]$")
+_MATH = re.compile(
+    r"[\\^=+*/<>\N{SQUARE ROOT}\N{GREEK SMALL LETTER PI}]|\d ?[-,]|-\w|^\d+ ?[a-z]$"
+    r"|^[^']*(?:[\d)]|\b[a-zK-Z])!"
+)
 
 _WORD = re.compile(r"(?<![\\a-zA-Z])(?!sqrt|sin\b|cos\b|tan\b|exp\b)[a-zA-Z]{3}")
 
@@ -174,6 +208,11 @@ def read_text(text: str, text_type: TextType | None = None) -> Statement | None:
         return _without_conclusion(without_questions(_GREETING.sub("", text)), text_type)
     if len({one.key for one in (_letter(part.text) for part in said) if one}) > 2:
         return None  # The text answers several questions.
+    return _last_conclusion(said, text_type)
+
+
+def _last_conclusion(said: list[Conclusion], text_type: TextType | None) -> Statement | None:
+    """Read the first of the conclusions ``said``, which stand last first, that is no remark."""
     last, denied = None, set()
     for conclusion, is_in_passing in said:
         if conclusion.startswith("not ") and (found := _typed(conclusion[4:], text_type)):
@@ -202,7 +241,7 @@ def is_refusal(text: str) -> bool:
 def _bare(text: str) -> str:
     """Return the first sentence of a text without explanation and surrounding punctuation."""
     text = _EXPLANATION.split(first_sentence(text), maxsplit=1)[0]
-    text = re.sub(r"(?<![\d)])!+$", "", text.strip(" ,;:?").rstrip(" .,;:?"))
+    text = re.sub(f"{EXCLAMATION}$", "", text.strip(" ,;:?").rstrip(" .,;:?"))
     return text.strip()
 
 
@@ -237,10 +276,12 @@ def _yes_or_no(text: str) -> Statement | None:
 
 def _number(text: str) -> Statement | None:
     """Read a number, with a currency or unit, or as the result of a calculation."""
-    text = _bare(re.sub(r"(?<=\d) \((\w+)\)", _unit_in_brackets, text)).rstrip("!")
+    text = _bare(re.sub(r"(?<=\d) \((\w+)\)", _unit_in_brackets, text))
+    if not re.search(r"(?<![\d$.,])\d+!+$", text):  # Only a whole number can have a factorial.
+        text = text.rstrip("!")
     variable = re.findall(r"^([a-zA-Z]) ?=", text)
-    if re.fullmatch(r"(?:[a-zA-Z] ?=|[-+*/x\d.,$() ]*=)+[^=]+", text):
-        text = text.rpartition("=")[2].strip()
+    if "=" in text and (calculation := _CALCULATION.fullmatch(text)):
+        text = calculation["result"].strip()
     text = re.sub(r"^(?:about|approximately|exactly) |^\(([^(),]+)\)$", r"\1", text)
     found = _NUMBER.match(text)
     if found is None or not _UNIT.fullmatch(text, found.end()):
@@ -279,7 +320,9 @@ def _formula(text: str) -> Statement | None:
         return None
     if CUT in formula:
         return None
-    details = ["\N{DEGREE SIGN}"] * ("\\circ" in formula) + ["%"] * formula.endswith("%")
+    details = ["\N{DEGREE SIGN}"] if "\\circ" in formula else []
+    if formula.endswith("%"):
+        details.append("%")
     # A=B compares two things, and does not give A a value.
     if solved := re.fullmatch(r"([a-zA-Z]) ?= ?(?![A-Z]$)([^=]+)", formula):
         formula, details = solved[2], [*details, f"for {solved[1]}"]
@@ -316,33 +359,78 @@ def _without_conclusion(text: str, text_type: TextType | None) -> Statement | No
     sentences = [one for one in END_OF_SENTENCE.split(text) if one.strip(" .")]
     if not sentences or _OWN_REFUSAL.search(text):
         return None
-    opening = sentences[0][:LONGEST_ANSWER] + CUT * (len(sentences[0]) > LONGEST_ANSWER)
-    start = _LEAD_IN.sub("", without_latex(opening))
-    end = without_latex(sentences[-1]) if len(sentences[-1]) <= LONGEST_ANSWER else ""
-    # Neither the number that begins a list nor the first step of a calculation is the answer.
-    is_list = re.search(r"^\(?[1Aa][.):] (?s:.*)\s\(?[2Bb][.):] ", text) is not None
-    is_list |= text.startswith(("1. ", "1) ")) and len(text) > LONGEST_ANSWER
-    is_step = len(sentences) > 1 and "=" in start
-    first = None if is_list or is_step else _typed(start, text_type)
-    last = None if len(sentences) == 1 else _typed(_LEAD_IN.sub("", end), text_type)
-    is_cut_off = re.search(r"^\W*[-+=]|[-+*/=({]$", end) or end.count("{") != end.count("}")
-    if len(end.split()) > _FEW_WORDS or is_cut_off or "&" in end or (is_list and not end.isalnum()):
-        last = None
-    if first and _yes_or_no(start):
+    prose = _Prose(text, sentences)
+    first = _answer_at_start(prose, text_type)
+    last = _answer_at_end(prose, text_type)
+    if first and _yes_or_no(prose.start):
         return _yes_or_no(_LEAD_IN.sub("", text))  # None if a later sentence takes it back.
-    if first or last:
-        return None if first and last and first.key != last.key else first or last
-    if _REFUSAL.search(text if len(sentences) < 3 else end):
+    if first and last and first.key != last.key:
         return None
-    if text_type == "letter" or (text_type is None and _NAMED_LETTER.match(end)):
-        return _named_letter(end)
-    is_worked = len(sentences) > 1 and any(map(str.isdigit, text[: -len(sentences[-1])]))
-    if text_type == "number" or (text_type is None and (is_worked or _THEREFORE.match(end))):
-        is_finished = len(sentences) == 1 or end.endswith((".", "!"))
-        if is_finished and (found := _only_number(end)):
-            return found
-    is_short = len(_bare(start).split()) <= _FEW_WORDS and not (is_list or _OPENING.match(start))
-    if CUT in opening or not (len(sentences) == 1 or is_short):
+    return first or last or _answer_in_sentence(prose, text_type)
+
+
+class _Prose:
+    """Text without a conclusion.
+
+    Attributes:
+        start: its first sentence, without words such as "I think it is".
+        end: its last sentence; empty if that is too long for an answer.
+        is_list: True if it begins with a numbered list.
+    """
+
+    def __init__(self, text: str, sentences: list[str]) -> None:
+        self.text = text
+        self.sentences = sentences
+        self.is_one_sentence = len(sentences) == 1
+        self.start = _LEAD_IN.sub("", without_latex(shortened(sentences[0])))
+        self.end = without_latex(sentences[-1]) if len(sentences[-1]) <= LONGEST_ANSWER else ""
+        has_two_items = re.search(r"^\(?[1Aa][.):] (?s:.*)\s\(?[2Bb][.):] ", text) is not None
+        has_long_item = text.startswith(("1. ", "1) ")) and len(text) > LONGEST_ANSWER
+        self.is_list = has_two_items or has_long_item
+
+
+def _answer_at_start(prose: _Prose, text_type: TextType | None) -> Statement | None:
+    # Neither the number that begins a list nor the first step of a calculation is the answer.
+    is_step = not prose.is_one_sentence and "=" in prose.start
+    return None if prose.is_list or is_step else _typed(prose.start, text_type)
+
+
+def _answer_at_end(prose: _Prose, text_type: TextType | None) -> Statement | None:
+    end = prose.end
+    if prose.is_one_sentence or len(end.split()) > _FEW_WORDS:
+        return None
+    is_cut_off = re.search(r"^\W*[-+=]|[-+*/=({]$", end) or end.count("{") != end.count("}")
+    is_row_or_item = "&" in end or (prose.is_list and not end.isalnum())
+    return None if is_cut_off or is_row_or_item else _typed(_LEAD_IN.sub("", end), text_type)
+
+
+def _answer_in_sentence(prose: _Prose, text_type: TextType | None) -> Statement | None:
+    """Read a letter or a number inside the last sentence, or else what the first one says."""
+    # In a longer text, "cannot" is usually a step of the argument.
+    if _REFUSAL.search(prose.text if len(prose.sentences) < 3 else prose.end):
+        return None
+    if text_type == "letter" or (text_type is None and _NAMED_LETTER.match(prose.end)):
+        return _named_letter(prose.end)
+    wants_number = text_type == "number" or (text_type is None and _ends_with_result(prose))
+    is_finished = prose.is_one_sentence or prose.end.endswith((".", "!"))
+    if wants_number and is_finished and (found := _only_number(prose.end)):
+        return found
+    return _first_words(prose, text_type)
+
+
+def _ends_with_result(prose: _Prose) -> bool:
+    """Return whether the last sentence follows a calculation, or begins like "Therefore"."""
+    earlier = prose.text[: -len(prose.sentences[-1])]
+    is_worked = not prose.is_one_sentence and any(map(str.isdigit, earlier))
+    return is_worked or _THEREFORE.match(prose.end) is not None
+
+
+def _first_words(prose: _Prose, text_type: TextType | None) -> Statement | None:
+    """Read the only sentence of a text, or the few words with which it begins."""
+    start, opening = prose.start, prose.sentences[0]
+    is_short = len(_bare(start).split()) <= _FEW_WORDS
+    is_answer = is_short and not prose.is_list and not _OPENING.match(start)
+    if CUT in shortened(opening) or not (prose.is_one_sentence or is_answer):
         return None
     for part in _subject_or_complement(start):
         if not part:
@@ -350,9 +438,11 @@ def _without_conclusion(text: str, text_type: TextType | None) -> Statement | No
         if found := _typed(part, text_type):
             return found
         start = part
+    if text_type or opening.endswith(":"):
+        return None
     # The first words of an essay are its title, and those of a list or a program only a part.
-    is_all = len(sentences) == 1 or (len(text) <= LONGEST_ANSWER and text.endswith((".", "!")))
-    return _phrase(start) if is_all and not (text_type or sentences[0].endswith(":")) else None
+    is_brief = len(prose.text) <= LONGEST_ANSWER and prose.text.endswith((".", "!"))
+    return _phrase(start) if prose.is_one_sentence or is_brief else None
 
 
 def _named_letter(sentence: str) -> Statement | None:
@@ -367,17 +457,35 @@ def _named_letter(sentence: str) -> Statement | None:
 
 def _only_number(sentence: str) -> Statement | None:
     """Read the one number in a sentence, after the last equals sign if there is one."""
-    sentence = re.sub(r"<<[^<>]*>>", "", sentence).rpartition("=")[2]
+    sentence = re.sub(r"<<[^<>]*>>", "", sentence)
+    if _NO_CALCULATION.search(sentence):
+        return None
+    _, is_calculated, sentence = sentence.rpartition("=")
     numbers = [*_NUMBER.finditer(sentence)]
     if len(numbers) != 1 or re.search(r"\bnot\b|n't|\\", sentence):
         return None
+    # In "three bars are below 6", the digits only repeat the question.
+    if not is_calculated and _spells_a_number(sentence):
+        return None
     (found,) = numbers
     before, after = sentence[: found.start("digits")], sentence[found.end() :]
-    is_part = re.search(r"\w-?$|\w [A-Z]\w* $", before) or re.match(r"\w|-\w| [ap]m\b", after)
+    # The number can be part of a name, a term or a comparison.
+    if re.search(r"\w-?$|\w [A-Z]\w* $|\bthan \W?$|[\xb1^\N{SQUARE ROOT}] ?$", before):
+        return None
+    if re.match(r"\w|-\w| [ap]m\b| [ixyz]\b", after) or (
+        after[:1] == "!" and not found["currency"]
+    ):
+        return None
     # Of the rest of a sentence, only a unit or the name of what is counted belongs to the number.
     unit = _words_after(found)[:1]
     is_unit = found["currency"] or re.match(r" [a-z]{2,}s\b", after) or {*unit} & _MEASURES.keys()
-    return None if is_part else _statement_of(found, unit if is_unit else [])
+    return _statement_of(found, unit if is_unit else [])
+
+
+def _spells_a_number(sentence: str) -> bool:
+    """Return whether a sentence has a number in words that could be its answer."""
+    words = _NUMBER_WORD.finditer(sentence)
+    return any(not _BEFORE_GIVEN.fullmatch(word["before"] or "") for word in words)
 
 
 def _subject_or_complement(sentence: str) -> Iterator[str]:
@@ -392,5 +500,5 @@ def _subject_or_complement(sentence: str) -> Iterator[str]:
         yield complement
     elif re.match(r"(?:the|an?|its) [a-z]", complement):
         yield subject
-    elif f"{subject}:" in sentence or _number(complement):
+    elif f"{subject}:" in sentence or (_number(complement) and not _spells_a_number(subject)):
         yield complement
