@@ -214,6 +214,14 @@ class System(ABC, Generic[State, Event, Message, Shown]):
         """Return the state of a process as text."""
         return str(state)
 
+    def state_key(self, state: State) -> str:
+        """Return a text by which states are sorted, to choose among equally short runs."""
+        return repr(state)
+
+    def event_key(self, event: Event) -> str:
+        """Return a text by which events are sorted, to choose among equally short runs."""
+        return repr(event)
+
     def tell_changes(self, process: int, before: State, after: State) -> Sequence[str]:
         """Return a text for each change between two states of a process, for printed runs."""
         return ()

@@ -58,12 +58,12 @@ if TYPE_CHECKING:
 
 ProcessRunSetup: TypeAlias = RunSetup[ProcessState, ProcessEvent, Packet, Seen, Seen | None]
 
-_STATES_BEFORE_DROPPING, _SECONDS_TO_FIND_DEAD = 10_000, 0.5
-"""When a search with channels looks for messages to drop, and for how long at most.
+_STATES_BEFORE_DROPPING, _WORK_TO_FIND_DEAD = 10_000, 500_000
+"""When a search with channels looks for messages to drop, and with how much work at most.
 
-If that time is too short, it tries again after 10 times the states, for 4 times as long.
+If that is too little, it tries again after 10 times the states, with 4 times the work.
 """
-_MOST_SECONDS_TO_FIND_DEAD = 600
+_MOST_WORK_TO_FIND_DEAD = 600_000_000
 _STATES_BEFORE_CHANNELS, _LEAST_GAIN = 4_000_000, 16.0
 """When a search without channels tries one with channels, which can drop messages.
 
@@ -333,7 +333,7 @@ class ProtocolRuns(Generic[Kind]):
             facts.drops = False
         elif not facts.drops:
             states = _STATES_BEFORE_DROPPING if has_common_part else _STATES_BEFORE_CHANNELS
-            look = partial(self._try_dropping, states, _SECONDS_TO_FIND_DEAD)
+            look = partial(self._try_dropping, states, _WORK_TO_FIND_DEAD)
             budget.alarm = budget.used + states, look
         if liveness or has_common_part or facts.drops or self._checkpoint is not None:
             return self._search_all_properties(liveness, system, observer, engine, budget)
@@ -394,11 +394,13 @@ class ProtocolRuns(Generic[Kind]):
         uses_reduced = engine == "auto" and any(observer.properties) and not (cells or saved)
         if uses_reduced:
 
-            def is_settled() -> bool:
+            def is_turn_over() -> bool:
+                if budget.is_turn_over is not None and budget.is_turn_over():
+                    return True
                 reduced.search_if_due()
-                return budget.is_settled is not None and budget.is_settled()
+                return False
 
-            whole.is_settled = is_settled
+            whole.is_turn_over = is_turn_over
         numbered = {name: one.of(guarded_observer.decoded) for name, one in liveness.items()}
 
         def explore(engine: str, budget: Budget) -> tuple[AllLivenessResults[int], int]:
@@ -421,7 +423,7 @@ class ProtocolRuns(Generic[Kind]):
 
         (found, unknown, idle), sent = explored_by(engine, whole, explore, reduces=False)
         if uses_reduced and reduced.should_take_over():
-            reduced.answer = reduced.explore_for(float("inf"), float("inf"))
+            reduced.explore_to_the_end()
         budget.used, budget.exhausted = whole.used, whole.exhausted
         is_explored = found.complete or (reduced.answer is not None and reduced.answer[0].complete)
         results = []
@@ -467,7 +469,7 @@ class ProtocolRuns(Generic[Kind]):
         """
         dead = None
         if self._method_facts.drops:
-            dead = self._dead_messages(_MOST_SECONDS_TO_FIND_DEAD, budget)
+            dead = self._dead_messages(_MOST_WORK_TO_FIND_DEAD, budget)
             if dead is None and budget.exhausted is None:
                 self._method_facts.drops = False
                 raise LearnedError
@@ -476,14 +478,14 @@ class ProtocolRuns(Generic[Kind]):
         refinement = None if rules is None else rules.refinement
         return ProtocolCells(system, observer, self._settings.histories, refinement, dead)
 
-    def _dead_messages(self, seconds: float, budget: Budget) -> DeadMessages | None:
-        """Return the messages that a search can drop; None if ``seconds`` do not tell."""
+    def _dead_messages(self, work: int, budget: Budget) -> DeadMessages | None:
+        """Return the messages that a search can drop; None if so much ``work`` does not tell."""
         dead = DeadMessages(self._honest_system())
         with suppress(ExhaustedError), bounded_by(budget):
-            return dead if dead.explore(seconds) else None
+            return dead if dead.explore(budget.work, work) else None
         return None
 
-    def _try_dropping(self, states: int, seconds: float, budget: Budget) -> None:
+    def _try_dropping(self, states: int, work: int, budget: Budget) -> None:
         """Restart a search that has ``states`` states so far, if it gains by dropping messages.
 
         A small search is over before it could gain anything, so this method is the alarm of a
@@ -494,8 +496,8 @@ class ProtocolRuns(Generic[Kind]):
         """
         has_channels = self._settings.has_common_part
         # The trial has facts of its own, since the running search must not miss a new one.
-        trial, spare = self._without_liveness(), replace(budget, progress=None, is_settled=None)
-        gains = repeat_while_learning(lambda: trial._dead_messages(seconds, spare)) is not None
+        trial, spare = self._without_liveness(), replace(budget.beside(), progress=None)
+        gains = repeat_while_learning(lambda: trial._dead_messages(work, spare)) is not None
         if gains and not has_channels:
             spare.used, spare.states = 0, int((states + 1) / _LEAST_GAIN)
             spare.violated, trial._method_facts.drops = dict(budget.violated), True
@@ -505,7 +507,7 @@ class ProtocolRuns(Generic[Kind]):
             self._method_facts.drops = True
             raise LearnedError
         more = (9 if has_channels else 3) * max(states, 1)
-        budget.alarm = budget.used + more, partial(self._try_dropping, states + more, 4 * seconds)
+        budget.alarm = budget.used + more, partial(self._try_dropping, states + more, 4 * work)
 
     def _saved(
         self, system: GuardedProcesses, observer: GuardedObserver[Seen, Seen | None], budget: Budget

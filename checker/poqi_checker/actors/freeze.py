@@ -555,7 +555,7 @@ def thaw(
         is_same = all(map(is_, own, value))
         if kind is frozenset and shuffle is not None and has_unsteady_order(value):
             shuffle.has_sets = True
-            return ReversedFrozenSet(own)
+            return ReversedFrozenSet(value if is_same else frozenset(own))
         return value if is_same else _maker(value)(own)
     if shuffle is not None and _class(kind).freezer is _freeze_constant_record:
         held = [(name, thaw(it, shared, shuffle)) for name, it in _Freezing().attributes(value)]

@@ -42,10 +42,18 @@ _DERIVING = (
 
 
 class ReversedSet(set[Element]):
-    """A set that iterates in the reverse of the normal order."""
+    """A set that iterates in the reverse of the order of the normal set that it is made from."""
+
+    __slots__ = ("_elements",)
+
+    def __init__(self, elements: Iterable[Element] = ()) -> None:
+        super().__init__(elements)
+        # A copy of a set can have another order than the set, if hashes collide.
+        self._elements = list(elements) if type(elements) is set else []
 
     def __iter__(self) -> Iterator[Element]:
-        return reversed(list(super().__iter__()))
+        is_unchanged = len(self._elements) == len(self) and self.issuperset(self._elements)
+        return reversed(self._elements if is_unchanged else list(super().__iter__()))
 
     def __repr__(self) -> str:
         return f"{{{', '.join(map(repr, self))}}}" if self else "set()"
@@ -59,16 +67,19 @@ class ReversedSet(set[Element]):
 
 
 class ReversedFrozenSet(frozenset[Element]):
-    """A ``frozenset`` that iterates in the reverse of the order of the given elements."""
+    """A ``frozenset`` that iterates in the reverse of the order of a normal one.
 
-    __slots__ = ("_elements",)
+    Attributes:
+        normal: that one.  A copy of it can have another order, if hashes collide.
+    """
 
-    def __init__(self, elements: Collection[Element]) -> None:
-        # A copy of a set can have another order than the set, if hashes collide.
-        self._elements = list(elements)
+    __slots__ = ("normal",)
+
+    def __init__(self, elements: Iterable[Element]) -> None:
+        self.normal = elements if type(elements) is frozenset else frozenset(super().__iter__())
 
     def __iter__(self) -> Iterator[Element]:
-        return reversed(self._elements)
+        return reversed(list(self.normal))
 
     def __repr__(self) -> str:
         return f"frozenset({{{', '.join(map(repr, self))}}})" if self else "frozenset()"
@@ -100,7 +111,9 @@ def _reversing(method: Callable[[object], object]) -> Callable[[object], object]
     """Wrap a method that derives a set, such as ``union``, so that its result is reversed too."""
 
     def call(elements: object, *others: object) -> object:
-        derived = method(elements, *others)
+        # The result must be the reverse of what the call without a shuffle gets.
+        normal = [it.normal if type(it) is ReversedFrozenSet else it for it in (elements, *others)]
+        derived = method(*normal)
         if isinstance(derived, set | frozenset) and has_unsteady_order(derived):
             return (ReversedSet if isinstance(derived, set) else ReversedFrozenSet)(derived)
         return derived

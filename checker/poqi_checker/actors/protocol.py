@@ -43,7 +43,7 @@ from poqi_traces.custom.trace import ToldRun, own_from_text
 if TYPE_CHECKING:
     from poqi_checker.actors.checkpoint import SearchFolder
 
-_SECONDS_TO_LEARN_LIES = 20.0
+_WORK_TO_LEARN_LIES = 20_000_000
 """How long a search may take whose messages liars need for a recorded run."""
 
 
@@ -371,7 +371,9 @@ class Protocol(Runnable, Generic[Kind]):
         # A lie can use a message that only another lie brings about, which a search must find.
         known = len(self._lies)
         if self.liars:
-            asked.check(budget=Budget(seconds=_SECONDS_TO_LEARN_LIES))
+            budget = Budget()
+            budget.is_turn_over = lambda: budget.work.done > _WORK_TO_LEARN_LIES
+            asked.check(budget=budget)
         if len(self._lies) > known:
             yield from asked.run_setups().values()
 

@@ -3,10 +3,10 @@
 The ``reduced`` engine (:mod:`poqi_checker.engine.macro_steps`) uses partial-order reduction.  It is
 fastest on the smallest protocols, but on larger ones the reduction seldom pays off.  So an engine
 that explores every interleaving does the *main search*, and the ``reduced`` engine gets occasional
-time slices.  The first to finish provides the answer.
+turns, measured in counted work (:mod:`.budget`).  The first to finish provides the answer.
 """
 
-import time
+import math
 from collections.abc import Callable
 from dataclasses import replace
 from importlib.util import find_spec
@@ -25,16 +25,15 @@ ENGINES = ("full", "reduced", "fast")
 ``auto`` is also accepted, and selects the engine that is likely to be fastest.
 """
 
-_FIRST_TRY = 0.03
-"""Seconds for which the ``reduced`` engine runs before ``full`` or ``fast`` starts."""
-_SECOND_TRY, _LATER_TRIES = 0.6, 4
-"""When to retry the ``reduced`` engine: the seconds until the first retry, and a backoff factor.
+_FIRST_TRY = 30_000
+"""The work of the ``reduced`` engine before ``full`` or ``fast`` starts."""
+_SECOND_TRY, _LATER_TRIES = 600_000, 4
+"""When to retry the ``reduced`` engine: the work until the first retry, and a backoff factor.
 
-While ``full`` or ``fast`` searches, it pauses for a retry after about 0.6, 2.4, 9.6, ... seconds.
 The retries are worthwhile because ``reduced`` sometimes finishes first.
 """
-_SHARE = 0.15
-"""Time limit of each retry of the ``reduced`` engine, as a fraction of the search time so far."""
+_SHARE = 0.08
+"""The work of each retry of the ``reduced`` engine, as a fraction of the work so far."""
 _FEW = 20_000
 """Threshold that decides whether a search that ran into the state limit gets a second try.
 
@@ -82,7 +81,7 @@ def explored_by(
 
 
 class ReducedSearch(Generic[Found]):
-    """A search with the ``reduced`` engine that gets time slices during another engine's search.
+    """A search with the ``reduced`` engine that gets turns during another engine's search.
 
     Attributes:
         answer: ``(result, used budget)`` of the ``reduced`` engine; None until it has finished.
@@ -93,21 +92,22 @@ class ReducedSearch(Generic[Found]):
 
         ``main`` holds the limits and progress of the main search, by ``full`` or ``fast``.
         """
-        self._explore, self._main, self._budget = explore, main, replace(main)
+        self._explore, self._main, self._budget = explore, main, main.beside()
         self.answer: tuple[Found, Budget] | None = None
-        self._began, self._due = time.thread_time(), _SECOND_TRY
+        self._began, self._due = main.work.done, _SECOND_TRY
 
-    def explore_for(self, seconds: float, if_ahead: float) -> tuple[Found, Budget]:
-        """Run the ``reduced`` engine for a limited time, and return ``(result, used budget)``.
+    def explore_for(self, work: float, if_ahead: float) -> tuple[Found, Budget]:
+        """Run the ``reduced`` engine for limited work, and return ``(result, used budget)``.
 
         Args:
-            seconds: the normal time limit.
-            if_ahead: the time limit in seconds that applies instead while ``reduced`` is at a
-                greater depth than the competing engine, ``full`` or ``fast``.
+            work: the normal limit.
+            if_ahead: the limit that applies instead while ``reduced`` is at a greater depth than
+                the competing engine, ``full`` or ``fast``.
         """
-        start, part, main = time.thread_time(), replace(self._budget), self._main
-        part.is_settled = lambda: (
-            time.thread_time() - start > (if_ahead if part.depth > main.depth else seconds)
+        part, main = replace(self._budget), self._main
+        start = part.work.done
+        part.is_turn_over = lambda: (
+            part.work.done - start > (if_ahead if part.depth > main.depth else work)
         )
         progress = self._budget.progress
         if progress is not None:
@@ -115,11 +115,11 @@ class ReducedSearch(Generic[Found]):
         return self._explore(part), part
 
     def search_if_due(self) -> bool:
-        """Give the ``reduced`` engine a time slice if one is due.
+        """Give the ``reduced`` engine a turn if one is due.
 
         Return whether the engine has finished its search, now or earlier.
         """
-        spent = time.thread_time() - self._began
+        spent = self._main.work.done - self._began
         if self.answer is None and spent > self._due:
             self._due = _LATER_TRIES * spent
             found, part = self.explore_for(_SHARE * spent, spent)
@@ -127,11 +127,15 @@ class ReducedSearch(Generic[Found]):
                 self.answer = found, part
         return self.answer is not None
 
+    def explore_to_the_end(self) -> None:
+        """Run the ``reduced`` engine until it has finished, or has met a limit of the user."""
+        self.answer = self.explore_for(math.inf, math.inf)
+
     def should_take_over(self) -> bool:
         """Return whether to repeat the whole search with only the ``reduced`` engine.
 
         The answer is True if a low state limit (below :data:`_FEW`) has stopped ``full`` or
-        ``fast``, and ``reduced`` has not finished in its time slices.  ``reduced`` needs fewer
+        ``fast``, and ``reduced`` has not finished in its turns.  ``reduced`` needs fewer
         states, so it may finish within the limit if it gets more time.
         """
         is_short = self._main.exhausted is Resource.STATES and self._main.used < _FEW
@@ -145,13 +149,11 @@ def _explored_by_both(
 
     One engine is ``reduced``; ``unreduced`` names the other, ``full`` or ``fast``.
     """
-    main, is_settled = replace(budget), budget.is_settled
+    main, is_over = replace(budget), budget.is_turn_over
     reduced = ReducedSearch(lambda part: explore("reduced", part), main)
     found, used = reduced.explore_for(_FIRST_TRY, _FIRST_TRY)
     if used.exhausted is Resource.PROPERTIES:
-        main.is_settled = lambda: (
-            reduced.search_if_due() or (is_settled is not None and is_settled())
-        )
+        main.is_turn_over = lambda: (is_over is not None and is_over()) or reduced.search_if_due()
         found, used = explore(unreduced, main), main
         if reduced.answer is not None:
             found, used = reduced.answer

@@ -2,13 +2,14 @@
 
 A liar can use every message that is sent in some run, so each search can add lies, and the searches
 with liars are repeated until none does.  One choice may have no end, in its states or in its lies.
-So they take turns, and a search that outlasts its turn gets a longer one later.
+So they take turns, and a search that outlasts its turn gets a longer one later.  Random
+runs and the proof by splitting get turns, too.  All turns are measured in counted work, of which a
+million units are about a second (:mod:`.budget`).
 """
 
 import math
-import time
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Generic, cast
@@ -18,21 +19,23 @@ from poqi_checker.actors.diagnostics.growth import growing_lies
 from poqi_checker.actors.explore import ProtocolRuns
 from poqi_checker.actors.process import Packet
 from poqi_checker.actors.properties.safety import Kind
+from poqi_checker.actors.random_turns import RandomFind, RandomTurns
 from poqi_checker.actors.result import Findings, ModelResult, merged
+from poqi_checker.actors.state import value_as_text
 from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by, check_budget
 
 if TYPE_CHECKING:
     from poqi_checker.actors.checkpoint import SearchFolder
     from poqi_checker.actors.proof.prover import Prover
 
-_FIRST_TURN, _LONGER = 0.5, 6
-"""The processor seconds of a choice's first turn, and the factor by which its turns get longer."""
-_SECONDS_FOR_SHORTER = 2.0
-"""How long other liars are tried for shorter runs, once every property is violated."""
-_SECONDS_BEFORE_WHOLE, _PATIENCE = 20.0, 10
+_FIRST_TURN, _LONGER = 500_000, 6
+"""The work of a choice's first turn, and the factor by which its turns get longer."""
+_WORK_FOR_SHORTER = 2_000_000
+"""The work in which shorter runs are sought, once every property is violated."""
+_WORK_BEFORE_WHOLE, _PATIENCE = 20_000_000, 10
 """When whole messages are tried beside assembled ones, and how much longer those may then take."""
-_SECONDS_BEFORE_PROOF, _PROOF_SHARE, _PROOF_SECONDS = 2.0, 10, 60.0
-"""When a proof begins, how many times the searches' time it gets, and up to what lead."""
+_WORK_BEFORE_PROOF, _PROOF_SHARE, _PROOF_LEAD = 2_000_000, 10, 60_000_000
+"""When a proof begins, how many times the searches' work it gets, and up to what lead."""
 
 TOO_MANY_LIES = "liars can put together more messages than were tried"
 """Reason for an undetermined verdict."""
@@ -44,19 +47,28 @@ ONLY_WHOLE = (
 
 
 @contextmanager
-def _for_at_most(seconds: float, budget: Budget) -> Iterator[None]:
-    """Stop the searches in the block after ``seconds``, as if they had not begun."""
-    ends, used, is_settled = time.thread_time() + seconds, budget.used, budget.is_settled
+def _until(is_over: Callable[[], bool], budget: Budget) -> Iterator[None]:
+    """Stop the searches in the block once ``is_over``, as if they had not begun."""
+    used, outer = budget.used, budget.is_turn_over
+    is_ended, reason = False, None
 
-    def is_over() -> bool:
-        return is_settled is not None and is_settled()
+    def is_turn_over() -> bool:
+        nonlocal is_ended, reason
+        is_ended = is_over()
+        if outer is not None and outer():
+            budget.exhausted = budget.exhausted or Resource.PROPERTIES
+        # The search has a copy of the budget, which does not learn why others have stopped.
+        reason = budget.exhausted
+        return is_ended or reason is not None
 
-    budget.is_settled = lambda: time.thread_time() > ends or is_over()
+    budget.is_turn_over = is_turn_over
     try:
         yield
     finally:
-        budget.is_settled = is_settled
-    if budget.exhausted is Resource.PROPERTIES and not is_over():
+        budget.is_turn_over = outer
+    if reason is not None:
+        budget.exhausted = reason
+    elif is_ended and budget.exhausted is Resource.PROPERTIES:
         budget.used, budget.exhausted = used, None
 
 
@@ -64,7 +76,7 @@ class Sweep(Generic[Kind]):
     """The searches of all choices of faulty processes, which share their lies.
 
     Attributes:
-        seconds: the processor time that they have taken.
+        work: the work that they have done.
         is_long: whether some search has outlasted its turn.
     """
 
@@ -75,7 +87,7 @@ class Sweep(Generic[Kind]):
         budget: Budget,
         folder: "SearchFolder | None" = None,
     ) -> None:
-        self.choices, self.lies, self.seconds = choices, choices[0].lies, 0.0
+        self.choices, self.lies, self.work = choices, choices[0].lies, 0
         self._engine, self._budget, self._folder = engine, budget, folder
         self.has_liars = any(runs.faults.lying for runs in choices)
         self.is_saved, self.is_long = folder is not None, False
@@ -98,21 +110,28 @@ class Sweep(Generic[Kind]):
     @property
     def is_all_violated(self) -> bool:
         """Whether every property has a counterexample."""
-        names = self.choices[0].properties
-        return bool(self._budget.violated) and self._budget.violated.keys() >= set(names)
+        return self._budget.has_violated(self.choices[0].properties)
 
-    def take_turn(self, most: float = math.inf) -> None:
-        """Search the next choice, for at most ``most`` seconds."""
+    def take_turn(self, random: RandomTurns, most: float = math.inf) -> None:
+        """Search the next choice with at most so much work, beside that of the ``random`` runs."""
         runs, budget, known = self.left[0], self._budget, len(self.lies)
-        began, seconds = time.thread_time(), min(most, self._turns[runs])
         self._queue.rotate(-self._queue.index(runs) - 1)
-        # The parts of a saved search must come in the same order when it is resumed.
-        if not self.has_liars or self.is_saved:
-            seconds = math.inf
+        began, was_violated = budget.work.done - random.work, self.is_all_violated
+        if self.is_saved:
+            most = math.inf  # Its parts must come in the same order when it is resumed.
+        elif self.has_liars:
+            most = min(most, self._turns[runs])
+
+        def is_over() -> bool:
+            random.take_turn()
+            if random.has_counterexample and self.is_all_violated and not was_violated:
+                return not self.is_saved
+            return budget.work.done - random.work - began > most
+
         name = f"{self.choices.index(runs)}-{known}"
         checkpoint = None if self._folder is None else self._folder.part(name, budget)
         part = None
-        with _for_at_most(seconds, budget), suppress(ExhaustedError):
+        with _until(is_over, budget), suppress(ExhaustedError):
             with bounded_by(budget):
                 self.lies.told_by(runs.faults.lying)
             part = self._parts[runs] = runs.check(self._engine, budget, checkpoint)
@@ -122,15 +141,17 @@ class Sweep(Generic[Kind]):
             self._turns[runs] *= _LONGER
             self.is_long = True
         if part is not None and self.has_liars:
-            self.lies.learn(cast("Packet", packet).message for packet in part.messages)
-        self.seconds += time.thread_time() - began
+            # The order in which a search meets messages depends on its engine.
+            messages = [cast("Packet", packet).message for packet in part.messages]
+            self.lies.learn(sorted(messages, key=value_as_text))
+        self.work += budget.work.done - random.work - began
 
-    def look_for_shorter_runs(self, seconds: float) -> None:
-        """Go on for at most ``seconds``, now that every property is violated."""
-        ends, budget = self.seconds + seconds, self._budget
+    def look_for_shorter_runs(self, random: RandomTurns, work: int) -> None:
+        """Go on for at most so much ``work``, now that every property is violated."""
+        ends, budget = self.work + work, self._budget
         while self.left and budget.exhausted is None:
-            if self.seconds < ends:
-                self.take_turn(ends - self.seconds)
+            if self.work < ends:
+                self.take_turn(random, ends - self.work)
             else:
                 budget.exhausted = Resource.PROPERTIES
 
@@ -182,41 +203,43 @@ class _Proof(Generic[Kind]):
         self.is_open = sweep.may_be_reduced and all(
             runs.can_be_proved_by_splitting for runs in sweep.choices
         )
-        self.is_found, self.has_counterexample, self.seconds = False, False, 0.0
+        self.is_found, self.has_counterexample, self.work = False, False, 0
         self._prover: Prover[Kind] | None = None
-        self._work: Iterator[None] = iter(())
+        self._pieces: Iterator[None] = iter(())
 
     @property
-    def seconds_due(self) -> float:
+    def work_due(self) -> int:
         """The length of the next turn; none is due before a search has turned out to be long."""
-        searched = self._sweep.seconds
-        if not (self.is_open and (self._sweep.is_long or searched >= _SECONDS_BEFORE_PROOF)):
-            return 0.0
-        return min(_PROOF_SHARE * (searched + 1), _PROOF_SECONDS + searched) - self.seconds
+        searched = self._sweep.work
+        if not (self.is_open and (self._sweep.is_long or searched >= _WORK_BEFORE_PROOF)):
+            return 0
+        return min(_PROOF_SHARE * (searched + 2 * _FIRST_TURN), _PROOF_LEAD + searched) - self.work
 
-    def take_turn(self) -> None:
-        """Work on the proof for as long as is due."""
+    def take_turn(self, random: RandomTurns) -> None:
+        """Work on the proof for as long as is due, beside the ``random`` runs."""
         # Lazy import: NumPy is slow to load, and most searches are over before they need it.
         from poqi_checker.actors.proof.effects import NoProofError
         from poqi_checker.actors.proof.prover import Prover
 
-        budget, began, seconds = self._budget, time.thread_time(), self.seconds_due
+        budget, due = self._budget, self.work_due
+        began = budget.work.done - random.work
         if self._prover is None:
             self._prover = Prover(self._sweep.choices, budget)
-            self._work = self._prover.work()
+            self._pieces = self._prover.work()
         violations = len(budget.violated)
         try:
             with bounded_by(budget):
-                for _ in self._work:
-                    if time.thread_time() - began > seconds or self._sweep.is_all_violated:
+                for _ in self._pieces:
+                    random.take_turn()
+                    if budget.work.done - random.work - began > due or self._sweep.is_all_violated:
                         break
                     check_budget()
                 else:
                     self.is_found, self.is_open = True, False
         except (NoProofError, ExhaustedError):
-            self.is_open, self._prover, self._work = False, None, iter(())
+            self.is_open, self._prover, self._pieces = False, None, iter(())
         self.has_counterexample |= len(budget.violated) > violations
-        self.seconds += time.thread_time() - began
+        self.work += budget.work.done - random.work - began
 
     def counted_in(self, found: Findings) -> Findings:
         """Return ``found`` with the states of the proof, if that has led to a counterexample."""
@@ -240,41 +263,55 @@ class _Proof(Generic[Kind]):
 
 
 def explore_every_choice(
-    sweep: Sweep[Kind], with_whole: Callable[[], Sweep[Kind]] | None, budget: Budget
+    sweep: Sweep[Kind],
+    with_whole: Callable[[], Sweep[Kind]] | None,
+    budget: Budget,
+    random_runs: Iterable[RandomFind | None] = (),
 ) -> Findings:
     """Search all runs for each choice of faulty processes, and merge the verdicts.
 
     ``with_whole`` makes the same searches for liars that only repeat whole messages.  They give the
     verdicts if those of ``sweep`` take far longer; the note :data:`ONLY_WHOLE` then says so.
+
+    ``random_runs`` get the first turn and the last (:class:`.RandomTurns`).
     """
     proof = _Proof(sweep, budget)
+    random = RandomTurns(iter(random_runs), budget, sweep.choices[0].properties)
+    random.take_turn()
     whole: Sweep[Kind] | None = None
     while (sweep.left or sweep.lies.is_cut) and budget.exhausted is None:
         may_limit = with_whole is not None and sweep.lies.has_assembled
-        is_slow = sweep.seconds > _SECONDS_BEFORE_WHOLE and not sweep.is_saved
-        if sweep.is_all_violated and sweep.has_liars and not sweep.is_saved:
-            sweep.look_for_shorter_runs(0 if proof.has_counterexample else _SECONDS_FOR_SHORTER)
+        is_slow = sweep.work > _WORK_BEFORE_WHOLE and not sweep.is_saved
+        may_be_long = sweep.has_liars or random.has_counterexample
+        if sweep.is_all_violated and may_be_long and not sweep.is_saved:
+            sweep.look_for_shorter_runs(
+                random, 0 if proof.has_counterexample else _WORK_FOR_SHORTER
+            )
             break
-        if proof.seconds_due > 0:
-            proof.take_turn()
+        if proof.work_due > 0:
+            proof.take_turn(random)
             if proof.is_found:
-                return proof.findings()
+                random.finish()
+                if budget.exhausted is None:
+                    return proof.findings()
         elif whole is None and with_whole and may_limit and (is_slow or sweep.lies.is_cut):
             whole = with_whole()
-        elif whole is not None and whole.left and (whole.seconds < sweep.seconds or not sweep.left):
-            whole.take_turn()
+        elif whole is not None and whole.left and (whole.work < sweep.work or not sweep.left):
+            whole.take_turn(random)
             sweep.lies.learn(whole.lies.messages)
         else:
-            seconds = _SECONDS_BEFORE_WHOLE if may_limit and whole is None else math.inf
+            work = _WORK_BEFORE_WHOLE if may_limit and whole is None else math.inf
             if whole is not None and not whole.left:
-                seconds = _SECONDS_BEFORE_WHOLE + _PATIENCE * whole.seconds - sweep.seconds
-            if seconds > 0 and sweep.left:
-                sweep.take_turn(seconds)
+                work = _WORK_BEFORE_WHOLE + _PATIENCE * whole.work - sweep.work
+            if work > 0 and sweep.left:
+                sweep.take_turn(random, work)
             elif whole is None:
                 break
             else:
+                random.finish()
                 found = whole.findings()
                 return replace(found, notes=(ONLY_WHOLE, *sweep.doubts(), *found.notes))
+    random.finish()
     found = proof.counted_in(sweep.findings())
     if budget.exhausted in (None, Resource.VIOLATION, Resource.PROPERTIES):
         return found

@@ -98,7 +98,7 @@ class EdgeGraph:
         taken, here, owed = list[int](), start, self._progress(start)
         while owed:
             check_budget()
-            path = self._shortest_path(component, here, next(iter(owed)), NO_STATE)
+            path = self._shortest_path(component, here, self._first_of(owed), NO_STATE)
             for edge in path:
                 here = int(self._targets[edge])
                 owed = (owed - {int(self._labels[edge]) >> LABEL_BITS}) & self._progress(here)
@@ -106,6 +106,10 @@ class EdgeGraph:
         if here != start:
             taken += self._shortest_path(component, here, NO_STATE, start)
         return taken
+
+    def _first_of(self, events: frozenset[int]) -> int:
+        """Return the one of some event IDs that a cycle takes first."""
+        return next(iter(events))
 
     def _progress(self, state: int) -> frozenset[int]:
         """Return the IDs of the weakly fair, repeatable events that are enabled in ``state``."""

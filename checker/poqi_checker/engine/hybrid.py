@@ -5,13 +5,15 @@ faster on a small frontier, as in a long chain of messages: compiled code takes 
 frontier of one state as for a hundred.
 """
 
-import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from operator import ne
 from typing import TYPE_CHECKING, Generic
 
-from poqi_checker.budget import Budget
+from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.cells import Coupling
+from poqi_checker.engine.first_run import first_run, violates
 from poqi_checker.engine.interleavings import Interleavings
+from poqi_checker.engine.level_work import LevelWork
 from poqi_checker.engine.resume import SavedStates, UnfinishedSearch
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables, Vector
@@ -31,24 +33,18 @@ if TYPE_CHECKING:
     from poqi_checker.engine.compiled.search import FastEngine
     from poqi_checker.engine.state_graph import StateGraph
 
-_FEWEST_STATES = 100
-"""The minimum number of frontier states for which compiled code is faster than plain Python."""
-_SECONDS_IN_PYTHON = 0.07
-"""Seconds of search in plain Python before compiled functions may take over."""
-_SECONDS_A_STATE = 3e-5
-"""Roughly how long plain Python takes to expand a state; the next level counts as time spent."""
-_SECONDS_BEFORE_LIVENESS = 0.4
-"""The earliest time, in seconds, at which a search for liveness switches to compiled code.
-
-Such a search stays in plain Python longer than others (``_SECONDS_IN_PYTHON``), because the
-compiled liveness check takes extra time to load.
-"""
-_MOST_TO_RESUME = 50_000
-"""The number of saved states from which a search is resumed in compiled code at once."""
+_MOST_TO_RESUME, _STATES_A_LEVEL = 50_000, 100
+"""The saved states, in all and per level, from which a search is resumed in compiled code at once."""
 
 
 def _vectors(search: UnfinishedSearch, depth: int) -> list[Vector]:
     return [tuple(map(int, row)) for part in search.level(depth) for row in part]
+
+
+def _values_in(states: list[Vector]) -> Iterator[tuple[int, int]]:
+    for index, values in enumerate(zip(*states, strict=True)):
+        for value in set(values):
+            yield index, value
 
 
 def _are_ready(*, has_cells: bool, for_liveness: bool) -> bool:
@@ -93,7 +89,7 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         network = Interleavings(tables, observer, coupling)
         self.processes = network.processes
         self._plain = Search(network)
-        self._was_beyond = False
+        self._was_beyond = self._is_large = False
         self._compiled: FastEngine[State, Event, Message, Shown, Seen] | None = None
 
     @property
@@ -108,30 +104,55 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         on_violation: Callable[[ViolatingRun[Event]], object] = lambda found: None,
     ) -> Exploration[Event]:
         """Explore all interleavings; the arguments are those of :meth:`.Search.explore`."""
+        work = LevelWork(self.processes, budget, for_liveness=self._for_liveness)
+        try:
+            return self._explored(budget, limits, on_violation, work)
+        finally:
+            self._is_large, budget.counts_work = work.is_large, True
+
+    @property
+    def is_large(self) -> bool:
+        """True if the search had enough states for compiled code, whether or not that was used."""
+        return self._is_large
+
+    def _explored(
+        self,
+        budget: Budget,
+        limits: Mapping[str, int],
+        on_violation: Callable[[ViolatingRun[Event]], object],
+        work: LevelWork[State, Event, Message, Shown, Seen],
+    ) -> Exploration[Event]:
         saved, plain = self._saved, self._plain
         unfinished = None if saved is None else saved.load(self.processes, compiles=self._compiles)
         if unfinished is not None:
             states = sum(unfinished.sizes)
-            is_large = states >= max(_MOST_TO_RESUME, _FEWEST_STATES * len(unfinished.sizes))
+            is_large = states >= max(_MOST_TO_RESUME, _STATES_A_LEVEL * len(unfinished.sizes))
             if unfinished.images or (self._compiles and is_large):
-                return self._go_on(unfinished, budget, limits, on_violation)
+                work.begin_large()
+                return self._go_on(unfinished, budget, limits, on_violation, work)
             levels = [_vectors(unfinished, depth) for depth in range(len(unfinished.sizes))]
             plain.resume(levels, unfinished.transitions)
             self._was_beyond = unfinished.beyond
-        seconds = _SECONDS_BEFORE_LIVENESS if self._for_liveness else _SECONDS_IN_PYTHON
-        switches = time.thread_time() + seconds
+        chosen: dict[str, ViolatingRun[Event]] = {}
 
         def is_worth_compiling(waiting: int) -> bool:
             if saved is not None and saved.is_due():
                 saved.save(self.processes, self._unfinished())
+            frontier = self._plain.levels[-1]
+            if not work.allows(len(self._plain.levels) - 1, len(frontier), _values_in(frontier)):
+                raise ExhaustedError
             return (
                 self._compiles
-                and waiting >= _FEWEST_STATES
-                and time.thread_time() + waiting * _SECONDS_A_STATE >= switches
+                and work.is_large
                 and _are_ready(has_cells=self._has_cells, for_liveness=self._for_liveness)
             )
 
-        found = plain.explore(budget, limits, is_worth_compiling, on_violation)
+        def report(run: ViolatingRun[Event]) -> None:
+            chosen[run.property_name] = self._first_run(run) if work.is_large else run
+            on_violation(chosen[run.property_name])
+
+        found = plain.explore(budget, limits, is_worth_compiling, report)
+        found = found._replace(counterexamples=chosen)
         if found.complete or budget.exhausted is not None:
             if saved is not None and plain.levels:
                 saved.save(self.processes, self._unfinished())
@@ -139,8 +160,23 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         unfinished = self._unfinished()
         del self._plain, plain
         known = {name: len(run.deliveries) for name, run in found.counterexamples.items()}
-        rest = self._go_on(unfinished, budget, {**limits, **known}, on_violation)
+        rest = self._go_on(unfinished, budget, {**limits, **known}, on_violation, work)
         return rest._replace(counterexamples={**found.counterexamples, **rest.counterexamples})
+
+    def _first_run(self, found: ViolatingRun[Event]) -> ViolatingRun[Event]:
+        """Return the counterexample that compiled code would have found instead of ``found``."""
+        processes, levels = self.processes, self._plain.levels
+        name, depth, count = found.property_name, len(found.deliveries), len(processes.automata)
+
+        def predecessors(state: Vector, level: int) -> Iterator[Vector]:
+            locals_ = state[:count]
+            near = (before for before in levels[level] if sum(map(ne, before, locals_)) <= 1)
+            return (it for it in near if processes.step_between(it, state) is not None)
+
+        with bounded_by(None):
+            last = levels[depth] if depth < len(levels) else []
+            ends = [state for state in last if violates(processes, name, state)]
+            return first_run(processes, name, ends, depth, predecessors) if ends else found
 
     def _unfinished(self) -> UnfinishedSearch:
         """Return the finished levels of the search in plain Python."""
@@ -154,6 +190,7 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         budget: Budget,
         limits: Mapping[str, int],
         on_violation: Callable[[ViolatingRun[Event]], object],
+        work: LevelWork[State, Event, Message, Shown, Seen],
     ) -> Exploration[Event]:
         """Continue the search ``unfinished`` in compiled functions."""
         from poqi_checker.engine.compiled.search import FastEngine
@@ -162,7 +199,7 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         self._compiled = FastEngine(
             processes.tables, processes.observer, processes, self._saved, self._alike
         )
-        return self._compiled.explore(budget, limits, on_violation, unfinished)
+        return self._compiled.explore(budget, limits, on_violation, unfinished, work)
 
     def sent(self) -> int:
         """Return the bit mask of all messages that were sent in some state of the search."""

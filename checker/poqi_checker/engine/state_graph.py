@@ -29,6 +29,8 @@ from poqi_checker.engine.graph_functions import (
 from poqi_checker.engine.transition_table import Processes, Vector
 from poqi_checker.system import Event, Message, Seen, Shown, State
 
+_SORTED_AT_ONCE = 1 << 18
+
 Condition: TypeAlias = Callable[[Vector], bool]
 """A function that returns whether a condition is true in a global state."""
 
@@ -87,6 +89,48 @@ class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
         ``occurs_finitely`` tells whether an event can happen only finitely often, like a crash.
         """
         self._sizes, self._processes, self._occurs_finitely = sizes, processes, occurs_finitely
+        self._ranks: Numbers | None = None
+        """After :meth:`sort`: the position of each event ID in the order of their texts."""
+        self._order: Int32s | None = None
+        """After :meth:`sort`: the states in the order in which a search finds them."""
+
+    def sort(self) -> None:
+        """Make counterexamples independent of the numbers that an engine gave to states and events.
+
+        Raises:
+            ExhaustedError: the budget is exhausted.
+        """
+        if self._ranks is not None:
+            return
+        processes, events = self._processes, self._labels >> LABEL_BITS
+
+        def key(event: int) -> tuple[int, str]:
+            occurrence, index = divmod(event, len(processes.fields))
+            delivery = processes.delivery(index, occurrence)
+            return index, processes.tables.system.event_key(delivery.event)
+
+        used = sorted(np.flatnonzero(np.bincount(events)).tolist(), key=key)
+        self._ranks = np.zeros(max(used, default=0) + 1, np.int64)
+        self._ranks[used] = np.arange(len(used))
+        for begin in range(0, len(self._classes), _SORTED_AT_ONCE):
+            check_budget()
+            first = self._first[begin : begin + _SORTED_AT_ONCE + 1]
+            part = slice(first[0], first[-1])
+            sources = np.repeat(np.arange(len(first) - 1), np.diff(first))
+            edges = np.lexsort((self._ranks[events[part]], sources))
+            self._targets[part] = self._targets[part][edges]
+            self._labels[part] = self._labels[part][edges]
+        initial = self._initial()
+        self._order = self._reach(initial, np.zeros_like(initial)).order
+
+    def _first_of(self, events: frozenset[int]) -> int:
+        ranks = self._ranks
+        return super()._first_of(events) if ranks is None else min(events, key=ranks.item)
+
+    def _initial(self) -> Flags:
+        initial = np.zeros(len(self._classes), np.uint8)
+        initial[: self._sizes[0]] = 1
+        return initial
 
     @abstractmethod
     def _vectors(self, states: Sequence[int]) -> list[Vector]:
@@ -110,8 +154,7 @@ class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
         Raises:
             ExhaustedError: the budget is exhausted.
         """
-        initial = np.zeros(len(self._classes), np.uint8)
-        initial[: self._sizes[0]] = 1
+        initial = self._initial()
         sources = initial if cause is None else self._where(cause)
         reached = self._reach(sources, self._where(effect))
         beyond = not self._in_scope[reached.order].all()
@@ -132,8 +175,7 @@ class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
         Raises:
             ExhaustedError: the budget is exhausted.
         """
-        initial = np.zeros(len(self._classes), np.uint8)
-        initial[: self._sizes[0]] = 1
+        initial = self._initial()
         reached = self._reach(initial, np.zeros_like(initial))
         beyond = not self._in_scope[reached.order].all()
         unsettled = reached.order[self._where(settled)[reached.order] == 0]
@@ -156,7 +198,9 @@ class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
         """Return the states reachable from ``sources`` without entering a ``closed`` state."""
         count = len(sources)
         before, order = np.full(count, UNREACHED, np.int32), np.empty(count, np.int32)
-        open_ = np.flatnonzero(sources & ~closed & 1)
+        is_open = sources & ~closed & 1
+        places = np.flatnonzero(is_open if self._order is None else is_open[self._order])
+        open_ = places if self._order is None else self._order[places]
         before[open_] = NO_STATE
         graph = self._first, self._targets
         reach = partial(self._loops.reach_successors, *graph, closed, before, order)
@@ -166,7 +210,7 @@ class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
         for size in (*self._sizes, 0):
             check_budget()
             first, level_end = level_end, level_end + size
-            new = open_[np.searchsorted(open_, first) : np.searchsorted(open_, level_end)]
+            new = open_[np.searchsorted(places, first) : np.searchsorted(places, level_end)]
             order[end : end + len(new)] = new
             begin, end = end + len(new), reach(begin, end + len(new))
         while begin < end:

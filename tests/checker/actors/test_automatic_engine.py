@@ -3,10 +3,6 @@
 ``test_engines_on_random_systems.py`` tests that all engines give the same answers.
 """
 
-import math
-from itertools import count
-from types import SimpleNamespace
-
 import pytest
 
 from poqi import Process, Protocol, timer
@@ -110,11 +106,11 @@ def test_a_budget_of_states_suffices_if_it_does_for_macro_steps() -> None:
 def test_no_step_is_lost_wherever_the_engine_reduced_is_interrupted(
     looks: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The engines share their tables of steps, which an interruption must leave whole."""
+    """The tries of that engine share their tables, which an interruption must leave whole."""
     protocol = Protocol([Item, Client, Client], never={"late": lambda all: all[0].round > 5})
-    expected = protocol.check("full").states
-    monkeypatch.setattr(budget, "_SECONDS_BETWEEN_CHECKS", 0)
-    monkeypatch.setattr(scheduler, "time", SimpleNamespace(thread_time=count().__next__))
-    monkeypatch.setattr(scheduler, "_FIRST_TRY", looks)
-    monkeypatch.setattr(scheduler, "_SECOND_TRY", math.inf)
+    expected = protocol.check("reduced").states
+    monkeypatch.setattr(budget, "_WORK_BETWEEN_CHECKS", 0)
+    monkeypatch.setattr(scheduler, "_FIRST_TRY", 300 * looks)
+    monkeypatch.setattr(scheduler, "_SECOND_TRY", 0)
+    monkeypatch.setattr(scheduler, "_SHARE", 10)
     assert protocol.check().states == expected

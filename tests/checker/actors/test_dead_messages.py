@@ -79,7 +79,7 @@ def test_a_message_that_is_ignored_only_for_now_stays(network: str) -> None:
 
 def test_nothing_is_dropped_if_the_future_is_not_known(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(explore, "_STATES_BEFORE_DROPPING", 20)
-    monkeypatch.setattr(explore, "_SECONDS_TO_FIND_DEAD", 0.01)
+    monkeypatch.setattr(explore, "_WORK_TO_FIND_DEAD", 10_000)
     protocol = court(Counting, "once")
     assert protocol.check("fast").states == protocol.check("full").states
 

@@ -406,12 +406,12 @@ class Link(Process):
             self.send(sender, self.count)
 
 
-@pytest.mark.parametrize("first_engine_seconds", [0.01, 60])
+@pytest.mark.parametrize("first_engine_work", [0.01, 60])
 @pytest.mark.parametrize("kind_of_property", ["never", "in_the_end"])
 def test_receive_is_never_called_with_a_message_from_much_later_in_the_run(
-    kind_of_property: str, first_engine_seconds: float, monkeypatch: pytest.MonkeyPatch
+    kind_of_property: str, first_engine_work: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(scheduler, "_FIRST_TRY", first_engine_seconds)
+    monkeypatch.setattr(scheduler, "_FIRST_TRY", first_engine_work)
     early = []
 
     class Follower(Process):

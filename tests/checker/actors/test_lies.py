@@ -210,7 +210,7 @@ def test_a_liar_whose_lies_grow_does_not_keep_the_last_from_its_turn(engine: str
 
 
 def test_a_search_without_end_does_not_keep_the_last_liar_from_its_turn(monkeypatch) -> None:
-    monkeypatch.setattr(turns, "_FIRST_TURN", 0.02)
+    monkeypatch.setattr(turns, "_FIRST_TURN", 20_000)
     protocol = Protocol(
         [Relay, Spinner],
         liars=1,
@@ -261,7 +261,7 @@ class Adder(Process):
 
 
 @pytest.mark.parametrize(
-    "limit", [(byzantine, "_MOST_LIES", 20), (turns, "_SECONDS_BEFORE_WHOLE", 0.05)]
+    "limit", [(byzantine, "_MOST_LIES", 20), (turns, "_WORK_BEFORE_WHOLE", 50_000)]
 )
 def test_lies_without_end_leave_the_verdict_for_whole_messages(limit, monkeypatch) -> None:
     monkeypatch.setattr(*limit)

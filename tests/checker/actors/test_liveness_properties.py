@@ -19,7 +19,7 @@ from poqi_checker.actors.properties.liveness import (
     check_liveness,
 )
 from poqi_checker.budget import Budget
-from poqi_checker.engine import hybrid
+from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code
 from poqi_checker.engine.hybrid import FastSearch
 from poqi_checker.engine.transition_table import Tables
@@ -97,8 +97,9 @@ def test_violated_liveness_properties_are_those_of_a_simple_search(
     seeds: range, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     broken = for_ever = 0
-    monkeypatch.setattr(hybrid, "_FEWEST_STATES", 3)
-    monkeypatch.setattr(hybrid, "_SECONDS_BEFORE_LIVENESS", 0)
+    monkeypatch.setattr(level_work, "_FEWEST_STATES", 3)
+    monkeypatch.setattr(level_work, "_CALLS_A_STATE", 10**9)
+    monkeypatch.setattr(level_work, "_STATES_BEFORE_LIVENESS", 0)
     monkeypatch.setattr(machine_code, "are_ready", lambda **kind: True)
 
     def has_seen_enough() -> bool:

@@ -13,7 +13,7 @@ from poqi_checker.model import ModelError
 
 @pytest.fixture(autouse=True)
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(turns, "_SECONDS_BEFORE_PROOF", 0)
+    monkeypatch.setattr(turns, "_WORK_BEFORE_PROOF", 0)
     monkeypatch.setattr(delivery, "_FEW_LIES", 0)
 
 

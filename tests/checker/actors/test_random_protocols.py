@@ -33,7 +33,7 @@ from poqi_checker.actors.network import delivery
 from poqi_checker.actors.network.terms import Term
 from poqi_checker.actors.proof.effects import Values
 from poqi_checker.budget import Budget, Resource
-from poqi_checker.engine import hybrid
+from poqi_checker.engine import hybrid, level_work
 from poqi_checker.engine.compiled import machine_code
 from poqi_checker.engine.compiled import search as compiled_search
 from poqi_checker.engine.compiled.symmetry import SymmetricStore
@@ -104,19 +104,20 @@ def eager(way: str, seed: int) -> Iterator[set[str]]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Values, "blurred", blurred_noted)
         patch.setattr(delivery, "_FEW_LIES", (0, 0, 30)[seed % 3])
-        patch.setattr(turns, "_SECONDS_FOR_SHORTER", (0, 60)[seed % 4 > 0])
+        patch.setattr(turns, "_WORK_FOR_SHORTER", (0, 10**8)[seed % 4 > 0])
         if way == "by splitting":
-            patch.setattr(turns, "_SECONDS_BEFORE_PROOF", 0)
-        patch.setattr(hybrid, "_FEWEST_STATES", (1, 3, 9)[seed % 3])
+            patch.setattr(turns, "_WORK_BEFORE_PROOF", 0)
+        patch.setattr(level_work, "_FEWEST_STATES", (1, 3, 9)[seed % 3])
+        patch.setattr(level_work, "_CALLS_A_STATE", 10**9)
         patch.setattr(order, "_FEW_ORDERS", (6, 1)[seed % 4 == 0])
         patch.setattr(order, "_MOST_ORDERS", (1_000, 2)[seed % 8 == 0])
         # The engine ``reduced`` is interrupted at many places, and another one takes over.
-        patch.setattr(budget, "_SECONDS_BETWEEN_CHECKS", 0)
-        patch.setattr(scheduler, "_FIRST_TRY", (0.0005, 0.002, 0.05)[seed % 3])
-        patch.setattr(turns, "_FIRST_TURN", (0.001, 0.01, 1)[seed // 3 % 3])
+        patch.setattr(budget, "_WORK_BETWEEN_CHECKS", 0)
+        patch.setattr(scheduler, "_FIRST_TRY", (500, 2_000, 50_000)[seed % 3])
+        patch.setattr(turns, "_FIRST_TURN", (1_000, 10_000, 10**6)[seed // 3 % 3])
         patch.setattr(hybrid, "_MOST_TO_RESUME", 20)
-        patch.setattr(hybrid, "_SECONDS_IN_PYTHON", 0)
-        patch.setattr(hybrid, "_SECONDS_BEFORE_LIVENESS", 0)
+        patch.setattr(level_work, "_STATES_IN_PYTHON", 0)
+        patch.setattr(level_work, "_STATES_BEFORE_LIVENESS", 0)
         patch.setattr(compiled_search, "STATES_BEFORE_SYMMETRY", (3, 30)[seed % 7 == 0])
         patch.setattr(machine_code, "are_ready", lambda **kind: True)
         patch.setattr(SymmetricStore, "expand", expand_noted)

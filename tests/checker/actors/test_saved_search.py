@@ -15,7 +15,7 @@ from poqi import Process, Protocol, timer
 from poqi.main import main
 from poqi_checker.actors import explore
 from poqi_checker.budget import Budget
-from poqi_checker.engine import hybrid
+from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code, search
 from poqi_checker.model import EngineError, Findings, ModelError
 
@@ -23,9 +23,10 @@ from poqi_checker.model import EngineError, Findings, ModelError
 @pytest.fixture(autouse=True)
 def compiled(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make the ``fast`` engine use compiled code even in small searches."""
-    monkeypatch.setattr(hybrid, "_FEWEST_STATES", 2)
-    monkeypatch.setattr(hybrid, "_SECONDS_IN_PYTHON", 0)
-    monkeypatch.setattr(hybrid, "_SECONDS_BEFORE_LIVENESS", 0)
+    monkeypatch.setattr(level_work, "_FEWEST_STATES", 2)
+    monkeypatch.setattr(level_work, "_CALLS_A_STATE", 10**9)
+    monkeypatch.setattr(level_work, "_STATES_IN_PYTHON", 0)
+    monkeypatch.setattr(level_work, "_STATES_BEFORE_LIVENESS", 0)
     monkeypatch.setattr(machine_code, "are_ready", lambda **kind: True)
     monkeypatch.setattr(explore, "what_grows", lambda system: ())  # Stubbed for speed.
 

@@ -10,7 +10,7 @@ import pytest
 
 from poqi import Process, Protocol, timer
 from poqi_checker.actors import explore
-from poqi_checker.engine import hybrid
+from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code, search
 from poqi_checker.engine.compiled.symmetry import SymmetricStore
 
@@ -62,8 +62,9 @@ def held(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     monkeypatch.setattr(SymmetricStore, "expand", counted)
     monkeypatch.setattr(search, "STATES_BEFORE_SYMMETRY", 50)
     monkeypatch.setattr(explore, "_STATES_BEFORE_DROPPING", 10**9)
-    monkeypatch.setattr(hybrid, "_FEWEST_STATES", 3)
-    monkeypatch.setattr(hybrid, "_SECONDS_IN_PYTHON", 0)
+    monkeypatch.setattr(level_work, "_FEWEST_STATES", 3)
+    monkeypatch.setattr(level_work, "_CALLS_A_STATE", 10**9)
+    monkeypatch.setattr(level_work, "_STATES_IN_PYTHON", 0)
     monkeypatch.setattr(machine_code, "are_ready", lambda **kind: True)
     return held
 

@@ -11,6 +11,7 @@ from typing import Generic, TypeVar
 
 from poqi_checker.actors.diagnostics.lint import check_names
 from poqi_checker.actors.freeze import StrictNumbering
+from poqi_checker.actors.state import value_as_text
 from poqi_checker.engine.transition_table import acyclic
 from poqi_checker.system import (
     Alike,
@@ -320,6 +321,14 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
             return None
         address, messages = its.address, self._messages.values
         return Alike(its.kinds, lambda message: address(messages[message]))
+
+    def state_key(self, state: int) -> str:
+        """Return a text for sorting states, which depends neither on numbers nor on hashes."""
+        return value_as_text(self._states.values[state])
+
+    def event_key(self, event: int) -> str:
+        """Return a text for sorting events, which depends neither on numbers nor on hashes."""
+        return value_as_text(self._events.values[event])
 
     def number_of_message(self, message: Message) -> int:
         """Return the number under which ``message`` is interned."""

@@ -5,7 +5,6 @@ follow.  To know all those states, each process is explored alone, as if every m
 sent could arrive at any time.  That covers all real runs in every network, and usually some more.
 """
 
-import time
 from collections import defaultdict
 from collections.abc import Iterator
 
@@ -13,7 +12,7 @@ from poqi_checker.actors.diagnostics.guard import GuardedSystem
 from poqi_checker.actors.process import Packet
 from poqi_checker.actors.state import ProcessState
 from poqi_checker.actors.step import HandlerSystem
-from poqi_checker.budget import check_budget
+from poqi_checker.budget import Work, check_budget
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.system import ModelError
 
@@ -27,12 +26,12 @@ class DeadMessages:
         self._live: list[list[int]] = []
         """For each process and state: the bit mask of the messages that are not dead."""
 
-    def explore(self, seconds: float) -> bool:
-        """Explore the processes; return False if that takes more than ``seconds`` or fails.
+    def explore(self, work: Work, most: int) -> bool:
+        """Explore the processes; return False if that adds more than ``most`` to ``work`` or fails.
 
         A process that counts its messages, for example, has no last state when it is alone.
         """
-        tables, ends, known = self._tables, time.thread_time() + seconds, None
+        tables, ends, known = self._tables, work.done + most, None
         try:
             for table in tables.processes:
                 table.initial()
@@ -43,7 +42,7 @@ class DeadMessages:
                 for table in tables.processes:
                     for state, _ in enumerate(table.states.values):  # The list grows meanwhile.
                         check_budget()
-                        if time.thread_time() > ends:
+                        if work.done > ends:
                             return False
                         table.steps(state)
         except ModelError:  # No real run may get to the mistake.

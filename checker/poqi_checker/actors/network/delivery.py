@@ -22,6 +22,7 @@ from poqi_checker.actors.process import Packet, Process, Turn
 from poqi_checker.actors.properties.observation import Memory
 from poqi_checker.actors.state import ProcessEvent, ProcessState
 from poqi_checker.actors.unread import EVERYTHING, Unread, UnreadError
+from poqi_checker.budget import count_work
 
 _CONTAINERS: tuple[type, ...] = (
     list,
@@ -96,6 +97,8 @@ class _Sieve(NamedTuple):
 
 _FEW_LIES = 30
 """The number of lies up to which trying each in every state is faster than a :class:`_Sieve`."""
+_WORK_OF_AN_IGNORED, _WORK_OF_A_HEEDED = 6, 200
+"""The work for a message without an effect, and for one that then takes a full step."""
 
 
 class MessageListener:
@@ -149,6 +152,7 @@ class MessageListener:
         """
         ends = events.start, events.stop
         first, end = (bisect_left(self._others, one) for one in ends)
+        count_work(_WORK_OF_A_HEEDED * (end - first) // 2)
         yield from self._others[first:end]
         messages, lies = (
             arrivals[slice(*(bisect_left(arrivals, (one,)) for one in ends))]
@@ -158,6 +162,7 @@ class MessageListener:
             sifted = self._sifted(state.memory)
             lies = [lie for lie in lies if lie.number in sifted]
         for number in sorted(self._heeded(state.memory, messages + lies, {})):
+            count_work(_WORK_OF_A_HEEDED)
             yield from range(number, number + self._results)
 
     def _sifted(self, memory: Memory) -> set[int]:
@@ -191,6 +196,7 @@ class MessageListener:
         Those that read an attribute which :class:`.Unread` withholds are put into ``waiting``.
         """
         heeded = set[int]()
+        count_work(_WORK_OF_AN_IGNORED * len(arrivals))
         # Like a full step, a message counts as ignored only if it is so in a second call, too.
         for shuffles in False, True:
             left, ignored = iter(arrivals), list[_Arrival]()

@@ -17,6 +17,7 @@ from poqi_checker.actors.process import timer_methods
 from poqi_checker.actors.proof.effects import Call, CallEffect, Effects, Given, NoProofError, Values
 from poqi_checker.actors.properties.observation import Memory
 from poqi_checker.actors.state import START
+from poqi_checker.budget import count_work
 from poqi_core.interning import Numbering
 
 UNBORN, FAILED = -1, -2
@@ -164,6 +165,7 @@ class LoneProcess:
     def _make_calls(self, context: Context, given: Given) -> None:
         calls, signed = context.calls[context.made.get(given, 0) :], self._values.signed
         context.made[given] = len(context.calls)
+        count_work(len(calls))
         held = frozenset[int]().union(*(signed(value) for _, value in given if value >= 0))
         for call, answer in zip(calls, self._effects.answers(given, calls), strict=True):
             if isinstance(answer, str):
@@ -183,6 +185,7 @@ class LoneProcess:
                 keeps, sets, sources = rule.keeps, rule.sets, context.states[applied:]
                 context.applied[rule] = len(context.states)
                 self.steps += len(sources)
+                count_work(2 + len(sources) // 4)
                 for target in dict.fromkeys([state & keeps | sets for state in sources]):
                     if target not in states:
                         states[target] = len(states)

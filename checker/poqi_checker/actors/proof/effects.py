@@ -10,7 +10,10 @@ from poqi_checker.actors.order import Shuffle
 from poqi_checker.actors.process import Packet, Process, Turn, initial_attributes
 from poqi_checker.actors.state import START
 from poqi_checker.actors.unread import EVERYTHING, Unread, UnreadError
+from poqi_checker.budget import count_work
 from poqi_core.interning import Numbering
+
+_WORK_OF_A_CALL = 40
 
 
 class NoProofError(Exception):
@@ -174,6 +177,7 @@ class Effects:
         new = [call for call in calls if call not in known]
         if new:
             self.calls += len(new)
+            count_work(_WORK_OF_A_CALL * len(new))
             present = tuple(attribute for attribute in given if attribute[1] >= 0)
             with self.unread.only({name for name, _ in given}):
                 for call in new:

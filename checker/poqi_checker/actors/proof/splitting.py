@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 
 from poqi_checker.actors.proof.automata import Automata
 from poqi_checker.actors.proof.effects import Call
+from poqi_checker.budget import count_work
 from poqi_core.interning import Numbering
 
 Numbers: TypeAlias = NDArray[np.int64]
@@ -94,9 +95,15 @@ def _padded(rows: Sequence[Sequence[int]], filler: int) -> Numbers:
     return np.array(filled, np.int64).reshape(len(rows), width)
 
 
+def _count_pass(steps: int) -> None:
+    """Count the work of one pass of NumPy over so many steps."""
+    count_work(20 + steps // 64)
+
+
 def _spread(bits: Bits, sources: Numbers, targets: Numbers, added: Bits) -> Bits:
     """Let the ``bits`` of states flow along steps, each of which has ``added`` ones."""
     while True:
+        _count_pass(len(sources))
         flowing = bits[sources] | added
         (new,) = np.nonzero(flowing & ~bits[targets])
         if not len(new):
@@ -144,6 +151,7 @@ class Graph:
         self._enabled = np.array([rule for rule, _ in clauses], np.int64)
         self._needed = _padded([needs for _, needs in clauses], -1)
         steps = Steps(*(np.array(column, np.int64) for column in columns))
+        count_work(len(steps.rules) // 2)
         is_useful = (steps.sources != steps.targets) | (self._made[steps.rules, 0] >= 0)
         self.whole = RunGroup(steps.only(is_useful))
 
@@ -168,6 +176,7 @@ class Graph:
                 clauses = clauses[~is_enabled[self._enabled[clauses]]]
                 met = clauses[(by_fact[self._needed[clauses]] >= 0).all(1)][::-1]
                 by_rule[self._enabled[met]], is_enabled[self._enabled[met]] = met, True
+            _count_pass(len(sources))
             is_possible = is_reached[sources] & is_enabled[rules]
             now = left[is_possible]
             if not len(now):

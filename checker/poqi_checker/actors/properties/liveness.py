@@ -7,7 +7,7 @@ counterexample, the condition is still false when the run ends, or stays false i
 
 from collections.abc import Callable, Mapping, Sequence
 from copy import copy
-from typing import Generic, NamedTuple
+from typing import TYPE_CHECKING, Generic, NamedTuple
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.hybrid import FastSearch
@@ -22,6 +22,9 @@ from poqi_checker.system import (
     State,
     ViolatingRun,
 )
+
+if TYPE_CHECKING:
+    from poqi_checker.engine.state_graph import LivenessResult
 
 
 class LivenessProperty(NamedTuple, Generic[Seen]):
@@ -193,16 +196,24 @@ def check_liveness(
     def condition(name: str) -> Callable[[Vector], bool]:
         return lambda world: name in graph.broken(world).always
 
+    def examined(name: str) -> "LivenessResult":
+        wanted, effect = liveness[name], condition(_EFFECT + name)
+        if wanted.settles:
+            return states.find_unsettled(effect)
+        cause = None if wanted.cause is None else condition(_CAUSE + name)
+        return states.find_missing_effect(cause, effect)
+
     unknown, idle = set[str](), set[str]()
+    # The work of a large search would depend on the engine, and its states are counted already.
+    budget.counts_work = not search.is_large
     try:
         with bounded_by(budget):
             states = search.liveness_search(ends, budget)
-            for name, wanted in liveness.items():
-                cause = None if wanted.cause is None else condition(_CAUSE + name)
-                if wanted.settles:
-                    result = states.find_unsettled(condition(_EFFECT + name))
-                else:
-                    result = states.find_missing_effect(cause, condition(_EFFECT + name))
+            for name in liveness:
+                result = examined(name)
+                if result.violation is not None and search.is_large:
+                    states.sort()
+                    result = examined(name)
                 if not result.cause_occurs:
                     idle.add(name)
                 if result.violation is not None:
@@ -218,4 +229,6 @@ def check_liveness(
                     unknown.add(name)
     except ExhaustedError:
         found = found._replace(complete=False)
+    finally:
+        budget.counts_work = True
     return AllLivenessResults(found, frozenset(unknown), frozenset(idle))

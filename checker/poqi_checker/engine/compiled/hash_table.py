@@ -14,7 +14,7 @@ from typing import TypeAlias
 import numpy as np
 
 from poqi_checker.budget import Budget, CapacityError
-from poqi_checker.engine.compiled.array_format import Words
+from poqi_checker.engine.compiled.array_format import Numbers, Words
 from poqi_checker.engine.compiled.machine_code import SearchFunctions
 from poqi_checker.engine.compiled.packed_states import Packing
 from poqi_checker.engine.compiled.packed_steps import StepArrays
@@ -152,6 +152,22 @@ class Visited:
                 self.levels[number].append(self.packing.repack(array, before))
         slots = max(len(self.table) // before.words, int(self.count / _FILLED) + 1)
         self._make_table(slots, arrays.functions, ())
+
+    def alike(
+        self, examples: Sequence[Sequence[int]], level: int, classes: Sequence[Numbers]
+    ) -> Words:
+        """Return the states in ``level`` whose values are in the classes of those of an example.
+
+        ``classes`` has the class of each value of each field.  Fields are compared one by one, so
+        the result can have further states.
+        """
+        found = [np.empty(0, np.uint64)]
+        wanted = [of[list(it)] for of, it in zip(classes, zip(*examples, strict=True), strict=True)]
+        for states in self.levels[level]:
+            fields = zip(classes, self.packing.unpack(states), wanted, strict=True)
+            fits = np.all([np.isin(of[column], some) for of, column, some in fields], axis=0)
+            found.append(states.reshape(-1, self.packing.words)[fits].reshape(-1))
+        return np.concatenate(found)
 
     def near(self, state: Words, level: int, earlier: Sequence[Collection[int]]) -> Words:
         """Return the states in ``level`` that differ from ``state`` in at most one process.

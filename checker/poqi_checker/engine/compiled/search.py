@@ -13,6 +13,8 @@ reconstructed backwards, level by level.
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
+from itertools import chain, islice
+from operator import ne
 from typing import TYPE_CHECKING, Generic, cast
 
 import numpy as np
@@ -36,6 +38,8 @@ from poqi_checker.engine.compiled.symmetry import (
     reached_in,
 )
 from poqi_checker.engine.compiled.threads import Store, ThreadedStore
+from poqi_checker.engine.first_run import first_run, violates
+from poqi_checker.engine.level_work import LevelWork
 from poqi_checker.engine.resume import SavedStates, UnfinishedSearch
 from poqi_checker.engine.transition_table import Edge, Processes, Tables, Vector
 from poqi_checker.engine.workers import Partitions
@@ -45,7 +49,6 @@ from poqi_checker.system import (
     Exploration,
     Message,
     Observer,
-    ProcessDelivery,
     Seen,
     Shown,
     State,
@@ -54,6 +57,9 @@ from poqi_checker.system import (
 
 if TYPE_CHECKING:
     from poqi_checker.engine.compiled.liveness import CompiledStateGraph
+
+_MOST_IMAGES = 24
+"""How many images of a state are traced back under symmetry; each takes a pass over a level."""
 
 
 class FastEngine(Generic[State, Event, Message, Shown, Seen]):
@@ -121,12 +127,14 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         limits: Mapping[str, int],
         on_violation: Callable[[ViolatingRun[Event]], object] = lambda found: None,
         unfinished: UnfinishedSearch | None = None,
+        work: LevelWork[State, Event, Message, Shown, Seen] | None = None,
     ) -> Exploration[Event]:
         """Search until all states are explored, or every property has a shortest counterexample.
 
         ``limits`` maps property names to a number of events; only shorter counterexamples are
         sought.  ``on_violation`` is called with each counterexample as soon as it is found.
         ``unfinished`` is a search to resume, which is not possible with worker processes.
+        ``work`` counts the levels, if the search takes turns with others.
         """
         complete, self._on_violation = True, on_violation
         try:
@@ -136,6 +144,11 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
                 self._open -= {name for name in self._open if limits.get(name, depth + 1) <= depth}
                 if not self._open:
                     self._save(depth + 1, self._transitions)
+                    break
+                if work is not None and not self._count_level(work, depth):
+                    complete = False
+                    self._save(depth + 1, self._transitions)
+                    self._sizes.append(0)
                     break
                 followed = self._transitions
                 complete = self._advance(budget, depth)
@@ -155,6 +168,12 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
             max(0, len(self._sizes) - (1 if complete else 2)),
             self._beyond,
         )
+
+    def _count_level(self, work: LevelWork[State, Event, Message, Shown, Seen], depth: int) -> bool:
+        """Count the frontier as work, and return whether the search may expand it."""
+        stored = 1.0 if self._symmetry is None else self._visited.count / sum(self._sizes)
+        reached = reached_in(self._steps.packing, self._occurs)
+        return work.allows(depth, self._sizes[-1], reached, stored)
 
     def _save(self, levels: int, transitions: int) -> None:
         """Save the first ``levels`` levels as a checkpoint, if checkpointing is enabled.
@@ -242,7 +261,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         self._occurs = steps.packing.occurs(levels[-1:])
         steps.note_sent(steps.packing.occurs(levels))
         for vector in initial if unfinished is None else ():
-            self._judge(vector, 0, stuck=False)
+            self._judge([vector], 0, stuck=False)
         return not search.images or self._reduce(budget, SymmetryGroup(search.images))
 
     def _advance(self, budget: Budget, depth: int) -> bool:
@@ -265,8 +284,8 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         # Stuck states were detected while expanding level ``depth``; the other states to check are
         # new, at ``depth + 1``.
         for stuck in True, False:
-            for states in found.to_judge:
-                self._judge_states(states, depth + (not stuck), stuck=stuck)
+            states = [it for part in found.to_judge for it in self._flagged(part, stuck=stuck)]
+            self._judge(states, depth + (not stuck), stuck=stuck)
         return found.complete
 
     def _frontier(self) -> Iterator[Words]:
@@ -338,71 +357,62 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         self._occurs = arrays.packing.occurs(levels[-1:])
         return True
 
-    def _judge_states(self, states: Words, level: int, *, stuck: bool) -> None:
-        packing = self._steps.packing
-        flagged = (states.reshape(-1, packing.words)[:, 0] & STUCK) != 0
-        locals_ = [numbers[flagged == stuck].tolist() for numbers in packing.unpack(states)]
-        for vector in zip(*locals_, strict=True):
-            for image in self._images(vector):
-                self._judge(image, level, stuck=stuck)
+    def _vectors(self, states: Words) -> Iterator[Vector]:
+        columns = self._steps.packing.unpack(states)
+        return zip(*(column.tolist() for column in columns), strict=True)
+
+    def _flagged(self, states: Words, *, stuck: bool) -> Iterator[Vector]:
+        """Yield those of the packed ``states`` that are flagged as stuck, or the others."""
+        rows = states.reshape(-1, self._steps.packing.words)
+        return self._vectors(rows[((rows[:, 0] & STUCK) != 0) == stuck].reshape(-1))
 
     def _images(self, vector: Vector) -> Iterable[Vector]:
         return [vector] if self._symmetry is None else self._symmetry.group.images(vector)
 
-    def _judge(self, state: Vector, level: int, *, stuck: bool) -> None:
-        if not self._open:
-            return
-        broken = self.processes.broken(state)
-        for name in broken.if_stuck if stuck else broken.always:
-            if name in self._open:
-                self._found[name] = self._walk_back(name, state, level)
-                self._open.discard(name)
-                self._on_violation(self._found[name])
+    def _judge(self, states: Iterable[Vector], level: int, *, stuck: bool) -> None:
+        """Report the properties that ``states``, which are in ``level``, or their images violate."""
+        examples: dict[str, dict[Vector, Vector]] = {}
+        for state in states if self._open else ():
+            for image in self._images(state):
+                broken = self.processes.broken(image)
+                for name in broken.if_stuck if stuck else broken.always:
+                    if name in self._open:
+                        examples.setdefault(name, {})[state] = image
+        for name in filter(examples.__contains__, self.processes.observer.properties):
+            with bounded_by(None):
+                ends = chain(examples[name].values(), self._violating(name, examples[name], level))
+                run = first_run(self.processes, name, ends, level, self._predecessors)
+            self._found[name] = run
+            self._open.discard(name)
+            self._on_violation(run)
 
-    def _walk_back(self, name: str, state: Vector, level: int) -> ViolatingRun[Event]:
-        """Return a shortest run to ``state``, which violates the property ``name``.
+    def _violating(self, name: str, examples: Iterable[Vector], level: int) -> Iterator[Vector]:
+        """Yield the states of a level that violate ``name``.
 
-        ``level`` is the distance of the state from the initial ones.
+        ``examples`` has a stored state for each way in which properties see these.
         """
-        deliveries: list[ProcessDelivery[Event]] = []
-        for earlier in range(level - 1, -1, -1):
-            state, delivery = self._predecessor(state, earlier)
-            deliveries.append(delivery)
-        deliveries.reverse()
-        initial = self.processes.states(state)
-        return ViolatingRun(name, tuple(deliveries), tuple(initial))
+        seen = [np.array(field.seen_number, np.int64) for field in self.processes.fields]
+        look = partial(Visited.alike, examples=list(examples), level=level, classes=seen)
+        stored = chain.from_iterable(map(self._vectors, self._store.each(look)))
+        for state in stored:
+            for image in islice(self._images(state), _MOST_IMAGES):
+                if violates(self.processes, name, image):
+                    yield image
 
-    def _predecessor(self, state: Vector, level: int) -> tuple[Vector, ProcessDelivery[Event]]:
-        for image in self._images(state):
-            found = self._predecessor_of(image, level)
-            if found is None:
-                continue
-            before, delivery = found
-            if image == state:
-                return before, delivery
-            # The event leads from ``before`` to ``image``, which is ``state`` with some processes
-            # swapped.  So if the processes in ``before`` are swapped back, an event leads to
-            # ``state`` itself.
-            for other in self._images(before):
-                step = self._event_between(other, state)
-                if step is not None:
-                    return other, step
-        raise AssertionError("a state of a level has no predecessor in the level before")
+    def _predecessors(self, state: Vector, level: int) -> Iterator[Vector]:
+        """Yield the states of a level from which a step leads to ``state``."""
+        images = dict.fromkeys(self._images(state))
+        found = (self._stored_predecessors(image, level) for image in images)
+        # A step leads from each of these to ``state`` with some processes swapped.  So if they are
+        # swapped back, a step leads to ``state`` itself.
+        for stored in chain.from_iterable(islice(filter(None, found), _MOST_IMAGES)):
+            for before in self._images(stored):
+                is_near = sum(map(ne, before, state[: len(self.automata)])) <= 1
+                if is_near and self.processes.step_between(before, state) is not None:
+                    yield before
 
-    def _event_between(self, before: Vector, state: Vector) -> ProcessDelivery[Event] | None:
-        """Return an event that leads from ``before`` to ``state``; None if there is none."""
-        step = self.processes.step_between(before, state)
-        return None if step is None else self.processes.delivery(*step)
-
-    def _predecessor_of(
-        self, state: Vector, level: int
-    ) -> tuple[Vector, ProcessDelivery[Event]] | None:
-        packing = self._steps.packing
-        earlier = self.processes.earlier_values(state)
-        look = partial(Visited.near, state=packing.pack([state]), level=level, earlier=earlier)
-        for near in self._store.each(look):
-            for before in zip(*(locals_.tolist() for locals_ in packing.unpack(near)), strict=True):
-                delivery = self._event_between(before, state)
-                if delivery is not None:
-                    return before, delivery
-        return None
+    def _stored_predecessors(self, state: Vector, level: int) -> list[Vector]:
+        packed, earlier = self._steps.packing.pack([state]), self.processes.earlier_values(state)
+        look = partial(Visited.near, state=packed, level=level, earlier=earlier)
+        near = chain.from_iterable(map(self._vectors, self._store.each(look)))
+        return [it for it in near if self.processes.step_between(it, state) is not None]

@@ -1,0 +1,90 @@
+"""Give random runs their turns before, between and during the searches of a check."""
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from typing import TypeAlias
+
+from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
+from poqi_traces.custom.trace import ToldRun
+
+RandomFind: TypeAlias = tuple[str, ToldRun]
+"""The name of a property, and a random run that violates it."""
+
+_FIRST_TURN = 150_000
+"""The work of random runs before any search."""
+_SHARES = (1_000_000, 0.3), (19_000_000, 1.0)
+"""For one stretch of the other work after another: its length, and what random runs get of it."""
+_LAST_SHARE = 0.15
+_GRACE = 300_000
+"""The work for which a find is held back, since a small search finds a shortest run meanwhile."""
+
+
+def _due(others: int) -> float:
+    """Return the work that is due to random runs when the others have done so much."""
+    due = float(_FIRST_TURN)
+    for length, share in _SHARES:
+        due += share * min(others, length)
+        others = max(0, others - length)
+    return due + _LAST_SHARE * others
+
+
+class RandomTurns:
+    """The turns of random runs.
+
+    Attributes:
+        work: the work that the runs have done.
+        has_counterexample: whether the budget has a run of theirs, which need not be a shortest.
+    """
+
+    def __init__(
+        self, pieces: Iterable[RandomFind | None], budget: Budget, properties: Sequence[str]
+    ) -> None:
+        """Prepare the turns.
+
+        Each item of ``pieces`` comes after a small piece of work, which counts itself
+        (:func:`.count_work`).
+        """
+        self._pieces, self._budget, self._properties = iter(pieces), budget, properties
+        self._began = budget.work.done
+        self.work = 0
+        self.has_counterexample = False
+        self._held: RandomFind | None = None
+        self._held_until = 0
+
+    def take_turn(self) -> None:
+        """Make the random runs that are due."""
+        budget = self._budget
+        if budget.work.done >= self._held_until:
+            self._store_held()
+        if not self._is_due():
+            return
+        beside, began = budget.beside(), budget.work.done - self.work
+        with suppress(ExhaustedError), bounded_by(beside):
+            for find in self._pieces:
+                self._held = find
+                check_budget()
+                self.work = budget.work.done - began
+                if not self._is_due():
+                    break
+        self.work = budget.work.done - began
+        self._held_until = budget.work.done + _GRACE
+        budget.exhausted = budget.exhausted or beside.exhausted
+
+    def finish(self) -> None:
+        """Make the runs that are still due, and store all finds; call this before any verdict."""
+        self.take_turn()
+        while self._held is not None:
+            self._store_held()
+            self.take_turn()
+
+    def _is_due(self) -> bool:
+        budget = self._budget
+        if self._held or budget.exhausted or budget.has_violated(self._properties):
+            return False
+        return self.work < _due(budget.work.done - self._began - self.work)
+
+    def _store_held(self) -> None:
+        if self._held is not None:
+            (name, run), self._held = self._held, None
+            self._budget.store_violation(name, run)
+            self.has_counterexample |= self._budget.violated[name] is run
