@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from poqi_checker.engine.state_graph import StateGraph
 
 _MOST_TO_RESUME, _STATES_A_LEVEL = 50_000, 100
-"""The saved states, in all and per level, from which a search is resumed in compiled code at once."""
+"""The saved states, in all and per level, from which a search is resumed in compiled code."""
 
 
 def _vectors(search: UnfinishedSearch, depth: int) -> list[Vector]:

@@ -6,6 +6,7 @@ estimated from these states, and its turn can end only between two levels.  Whic
 decides only how long the answer takes.
 """
 
+import math
 from collections.abc import Iterable
 from typing import Generic
 
@@ -19,8 +20,8 @@ _STATES_IN_PYTHON, _STATES_BEFORE_LIVENESS = 2_500, 14_000
 """The states that a search expands in plain Python; the compiled liveness check is slow to load."""
 _CALLS_A_STATE = 120
 """The work for each state above which compiled code gains little, as it cannot speed up calls."""
-_WORK_A_STATE = 2
-"""The work for a state of a large search: between that of compiled code and of plain Python."""
+_WORK_OF_A_STATE = (50_000, 15), (500_000, 3), (math.inf, 1)
+"""Up to so many states: the work for each.  It falls from plain Python's to compiled code's."""
 _MOST_IN_PYTHON = 5_000_000
 """The states from which only the stored ones count, which symmetry makes far fewer."""
 
@@ -82,7 +83,8 @@ class LevelWork(Generic[State, Event, Message, Shown, Seen]):
             return True
         states = size if self._states < _MOST_IN_PYTHON else int(size * stored)
         calls = (len(self._reached) - known) * self._work_a_process_state
-        self._budget.work.done += states * _WORK_A_STATE + calls
+        each = next(work for most, work in _WORK_OF_A_STATE if self._states <= most)
+        self._budget.work.done += states * each + calls
         return self._budget.keeps_turn()
 
     def _begin_large_if_due(self, size: int, process_states: int) -> None:

@@ -370,7 +370,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         return [vector] if self._symmetry is None else self._symmetry.group.images(vector)
 
     def _judge(self, states: Iterable[Vector], level: int, *, stuck: bool) -> None:
-        """Report the properties that ``states``, which are in ``level``, or their images violate."""
+        """Report the properties that ``states`` of ``level``, or their images, violate."""
         examples: dict[str, dict[Vector, Vector]] = {}
         for state in states if self._open else ():
             for image in self._images(state):

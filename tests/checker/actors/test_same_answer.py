@@ -1,0 +1,122 @@
+"""The answer on a custom protocol depends on neither clock, hash seed, threads nor numba."""
+
+import json
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+import pytest
+from plain_protocol import TooManyStatesError
+from plain_verdicts import plain_searches
+from random_protocols import draw
+from test_random_protocols import protocol_of
+
+from poqi_checker.actors import scheduler, turns
+from poqi_checker.budget import Budget
+from poqi_checker.engine import level_work
+from poqi_checker.engine.compiled import machine_code
+
+CLOCKS = "monotonic", "perf_counter", "process_time", "thread_time"
+
+
+def faster(clock: Callable[[], float]) -> float:
+    return 40 * clock()
+
+
+def answer(seed: int, threads: int) -> object:
+    found = protocol_of(draw(seed)).check("auto", Budget(threads=threads))
+    runs = [(one.name, one.verdict, str(one.run)) for one in found.results]
+    return runs, found.scope, found.exhausted, found.finished
+
+
+def differs(seed: int) -> bool:
+    """Compare a check that has compiled code with one that has none, and a fast clock."""
+    try:
+        plain_searches(draw(seed))
+    except TooManyStatesError:
+        return False
+    with pytest.MonkeyPatch.context() as patch:
+        # Even a small search counts as large, and has several turns.
+        patch.setattr(level_work, "_FEWEST_STATES", 3)
+        patch.setattr(level_work, "_CALLS_A_STATE", 10**9)
+        patch.setattr(level_work, "_STATES_IN_PYTHON", 0)
+        patch.setattr(level_work, "_STATES_BEFORE_LIVENESS", 0)
+        patch.setattr(scheduler, "_FIRST_TRY", 0)
+        patch.setattr(turns, "_FIRST_TURN", 20_000)
+        patch.setattr(machine_code, "are_ready", lambda **kind: True)
+        compiled = answer(seed, threads=2)
+        patch.setattr(scheduler, "find_spec", lambda name: None)
+        for name in CLOCKS:
+            patch.setattr(time, name, partial(faster, getattr(time, name)))
+        return answer(seed, threads=1) != compiled
+
+
+@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 150), marks=pytest.mark.long)])
+def test_random_protocols_get_the_same_answer_without_numba_on_a_slow_machine(seeds: range) -> None:
+    pytest.importorskip("numba")
+    assert list(filter(differs, seeds)) == []
+
+
+VOTERS = """
+from poqi import Process, Protocol, timer
+
+class Voter(Process):
+    def start(self):
+        self.votes, self.decided, self.has_voted = set(), None, False
+
+    @timer
+    def votes_for(self):
+        if not self.has_voted:
+            self.has_voted = True
+            self.send(self.everybody, self.choose("red", "green"))
+
+    def receive(self, sender, colour):
+        if not self.decided:
+            self.votes.add((sender, colour))
+            if sum(voted == colour for _, voted in self.votes) == 2:
+                self.decided = colour
+
+def differ(voters):
+    return len({one.decided for one in voters} - {None}) > 1
+
+def all_decide(voters):
+    return all(one.decided for one in voters)
+
+protocol = Protocol(%s)
+"""
+QUESTIONS = (
+    '[Voter] * 4, never={"two": differ}',
+    '[Voter] * 4, liars=1, never={"two": differ}',
+    '[Voter] * 3, liars=1, never={"three": lambda all: len(all[0].votes) > 4}',
+    '[Voter] * 4, network="once", loses=True, never={"two": differ}',
+    '[Voter] * 3, crashes=1, restarts=False, in_the_end={"all decide": all_decide}',
+)
+OTHER_MACHINE = f"""
+import sys, time
+sys.modules["numba"] = None
+for name in {CLOCKS}:
+    setattr(time, name, lambda real=getattr(time, name): real() * 40)
+"""
+
+
+def printed(file: Path, machine: str, hash_seed: int, *options: str) -> dict[str, object]:
+    program = f"{machine}\nimport sys\nfrom poqi.main import main\nsys.exit(main(sys.argv[1:]))"
+    command = [sys.executable, "-c", program, "check", str(file), "--json", *options]
+    environment = {**os.environ, "PYTHONHASHSEED": str(hash_seed)}
+    ran = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    assert ran.returncode in (0, 1), ran.stderr
+    fields = json.loads(ran.stdout)
+    return {name: fields[name] for name in ("results", "scope")}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("question", QUESTIONS)
+def test_the_command_prints_the_same_on_another_machine(question: str, tmp_path: Path) -> None:
+    file = tmp_path / "voters.py"
+    file.write_text(VOTERS % question)
+    expected = printed(file, "", 1, "--workers", "2")
+    assert printed(file, OTHER_MACHINE, 24, "--workers", "1") == expected
