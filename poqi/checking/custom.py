@@ -220,7 +220,8 @@ def _search(
 
         def report(states: int, depth: int, frontier: int) -> None:
             occupied, violated = occupied_kibibytes(), tuple(budget.violated)
-            progress.report(Progress(0, 1, states, depth, frontier, occupied, violated))
+            activity = budget.work.activity
+            progress.report(Progress(0, 1, states, depth, frontier, occupied, violated, activity))
             early.print_new(budget.violated)
             if time.monotonic() - began > _ADVISED_AFTER:
                 early.print_once(advice_on_speed(arguments.engine, _ADVISED_AFTER))

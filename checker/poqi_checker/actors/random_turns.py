@@ -59,6 +59,7 @@ class RandomTurns:
         if not self._is_due():
             return
         beside, began = budget.beside(), budget.work.done - self.work
+        activity, budget.work.activity = budget.work.activity, "random runs"
         with suppress(ExhaustedError), bounded_by(beside):
             for find in self._pieces:
                 self._held = find
@@ -67,6 +68,7 @@ class RandomTurns:
                 if not self._is_due():
                     break
         self.work = budget.work.done - began
+        budget.work.activity = activity
         self._held_until = budget.work.done + _GRACE
         budget.exhausted = budget.exhausted or beside.exhausted
 

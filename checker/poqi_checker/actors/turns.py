@@ -133,7 +133,9 @@ class Sweep(Generic[Kind]):
         part = None
         with _until(is_over, budget), suppress(ExhaustedError):
             with bounded_by(budget):
-                self.lies.told_by(runs.faults.lying)
+                budget.work.activity = f"making lies from {len(self.lies):,} messages"
+                told = self.lies.told_by(runs.faults.lying)
+            budget.work.activity = f"trying {len(told):,} lies" if told else ""
             part = self._parts[runs] = runs.check(self._engine, budget, checkpoint)
         if part is not None and (part.complete or part.exhausted is None):
             self._known[runs] = known
@@ -230,6 +232,7 @@ class _Proof(Generic[Kind]):
         try:
             with bounded_by(budget):
                 for _ in self._pieces:
+                    budget.work.activity = self._prover.activity
                     random.take_turn()
                     if budget.work.done - random.work - began > due or self._sweep.is_all_violated:
                         break

@@ -72,6 +72,11 @@ class Prover(Generic[Kind]):
         """The number of steps in all automata."""
         return sum(it.steps for one in self._automata.values() for it in one.automata)
 
+    @property
+    def activity(self) -> str:
+        """The size of the proof so far, for the progress line."""
+        return f"proof with {self.states:,} local states and {self.groups:,} groups"
+
     def work(self) -> Iterator[None]:
         """Yield after each small piece of work; at the end, what is not violated holds.
 
