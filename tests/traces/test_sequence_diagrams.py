@@ -83,6 +83,9 @@ def test_a_slide_has_an_arrow_with_a_label_for_each_message_that_matters(name: s
     root = ElementTree.fromstring(poqi_traces.svg(trace))
     width, height = numbers(root, "width", "height")
     assert width / height == pytest.approx(16 / 9, abs=0.01)
+    if "are summed up" in words(root):
+        assert trace.steps > 15, "only a large run becomes a table"
+        return
     needed = [
         trace.run.deliveries[step.number - 1] for step in poqi_traces.story(trace) if step.needed
     ]
@@ -114,7 +117,8 @@ def test_the_picture_needs_nothing_else_and_no_colour_to_tell_who_lies() -> None
     text = poqi_traces.svg(by_name()["forged final"].trace(), everything=True)
     assert text.count("http") == 1, "the name of the format"
     assert "Byzantine" in words(ElementTree.fromstring(text))
-    assert ".message.byzantine { stroke: var(--faulty); stroke-dasharray: 5 3;" in text
+    for line in of_class(ElementTree.fromstring(text), "message"):
+        assert ("stroke-dasharray" in line.attrib) == ("byzantine" in line.get("class"))
 
 
 def test_a_walk_is_drawn_without_a_verdict() -> None:

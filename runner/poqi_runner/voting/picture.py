@@ -6,6 +6,7 @@ from itertools import combinations_with_replacement
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.png import FONT_FAMILY
 from poqi_common.words import percent
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.voting.findings import VoteFindings
@@ -55,7 +56,7 @@ def svg_of(agreement: VoteFindings) -> str:
     side = margin + _CELL * len(names) + _GAP
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{side:.0f}" height="{side:.0f}" '
-        'font-family="sans-serif" font-size="13">',
+        f'font-family="{FONT_FAMILY}" font-size="13">',
         '<rect width="100%" height="100%" fill="white"/>',
     ]
     for index, name in enumerate(names):

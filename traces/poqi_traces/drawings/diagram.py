@@ -12,12 +12,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from poqi_common.output import MARK
+from poqi_common.png import FONT_FAMILY
 from poqi_common.words import counted
 from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import Received
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.causes import causes
+from poqi_traces.drawings.presentation import with_attributes
 from poqi_traces.text.run import meaning, reason
 from poqi_traces.text.steps import Step, describe_steps
 from poqi_traces.text.words import letter
@@ -305,13 +307,19 @@ def svg_document(drawn: SequenceDiagram, title: str, sentences: Iterable[str]) -
     above = "".join(
         svg_text(style, margin, 38 + 20 * index, line) for index, (line, style) in enumerate(lines)
     )
+    drawing = f'<g transform="translate({margin} {top})">\n{drawn.heads}{drawn.body}</g>\n'
+    return svg_file(title, width, height, above + drawing)
+
+
+def svg_file(title: str, width: int, height: int, shapes: str, *style_sheets: str) -> str:
+    """Build an SVG document that needs no CSS, from ``drawing.css`` and further sheets."""
+    size = f'width="{width}" height="{height}"'
+    style = "".join(map(asset, ("drawing.css", *style_sheets)))
+    paper = f'<rect class="paper" {size}/>\n'
     return (
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
-        f'viewBox="0 0 {width} {height}">\n'
-        f"<!-- {MARK} -->\n<title>{escape(title)}</title>\n"
-        f"<style>\n{asset('drawing.css')}</style>\n"
-        f'<rect class="paper" width="{width}" height="{height}"/>\n{above}'
-        f'<g transform="translate({margin} {top})">\n{drawn.heads}{drawn.body}</g>\n</svg>\n'
+        f'<svg xmlns="http://www.w3.org/2000/svg" {size} viewBox="0 0 {width} {height}" '
+        f'font-family="{FONT_FAMILY}">\n<!-- {MARK} -->\n<title>{escape(title)}</title>\n'
+        f"{with_attributes(paper + shapes, style)}</svg>\n"
     )
 
 

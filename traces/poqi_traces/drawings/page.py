@@ -14,7 +14,7 @@ from poqi_core.history import Record
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.drawings.diagram import HEAD, Drawing, SequenceDiagram, as_html, asset
 from poqi_traces.itf.legacy_steps import recorded_steps
-from poqi_traces.text.run import COMMAND, headline, meaning, run_settings, violation_summary
+from poqi_traces.text.run import COMMAND, headline, meaning, opening, run_settings
 from poqi_traces.text.steps import Step, learned_in_view, summary
 from poqi_traces.text.words import meanings
 from poqi_traces.trace import Trace
@@ -42,7 +42,8 @@ def html(trace: Trace, *, everything: bool = False) -> str:
     trace = executed.trace
     drawn = Drawing(trace, executed.steps, everything=everything)
     promised = "" if trace.breach is None else f"Promised: {meaning(trace)}."
-    sentences = [*filter(None, (violation_summary(trace, drawn.steps), promised, executed.caveat))]
+    outcome, views = opening(trace, executed.steps, drawn.steps)
+    sentences = [*filter(None, (outcome, *views, promised, executed.caveat))]
     above = [
         *(f"<p>{as_html(sentence)}</p>" for sentence in sentences),
         *_explained(" ".join(sentences)),

@@ -1,41 +1,32 @@
 """A counterexample as a slide: the steps that matter, from left to right, with labelled arrows.
 
 Steps that do not depend on each other share a column, so the two halves of an equivocation stand
-above each other.  The colour of an arrow stands for what its message says.  A slide is 1280 by 720
-pixels, and grows in these proportions for a long run or for many nodes.
+above each other.  The colour of an arrow stands for what its message says.  A run that is too
+large for arrows is drawn as a table of its views (:mod:`.overview`).
 """
 
-import textwrap
 from collections.abc import Iterator, Mapping, Sequence
-from html import escape
 from typing import NamedTuple
 
-from poqi_common.output import MARK
 from poqi_common.words import counted
 from poqi_core.messages.events import Crash, Received, Sample
-from poqi_core.messages.message_types import ViewChange
 from poqi_core.node.step_outputs import Conflicted, Decided, Rejected, Undecided
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.causes import causes
-from poqi_traces.drawings.diagram import Drawing, asset, svg_document, svg_line, svg_text
+from poqi_traces.drawings.diagram import Drawing, svg_document, svg_line, svg_text
+from poqi_traces.drawings.frame import CHARACTER, FOOT, INKS, MARGIN, NAMES, Frame, tag
+from poqi_traces.drawings.overview import Overview
 from poqi_traces.itf.legacy_steps import recorded_steps
-from poqi_traces.text.run import headline, run_settings, violation_summary
-from poqi_traces.text.steps import describe_steps, message_in_short, name_in_words
+from poqi_traces.text.episodes import episodes, message_label
+from poqi_traces.text.run import headline, short_summary, violation_summary
+from poqi_traces.text.steps import describe_steps
 from poqi_traces.text.words import letter
 from poqi_traces.trace import Trace
 
-_WIDTH, _HEIGHT = 1280, 720
-_MARGIN = 40
-_NAMES = 130
-"""The width of the column with the names of the nodes, in pixels."""
-_FOOT = 64
-"""The height of the legend and the settings, in pixels."""
 _LANE = 96
 """The least distance between two lanes, in pixels."""
-_CHARACTER = 9
-"""The width of an average letter of a label in pixels, rounded up."""
-_INKS = 4
-"""The number of colours and dash patterns in ``slide.css``; further contents use them again."""
+_MOST_ZOOM = 1.6
+"""A slide with arrows may be this many times larger than usual; its labels then have 9 pixels."""
 
 
 class _Mark(NamedTuple):
@@ -77,7 +68,11 @@ def svg(trace: Trace, *, everything: bool = False) -> str:
         drawn = Drawing(trace, executed.steps, everything=True)
         return svg_document(drawn, headline(trace), sentences)
     needed = [step.number - 1 for step in steps if step.needed]
-    return _Slide(trace, _marks(trace, executed.steps, needed), sentences).document()
+    slide = _Slide(trace, _marks(trace, executed.steps, needed), sentences)
+    story = episodes(trace, executed.steps, steps)
+    if slide.frame.zoom <= _MOST_ZOOM or not story:
+        return slide.document()
+    return Overview(trace, story, (short_summary(trace), executed.caveat)).document()
 
 
 def _marks(trace: Trace, steps: Sequence[ExecutedStep], needed: Sequence[int]) -> dict[int, _Mark]:
@@ -109,15 +104,8 @@ def _marks(trace: Trace, steps: Sequence[ExecutedStep], needed: Sequence[int]) -
 def _label(step: ExecutedStep) -> tuple[str, str]:
     """Return the label of a step's arrow or dot, and what its message says."""
     match step.delivery.event:
-        case Received(message=ViewChange()):
-            return "view-change", "vote against the primary"
         case Received(message=message):
-            says = " ".join(message_in_short(message)).removeprefix("evidence ")
-            kind = name_in_words(type(message))
-            if says.startswith("a "):  # Such as "a ballot change", which only repeats the kind.
-                return kind, kind
-            says = says.replace(" with final decision ", ", final ")
-            return f"{kind} {says}", says
+            return message_label(message)
         case Sample():
             return "", ""
         case Crash():
@@ -146,29 +134,21 @@ class _Slide:
         self._nodes = _lanes(trace, marks)
         lies_first = sorted(marks.values(), key=lambda mark: not mark.is_lie)
         contents = dict.fromkeys(mark.says for mark in lies_first if mark.says)
-        self._inks = {says: f"ink{place % _INKS}" for place, says in enumerate(contents)}
+        self._inks = {says: f"ink{place % INKS}" for place, says in enumerate(contents)}
         widths = [0] * (max((mark.column for mark in marks.values()), default=-1) + 1)
         for mark in marks.values():
             letters = max(map(len, (mark.label, *mark.facts)))
-            widths[mark.column] = max(widths[mark.column], (letters + 3) * _CHARACTER)
-        left = _MARGIN + _NAMES
-        self._lines = [line for sentence in sentences for line in textwrap.wrap(sentence, 115)]
-        self._top = 84 + 26 * len(self._lines)
-        zoom = max(
-            1,
-            (left + sum(widths) + 2 * _MARGIN) / _WIDTH,
-            (self._top + _LANE * len(self._nodes) + _FOOT) / _HEIGHT,
-        )
-        self._width, self._height = round(zoom * _WIDTH), round(zoom * _HEIGHT)
-        self._bottom = self._height - _FOOT
-        spare = (self._width - left - sum(widths) - 2 * _MARGIN) // max(len(widths), 1)
+            widths[mark.column] = max(widths[mark.column], (letters + 3) * CHARACTER)
+        self.frame = Frame(trace, sentences, sum(widths) + MARGIN, _LANE * len(self._nodes))
+        self._top, self._bottom = self.frame.top, self.frame.height - FOOT
+        left = MARGIN + NAMES
+        spare = (self.frame.width - left - sum(widths) - 2 * MARGIN) // max(len(widths), 1)
         self._edges = [left]
         """The x coordinates between the columns.  A step is at the right edge of its column."""
         for width in widths:
             self._edges.append(self._edges[-1] + width + min(spare, 2 * _LANE))
 
     def document(self) -> str:
-        title, size = headline(self._trace), f'width="{self._width}" height="{self._height}"'
         tips = "".join(
             f'<marker id="tip-{ink}" class="{ink}" viewBox="0 0 8 7" refX="12" refY="3.5" '
             'markerWidth="13" markerHeight="12" markerUnits="userSpaceOnUse" orient="auto">'
@@ -176,24 +156,15 @@ class _Slide:
             for ink in dict.fromkeys(self._inks.values())
         )
         shapes = [
-            svg_text("title", _MARGIN, 52, title),
-            *(
-                svg_text("summary", _MARGIN, 84 + 26 * place, line)
-                for place, line in enumerate(self._lines)
-            ),
+            tips,
             *self._rounds(),
             *self._names(),
             *self._arrows(),
             *(shape for mark in self._marks.values() for shape in self._step(mark)),
             *self._legend(),
         ]
-        return (
-            f'<svg xmlns="http://www.w3.org/2000/svg" {size} '
-            f'viewBox="0 0 {self._width} {self._height}">\n'
-            f"<!-- {MARK} -->\n<title>{escape(title)}</title>\n"
-            f"<style>\n{asset('drawing.css')}{asset('slide.css')}</style>\n"
-            f'<rect class="paper" {size}/>\n{tips}{"".join(shapes)}</svg>\n'
-        )
+        drawn = f"{len(self._marks)} of {counted(self._trace.steps, 'step')} are drawn"
+        return self.frame.document(shapes, drawn)
 
     def _x(self, column: int) -> int:
         return self._edges[column + 1] - 16
@@ -217,11 +188,8 @@ class _Slide:
         run = self._trace.run
         for node in self._nodes:
             y, style = self._y(node), "" if node in run.honest else " byzantine"
-            labels = [letter(labels[node]) for labels in run.predicted if node in labels]
-            role = f"predicts {', '.join(labels[:2])}" + ("…" if len(labels) > 2 else "")
-            yield svg_line(f"lane{style}", self._edges[0] - 12, y, self._width - _MARGIN, y)
-            yield svg_text(f"node{style}", _MARGIN, y, f"node {node}")
-            yield svg_text("note", _MARGIN, y + 20, role if labels else run.fault.adjective)
+            yield svg_line(f"lane{style}", self._edges[0] - 12, y, self.frame.width - MARGIN, y)
+            yield from self.frame.name_of(node, y)
 
     def _start(self, mark: _Mark) -> tuple[int, int]:
         """Return where the arrow to a step begins; a lie begins at the edge of its column."""
@@ -246,24 +214,20 @@ class _Slide:
         yield f'<circle class="dot" cx="{x}" cy="{y}" r="{7 if mark.facts else 5}"/>\n'
         if mark.label:
             ink = self._inks.get(mark.says, "")
-            yield _tag(f"label {ink}", x - 14, y + 19 * side, mark.label)
+            yield tag(f"label {ink}", x - 14, y + 19 * side, mark.label)
         for place, fact in enumerate(mark.facts):
             ink = self._inks.get(fact.removeprefix("decides ").partition(" ")[0], "")
             style = f"decision {ink}" if fact.startswith("decides") else "label"
-            yield _tag(style, x + 14, y - side * (22 + 23 * place), fact)
+            yield tag(style, x + 14, y - side * (22 + 23 * place), fact)
 
     def _legend(self) -> Iterator[str]:
-        x, y = _MARGIN, self._bottom + 20
+        x, y = MARGIN, self._bottom + 20
         lies = dict.fromkeys(mark.says for mark in self._marks.values() if mark.is_lie)
         keys = [(f"arrow {self._inks[says]} lie", f"lie: {says}") for says in lies]
-        for style, words in (*keys[:_INKS], ("arrow", "message of an honest node")):
+        for style, words in (*keys[:INKS], ("arrow", "message of an honest node")):
             yield svg_line(f"{style} key", x, y - 5, x + 44, y - 5)
             yield svg_text("note", x + 52, y, words)
             x += 76 + len(words) * 8
-        settings, steps = run_settings(self._trace), self._trace.steps
-        facts = [settings["readings"], settings["nodes"], f"network {self._trace.run.network}"]
-        facts.append(f"{len(self._marks)} of {counted(steps, 'step')} are drawn")
-        yield svg_text("note", _MARGIN, y + 24, "; ".join(facts))
 
 
 def _lanes(trace: Trace, marks: Mapping[int, _Mark]) -> list[int]:
@@ -278,11 +242,3 @@ def _lanes(trace: Trace, marks: Mapping[int, _Mark]) -> list[int]:
     )
     middle = (len(honest) + 1) // 2
     return [*honest[:middle], *sorted(involved.difference(run.honest)), *honest[middle:]]
-
-
-def _tag(style: str, right: int, y: int, words: str) -> str:
-    """Draw words on a background that ends at ``right`` and is centred on ``y``."""
-    width = len(words) * _CHARACTER + 8
-    box = f'<rect x="{right - width}" y="{y - 10}" width="{width}" height="21" rx="5"/>'
-    text = svg_text("", right - width // 2, y + 6, words, anchor="middle")
-    return f'<g class="{style.strip()}">{box}{text}</g>\n'

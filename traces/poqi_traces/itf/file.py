@@ -8,6 +8,7 @@ holds the rest of the run.  ``docs/reference/trace-format.md`` describes the for
 import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from os import PathLike
 from pathlib import Path
 from typing import BinaryIO, NamedTuple, TypeVar
 
@@ -151,14 +152,14 @@ def _header_of(trace: Trace) -> Header:
     )
 
 
-def read(path: Path) -> Trace:
+def read(path: str | PathLike[str]) -> Trace:
     """Read the trace file ``path``.
 
     Raises:
         TraceError: the file cannot be opened, is too large, or is not a trace of PoQI.
     """
     try:
-        with path.open("rb") as stream:
+        with Path(path).open("rb") as stream:
             return read_stream(stream, str(path))
     except OSError as error:
         raise TraceError(f"cannot read {path}: {error.strerror}") from None

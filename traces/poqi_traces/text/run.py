@@ -1,6 +1,7 @@
 """The text of a whole run in a terminal: summary, settings, steps, and the nodes in the end.
 
-The summary of a violation is one sentence, such as ``Node 0 lied, so node 1 decided A``.
+The summary of a violation is one sentence, such as ``Node 0 lied, so node 1 decided A``.  A long
+run also has a sentence for each view (:mod:`.episodes`).
 """
 
 import re
@@ -14,9 +15,11 @@ from poqi_core.messages.events import Received
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.properties import property_named
 from poqi_core.readings import PAPER, PROFILES
+from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.itf.migrations import NOT_READINGS
+from poqi_traces.text.episodes import episodes, sentences
 from poqi_traces.text.steps import (
     Step,
     describe_steps,
@@ -32,6 +35,9 @@ _NUMBER = re.compile(r"-?\d+")
 _LABELS = re.compile(r"(?:\blabels? |\bpredicted |: )-?\d+(?: and -?\d+)*")
 """A regular expression for the labels in a sentence about a violation: ``label 0``, ``labels 0 and
 1``, or ``(node: label, ...)``."""
+
+_LONG = 30
+"""The number of steps above which a run begins with a sentence for each view."""
 
 
 def headline(trace: Trace) -> str:
@@ -53,14 +59,31 @@ def violation_summary(trace: Trace, steps: Sequence[Step]) -> str:
     run = trace.run
     if trace.breach is None:
         return ""
+    if not run.faulty or not run.fault.forges:
+        return short_summary(trace)
+    did = "; ".join(_lies_in_words(node, trace, steps) for node in run.faulty)
+    return f"{did[0].upper()}{did[1:]}, so {reason(trace)}."
+
+
+def short_summary(trace: Trace) -> str:
+    """Describe the violation in one sentence, without the lies; empty if there is no violation."""
+    run = trace.run
+    if trace.breach is None:
+        return ""
     if not run.faulty:
         return f"No node lied, yet {reason(trace)}."
-    if run.fault.forges:
-        did = "; ".join(_lies_in_words(node, trace, steps) for node in run.faulty)
-    else:
-        did = f"{node_names(run.faulty)} {'was' if len(run.faulty) == 1 else 'were'} "
-        did += run.fault.adjective
-    return f"{did[0].upper()}{did[1:]}, so {reason(trace)}."
+    were = "was" if len(run.faulty) == 1 else "were"
+    did = "lied" if run.fault.forges else f"{were} {run.fault.adjective}"
+    return f"{node_names(run.faulty).capitalize()} {did}, so {reason(trace)}."
+
+
+def opening(
+    trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step]
+) -> tuple[str, list[str]]:
+    """Return the summary of the violation, and for a long run a sentence for each view."""
+    if trace.breach is None or sum(step.needed for step in steps) <= _LONG:
+        return violation_summary(trace, steps), []
+    return short_summary(trace), list(sentences(trace, episodes(trace, executed, steps)))
 
 
 def _lies_in_words(node: int, trace: Trace, steps: Sequence[Step]) -> str:
@@ -230,7 +253,7 @@ def show(trace: Trace, *, everything: bool = False, style: Style = PLAIN) -> str
     steps = describe_steps(trace, executed.steps)
     shown = [step for step in steps if step.needed or everything]
     blocks = [
-        list(_header(trace, steps, executed.caveat, style)),
+        list(_header(trace, *opening(trace, executed.steps, steps), executed.caveat, style)),
         list(_steps(shown, len(steps), trace.run, style)),
         list(_omitted(len(steps) - len(shown))),
         list(_ending(trace, style)),
@@ -241,12 +264,15 @@ def show(trace: Trace, *, everything: bool = False, style: Style = PLAIN) -> str
     return "\n\n".join("\n".join(block) for block in blocks if block) + "\n"
 
 
-def _header(trace: Trace, steps: Sequence[Step], caveat: str, style: Style) -> Iterator[str]:
+def _header(
+    trace: Trace, outcome: str, views: Sequence[str], caveat: str, style: Style
+) -> Iterator[str]:
     yield style.painted(style.fact, headline(trace))
-    sentences = [violation_summary(trace, steps), caveat]
-    for sentence in filter(None, sentences):
-        yield from style.wrapped("", "", sentence)
-    if any(sentences):
+    yield from style.wrapped("", "", outcome)
+    for sentence in views:
+        yield from style.wrapped("- ", "  ", sentence)
+    yield from style.wrapped("", "", caveat)
+    if outcome or caveat:
         yield ""
     for key, value in run_settings(trace).items():
         first = f"  {key:<{_KEY - 2}}"

@@ -1,0 +1,176 @@
+"""A long run as a short story, with a sentence for each view.
+
+An *episode* is a view of the published protocol, a ballot of the repaired one, or a sample where
+predictions are broadcast.  A step belongs to the episode that its node was in before the step.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TypeVar
+
+from poqi_common.words import joined
+from poqi_core.config import Config
+from poqi_core.messages.events import Crash, Received
+from poqi_core.messages.message_types import Message, ViewChange
+from poqi_core.node.state import NodeState
+from poqi_core.node.step_outputs import (
+    Conflicted,
+    Decided,
+    DecisionRule,
+    Output,
+    Rejected,
+    Send,
+    Undecided,
+)
+from poqi_core.runs.possible_events import ExecutedStep
+from poqi_traces.text.steps import Step, message_in_short, name_in_words
+from poqi_traces.text.words import letter, node_names
+from poqi_traces.trace import Trace
+
+_Key = TypeVar("_Key")
+
+_RULES = {
+    DecisionRule.EXPERTS: " by the experts' rule",
+    DecisionRule.MOST_HONEST: " by the most honest rule",
+    DecisionRule.TIE_BREAK: " by a tie-break",
+}
+
+
+@dataclass
+class Episode:
+    """What happened in one view, as far as the violation needs it.
+
+    Attributes:
+        name: such as ``view 3``; empty if the sample is not divided.
+        role: ``primary`` or ``leader``.
+        leader: the node in this role; None if there is none.
+        lies: ``(liar, receiver, message)``, in the order of arrival.
+        received: node -> the messages that it received, also those of honest nodes.
+        results: node -> what it concluded, such as a decision or a rejection.
+        last_sent: node -> the last message that it sent.
+        crashed: the nodes that crashed.
+    """
+
+    sample: int
+    name: str
+    role: str
+    leader: int | None
+    lies: list[tuple[int, int, Message]] = field(default_factory=list)
+    received: dict[int, list[Message]] = field(default_factory=dict)
+    results: dict[int, list[Output]] = field(default_factory=dict)
+    last_sent: dict[int, Message] = field(default_factory=dict)
+    crashed: list[int] = field(default_factory=list)
+
+
+def episodes(
+    trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step]
+) -> list[Episode]:
+    """Group the steps that the violation needs into episodes, in the protocol's order."""
+    config = trace.run.config
+    found: dict[tuple[int, int], Episode] = {}
+    for step, taken in zip(steps, executed, strict=True):
+        if step.needed:
+            number, empty = _episode_of(config, taken.before)
+            _add(found.setdefault((empty.sample, number), empty), step, taken, config.nodes)
+    return [found[key] for key in sorted(found)]
+
+
+def _episode_of(config: Config, state: NodeState) -> tuple[int, Episode]:
+    if config.has_ballots:
+        ballot = state.ballots.ballot
+        leader = config.leader(state.sample, ballot)
+        return ballot, Episode(state.sample, f"ballot {ballot}", "leader", leader)
+    if config.has_broadcast:
+        return 0, Episode(state.sample, "", "", None)
+    primary = config.primary(state.view)
+    return state.view, Episode(state.sample, f"view {state.view}", "primary", primary)
+
+
+def _add(episode: Episode, step: Step, taken: ExecutedStep, nodes: int) -> None:
+    node, event = taken.delivery.node % nodes, taken.delivery.event
+    if isinstance(event, Received):
+        episode.received.setdefault(node, []).append(event.message)
+        if step.byzantine is not None:
+            episode.lies.append((step.byzantine, node, event.message))
+    elif isinstance(event, Crash):
+        episode.crashed.append(node)
+    for output in taken.outputs:
+        if isinstance(output, Decided | Rejected | Conflicted | Undecided):
+            episode.results.setdefault(node, []).append(output)
+        elif isinstance(output, Send):
+            episode.last_sent[node] = output.message
+
+
+def message_label(message: Message) -> tuple[str, str]:
+    """Return a message in a few words, such as ``prepare A``, and its content alone."""
+    if isinstance(message, ViewChange):
+        return "view-change", "vote against the primary"
+    says = " ".join(message_in_short(message)).removeprefix("evidence ")
+    kind = name_in_words(type(message))
+    if says.startswith("a "):  # Such as "a ballot change", which only repeats the kind.
+        return kind, kind
+    says = says.replace(" with final decision ", ", final ")
+    return f"{kind} {says}", says
+
+
+def sentences(trace: Trace, story: Sequence[Episode]) -> Iterator[str]:
+    """Yield a sentence for each episode: who led, what liars sent to whom, and what followed."""
+    has_samples = len(trace.run.predicted) > 1
+    for episode in story:
+        place = [episode.name] if episode.name else []
+        if has_samples or not place:
+            place.insert(0, f"sample {episode.sample}")
+        if episode.leader is not None:
+            fault = "" if episode.leader in trace.run.honest else f" ({trace.run.fault.adjective})"
+            place.append(f"{episode.role} {episode.leader}{fault}")
+        clauses = [*_lies(episode), *_results(episode, trace.run.config, has_samples=has_samples)]
+        if episode.crashed:
+            clauses.append(f"{node_names(sorted(episode.crashed))} crashed")
+        heading = ", ".join(place)
+        yield f"{heading[0].upper()}{heading[1:]}: {'; '.join(clauses) or 'nodes waited'}."
+
+
+def _lies(episode: Episode) -> Iterator[str]:
+    """Yield what the liars sent; liars that sent the same to the same nodes share a clause."""
+    receivers: dict[tuple[int, str], set[int]] = {}
+    for liar, receiver, message in episode.lies:
+        receivers.setdefault((liar, message_label(message)[0]), set()).add(receiver)
+    sent: dict[int, str] = {}
+    for liar in sorted({liar for liar, _ in receivers}):
+        own = {what: node_names(sorted(to)) for (by, what), to in receivers.items() if by == liar}
+        parts = [f"{joined(what)} to {to}" for to, what in _keys_by_value(own).items()]
+        sent[liar] = ", ".join(parts)
+    for what, liars in _keys_by_value(sent).items():
+        yield f"{node_names(liars)} sent {what}"
+
+
+def _results(episode: Episode, config: Config, *, has_samples: bool) -> Iterator[str]:
+    did: dict[int, str] = {}
+    for node, outputs in sorted(episode.results.items()):
+        # The repaired protocols only compute their views from the evidence.
+        shown = [one for one in outputs if not (config.uses_evidence and isinstance(one, Rejected))]
+        did[node] = joined([_result(one, has_samples=has_samples) for one in shown])
+    if not did:  # The view did not end, so the reader wants to know how far it got.
+        for node, message in sorted(episode.last_sent.items()):
+            did[node] = f"last sent {message_label(message)[0]}"
+    for what, nodes in _keys_by_value(did).items():
+        yield f"{node_names(nodes)} {what}"
+
+
+def _result(output: Output, *, has_samples: bool) -> str:
+    match output:
+        case Decided(sample, label, _, rule):
+            which = f" for sample {sample}" if has_samples else ""
+            return f"decided {letter(label)}{which}{_RULES.get(rule, '')}"
+        case Rejected():
+            return "rejected the primary"
+        case Undecided(sample=sample):
+            return f"left sample {sample} undecided"
+    return "declared a conflict"
+
+
+def _keys_by_value(texts: Mapping[_Key, str]) -> dict[str, list[_Key]]:
+    grouped: dict[str, list[_Key]] = {}
+    for key, text in texts.items():
+        grouped.setdefault(text, []).append(key)
+    return grouped
