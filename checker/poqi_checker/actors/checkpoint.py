@@ -8,6 +8,8 @@ integers, one for each field.  Nothing in the folder is code, or is run.
 
 import json
 import os
+import re
+import sys
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -39,9 +41,17 @@ FORMAT = 2
 _EVERY = 30.0
 """Seconds between two checkpoints."""
 _ABOUT = "search.json"
+_ANOTHER = "for another protocol, or another version of this protocol"
 _BESIDE = "<protocol>"
 """Stands for the protocol's folder in a stored path, so that a project can be moved or copied."""
 _ROWS_AT_ONCE = 1 << 18
+_PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
+_PACKAGES = re.compile(r".*[/\\](?:site|dist)-packages[/\\]")
+"""The folder of installed packages in a path.  It moves with a virtual environment."""
+
+
+class _OutdatedError(Exception):
+    """A saved search may be one of this protocol, but cannot be resumed; the text says why."""
 
 
 class _StateFile(NamedTuple):
@@ -63,6 +73,7 @@ class _About(NamedTuple):
     """The content of ``search.json``.
 
     Attributes:
+        python: the version of Python, whose bytecode is hashed; empty up to PoQI 0.5.1.
         protocol, definition, reached: the hashes in the :class:`.ProtocolHash`.
         read: path -> digest, of each further file that the protocol has imported or read.
         facts: what the checker had learnt about the protocol when the search began.
@@ -75,6 +86,7 @@ class _About(NamedTuple):
 
     format: int
     poqi: str
+    python: str
     protocol: str
     definition: str
     reached: str
@@ -115,32 +127,52 @@ class SearchFolder:
         if earlier is not None and not any(path.glob(f"part-*/{_ABOUT}")):
             with self.reading():
                 source = json.loads(earlier.read_text("utf-8")).get("protocol", protocol.source)
-            self.require(source, protocol.definition)
-            self.begin_anew("has the pickles of an earlier release, which stay there unread")
+            self.require_source(source)
+            self.start_again("has the pickles of an earlier release, which stay there unread")
 
-    def require(self, source: str, definition: str) -> None:
-        """Check that a saved search with these hashes is one of this protocol.
+    def require_source(self, source: str) -> None:
+        """Check that a saved search with this hash has the protocol's source and settings.
 
         Raises:
-            ModelError: it is not.
+            ModelError: it has not.
         """
-        if (source, definition) != (self.protocol.source, self.protocol.definition):
-            raise self.refusal("for another protocol, or another version of this protocol")
+        if source != self.protocol.source:
+            raise self.refusal(_ANOTHER)
 
-    def require_inputs(self, reached: str, read: Mapping[str, str]) -> None:
+    def require_inputs(self, about: _About) -> None:
         """Check that the code, the values and the files that a saved search used are unchanged.
 
         Raises:
-            ModelError: they are not.
+            ModelError: the user has changed one.
+            _OutdatedError: an upgrade has changed one, or has made them incomparable.
         """
-        known = self.files_read()
+        self._require_files(about.read)
+        protocol = self.protocol
+        hashes = protocol.definition, protocol.reached
+        if (about.definition, about.reached) in (hashes, protocol.with_paths):
+            self._read |= about.read
+        elif about.python not in ("", _PYTHON):
+            raise _OutdatedError(f"is of Python {about.python}, which compiles code differently")
+        elif not about.python and hashes != protocol.with_paths:
+            raise _OutdatedError(f"by PoQI {about.poqi} had other paths or parameters")
+        elif about.definition not in (protocol.definition, protocol.with_paths[0]):
+            raise self.refusal(_ANOTHER if about.python else f"{_ANOTHER} or of Python")
+        else:
+            raise self.refusal("with other values or code that the protocol uses")
+
+    def _require_files(self, read: Mapping[str, str]) -> None:
+        known = {_PACKAGES.sub("", stored): digest for stored, digest in self.files_read().items()}
+        upgraded = []
         for stored, digest in read.items():
             file = stored.replace(_BESIDE, str(self.protocol.folder), 1)
-            if digest != (known[stored] if stored in known else digest_of_file(file)):
+            name = _PACKAGES.sub("", stored)
+            if digest == (known[name] if name in known else digest_of_file(file)):
+                continue
+            if name == stored:
                 raise self.refusal(f"before {os.path.normpath(file)} was changed")
-        if reached != self.protocol.reached:
-            raise self.refusal("with other values or code that the protocol uses")
-        self._read |= read
+            upgraded.append(name)
+        if upgraded:
+            raise _OutdatedError(f"used another version of the installed {upgraded[0]}")
 
     def files_read(self) -> dict[str, str]:
         """Return path -> digest, for the files that this search and those before it rest on."""
@@ -165,9 +197,9 @@ class SearchFolder:
         """Open the checkpoint of one part of the search; see :class:`Checkpoint`."""
         return Checkpoint(self, name, budget)
 
-    def begin_anew(self, reason: str) -> None:
+    def start_again(self, reason: str) -> None:
         """Note that a saved search is not resumed."""
-        self.notes.append(f"the search began anew, as the one saved in {self.path} {reason}")
+        self.notes.append(f"the search started again, as the one saved in {self.path} {reason}")
 
     @contextmanager
     def reading(self) -> Iterator[None]:
@@ -212,28 +244,39 @@ class Checkpoint:
         with folder.reading():
             found = json.loads((self.path / _ABOUT).read_text("utf-8"))
             if found.get("format", 1) < FORMAT:
-                folder.begin_anew("has an earlier format")
+                folder.start_again("has an earlier format")
                 return
             if found["format"] > FORMAT:
                 raise ModelError(
                     f"the search in {folder.path} has the format {found['format']}, and this PoQI "
                     f"reads {FORMAT}; resume it with PoQI {found['poqi']}, or name another folder"
                 )
-            folder.require(found["protocol"], found["definition"])
-            if "read" not in found:
-                if folder.protocol.reached or folder.files_read():
-                    folder.begin_anew("does not say which other code and files it rests on")
-                    return
-                found |= {"reached": "", "read": {}}
-                self._is_of_one_file = True
-            about = _About(*(found[name] for name in _About._fields))
-            folder.require_inputs(about.reached, about.read)
+            folder.require_source(found["protocol"])
+            found.setdefault("python", "")
+            try:
+                about = self._checked(found)
+            except _OutdatedError as reason:
+                aside = self.path.rename(folder.path / f"unused-{uuid4().hex[:8]}")
+                folder.start_again(f"{reason}; it is kept in {aside}")
+                return
             self.about = about._replace(
                 files=[_StateFile(*one) for one in about.files],
                 journal=[FieldJournal(*one) for one in about.journal],
             )
             for violated, run in about.violated.items():
                 budget.store_violation(violated, decode(ToldRun, run, violated))
+
+    def _checked(self, found: dict[str, Json]) -> _About:
+        """Return the content of ``search.json``; see :meth:`SearchFolder.require_inputs`."""
+        folder = self.folder
+        if "read" not in found:
+            if folder.protocol.reached or folder.files_read():
+                raise _OutdatedError("does not say which other code and files it rests on")
+            found |= {"reached": "", "read": {}}
+            self._is_of_one_file = True
+        about = _About._make(found[name] for name in _About._fields)
+        folder.require_inputs(about)
+        return about
 
     def write_states(self, search: UnfinishedSearch, first: int, most: int) -> _StateFile:
         """Write the levels from ``first`` on to a new file; no number in them exceeds ``most``."""
@@ -315,16 +358,18 @@ class SavedSearch(SavedStates[int, int, int, Seen, int]):
         if about is None or about.facts != self._facts:
             return None
         if about.lies != self._lies:
-            folder.begin_anew("knew other messages that liars can send")
+            folder.start_again("knew other messages that liars can send")
             return None
         if about.images and not compiles:
-            folder.begin_anew("uses symmetry reduction, which only the engine fast has")
+            folder.start_again("uses symmetry reduction, which only the engine fast has")
             return None
         with folder.reading():
             fields = len(processes.fields)
             rebuilt = self._journal.rebuild(about.journal) if len(about.journal) == fields else None
             if rebuilt is None:
-                folder.begin_anew(f"by PoQI {about.poqi} has states that its steps now do not give")
+                folder.start_again(
+                    f"by PoQI {about.poqi} has states that its steps now do not give"
+                )
                 return None
             numbers = [np.array(new, np.int64) for new in rebuilt]
             levels = [it for file in about.files for it in checkpoint.read_states(file, fields)]
@@ -365,6 +410,7 @@ class SavedSearch(SavedStates[int, int, int, Seen, int]):
             about = _About(
                 FORMAT,
                 __version__,
+                _PYTHON,
                 folder.protocol.source,
                 folder.protocol.definition,
                 folder.protocol.reached,

@@ -14,6 +14,9 @@ from poqi_checker.actors.process import Process
 from poqi_checker.actors.state import value_as_text
 from poqi_checker.actors.user_files import is_installed, is_of_poqi
 
+_MODULE = re.compile(r"^(<module '[\w.]+').*")
+"""The text of a module, with its name in the group and its path after it."""
+
 
 class ProtocolHash(NamedTuple):
     """The hashes that together identify a protocol.
@@ -24,6 +27,8 @@ class ProtocolHash(NamedTuple):
             define several protocols, for example with three nodes and with five.
         reached: hash of the code and the values that these use in turn, such as an imported
             function or a constant; empty if there are none.
+        with_paths: ``definition`` and ``reached`` as releases up to 0.5.1 computed them, with the
+            absolute paths of modules and files.
         files: the files of the modules in which those were found.
         folder: the folder of the file that defines the first process.
     """
@@ -31,6 +36,7 @@ class ProtocolHash(NamedTuple):
     source: str
     definition: str
     reached: str
+    with_paths: tuple[str, str]
     files: Collection[str]
     folder: Path
 
@@ -55,20 +61,29 @@ def hash_of_protocol(
         if hasattr(one, "__module__") and not _is_ours(one)
     }
     walk = _Walk(modules)
-    definition = _digest(walk.parts([*processes, *functions]))
-    # Without the place of a module, a project can be moved.
-    reached = [re.sub(r"^(<module '[\w.]+').*", r"\1", part) for part in walk.remaining_parts()]
+    defining = list(walk.parts([*processes, *functions]))
+    reached = [_MODULE.sub(r"\1", part) for part in walk.remaining_parts()]
     first = _file_of(type(processes[0]).__module__)
+    folder = Path(first).resolve().parent if first else Path.cwd()
     return ProtocolHash(
         digest.hexdigest(),
-        definition,
-        _digest(reached) if reached else "",
+        _digest(_without_paths(defining, folder)),
+        _digest(_without_paths(reached, folder)),
+        (_digest(defining), _digest(reached)),
         {*filter(None, map(_file_of, walk.other_modules))},
-        Path(first).resolve().parent if first else Path.cwd(),
+        folder,
     )
 
 
-def _digest(parts: Iterable[str]) -> str:
+def _without_paths(parts: Iterable[str], folder: Path) -> list[str]:
+    """Remove the places of modules and of the protocol's folder, so that a project can be moved."""
+    in_folder = re.compile(f"(?<=['\"]){re.escape(str(folder))}(?=['\"/])")
+    return [in_folder.sub("<protocol>", _MODULE.sub(r"\1", part)) for part in parts]
+
+
+def _digest(parts: Sequence[str]) -> str:
+    if not parts:
+        return ""
     # Memory addresses differ from one start of the program to the next.
     return sha256(re.sub(r" at 0x[0-9a-fA-F]+", "", "\n".join(parts)).encode()).hexdigest()
 

@@ -25,6 +25,7 @@ def noting_files() -> Iterator[dict[str, str]]:
     It maps the path to the digest of the content when it was first read, so that an edit during a
     long search is not mistaken for what was searched.  Nested blocks share one dictionary.
     """
+    _installed_folders()  # This imports modules, which must not reach the hook half done.
     _listen()
     _noted.append(_noted[0] if _noted else {})
     try:
@@ -49,12 +50,15 @@ def is_of_poqi(module: object) -> bool:
 @cache
 def is_installed(path: str) -> bool:
     """Return whether a file belongs to Python, to an installed package, or to the system."""
+    file = Path(os.path.realpath(path))
+    return "site-packages" in file.parts or any(map(file.is_relative_to, _installed_folders()))
+
+
+@cache
+def _installed_folders() -> list[str]:
     folders = [sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")]
     folders += [*site.getsitepackages(), site.getusersitepackages(), *_SYSTEM_FOLDERS]
-    file = Path(os.path.realpath(path))
-    return "site-packages" in file.parts or any(
-        file.is_relative_to(os.path.realpath(folder)) for folder in folders
-    )
+    return [os.path.realpath(folder) for folder in folders]
 
 
 @cache

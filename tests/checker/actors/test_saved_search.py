@@ -1,6 +1,8 @@
 """A search that is stopped, saved and resumed gives the same result as an uninterrupted one."""
 
 import json
+import shutil
+import subprocess
 import sys
 from collections import defaultdict
 from fractions import Fraction
@@ -77,7 +79,7 @@ def in_parts(
     for part in range(1, 40):
         budget = Budget(states=states)
         found = protocol.check(engine, budget, folder)
-        assert not any("anew" in note for note in found.notes)
+        assert not any("started again" in note for note in found.notes)
         if budget.exhausted is None or budget.exhausted.value != "states":
             return found, part
     raise AssertionError("the search never ends")
@@ -168,9 +170,9 @@ def test_a_newer_format_is_refused_and_left_whole(tmp_path: Path) -> None:
     assert path.read_bytes() == before
 
 
-def test_an_earlier_format_begins_anew(tmp_path: Path) -> None:
+def test_an_earlier_format_starts_again(tmp_path: Path) -> None:
     stopped(tmp_path, format=1)
-    assert "began anew" in climbers().check(save=tmp_path).notes[0]
+    assert "started again" in climbers().check(save=tmp_path).notes[0]
 
 
 def test_pickles_of_an_earlier_release_stay_unread(tmp_path: Path) -> None:
@@ -179,7 +181,7 @@ def test_pickles_of_an_earlier_release_stay_unread(tmp_path: Path) -> None:
     for name, content in old.items():
         (tmp_path / "0-0" / name).write_bytes(content)
     found = climbers().check(budget=Budget(states=600), save=tmp_path)
-    assert "began anew" in found.notes[0]
+    assert "started again" in found.notes[0]
     assert climbers().check(budget=Budget(states=600), save=tmp_path).states == 1_000
     assert {path.name: path.read_bytes() for path in (tmp_path / "0-0").iterdir()} == old
 
@@ -191,12 +193,12 @@ def test_pickles_of_another_protocol_are_refused(tmp_path: Path) -> None:
         climbers().check(save=tmp_path)
 
 
-def test_a_search_whose_steps_now_give_other_states_begins_anew(tmp_path: Path) -> None:
+def test_a_search_whose_steps_now_give_other_states_starts_again(tmp_path: Path) -> None:
     journal = json.loads(stopped(tmp_path).read_text())["journal"]
     journal[0][0][-1] = "another digest"
     stopped(tmp_path / "again", journal=journal)
     found = climbers().check(save=tmp_path / "again")
-    assert "began anew" in found.notes[0]
+    assert "started again" in found.notes[0]
     assert (found.verdict.value, found.states) == ("holds", 1_000)
 
 
@@ -324,7 +326,7 @@ def test_a_search_belongs_to_all_that_its_protocol_imports_or_reads(
                 sys.modules.pop(name, None)
 
     assert [status(2), status(2), status(1), status(2)] == [1, 1, 2, 1]
-    assert "anew" not in capsys.readouterr().out
+    assert "started again" not in capsys.readouterr().out
 
 
 def test_a_search_that_names_no_files_is_resumed_only_for_a_single_file(tmp_path: Path) -> None:
@@ -336,9 +338,59 @@ def test_a_search_that_names_no_files_is_resumed_only_for_a_single_file(tmp_path
         del about["read"], about["reached"]
         path.write_text(json.dumps(about))
         notes = protocol.check("full", save=folder).notes
-        assert any("began anew" in note for note in notes) != is_resumed
+        assert any("started again" in note for note in notes) != is_resumed
 
 
 class Importer(Process):
     def start(self):
         self.seconds = bounded_time.SECONDS
+
+
+MOVABLE = {
+    "a module": ("import limits", "limits.MOST"),
+    "a package": ("import numpy as np", "int(np.sum([20, 30]))"),
+    "a path": ("MOST = Path(__file__).with_name('most.txt')", "int(MOST.read_text())"),
+}
+
+
+@pytest.mark.parametrize("uses", MOVABLE)
+def test_a_search_is_resumed_after_its_project_has_moved(
+    uses: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys
+) -> None:
+    head, most = MOVABLE[uses]
+    laptop, server = tmp_path / "laptop", tmp_path / "server"
+    laptop.mkdir()
+    (laptop / "voters.py").write_text(
+        VOTERS.format(head=head, body="return 1") + WITH_A_LIMIT.format(most)
+    )
+    (laptop / "limits.py").write_text("MOST = 50")
+    (laptop / "most.txt").write_text("50")
+    for folder in laptop, server:
+        monkeypatch.chdir(folder)
+        assert main(["check", "voters.py", "--engine", "full", "--save", "saved"]) == 0
+        sys.modules.pop("limits", None)
+        shutil.copytree(laptop, server, dirs_exist_ok=True)
+    assert "started again" not in capsys.readouterr().out
+
+
+WITH_A_LIMIT = """
+protocol = Protocol([Voter], never={{"too many": lambda all: all[0].votes > {}}})
+"""
+
+
+def test_a_search_of_another_python_starts_again_and_is_kept(tmp_path: Path) -> None:
+    saved = stopped(tmp_path, python="3.10", definition="of other bytecode").read_text()
+    assert "is of Python 3.10" in climbers().check(save=tmp_path).notes[0]
+    assert [path.read_text() for path in tmp_path.glob("unused-*/search.json")] == [saved]
+
+
+def test_a_search_starts_again_after_a_package_was_upgraded(tmp_path: Path) -> None:
+    stopped(tmp_path, read={"/elsewhere/site-packages/numpy/__init__.py": "an earlier version"})
+    assert "the installed numpy/__init__.py" in climbers().check(save=tmp_path).notes[0]
+
+
+def test_a_new_process_can_save(tmp_path: Path) -> None:
+    """From Python 3.13 on, ``sysconfig`` cannot be asked while it imports its own data."""
+    (tmp_path / "voters.py").write_text(VOTERS.format(head="", body="return 1"))
+    command = [sys.executable, "-m", "poqi", "check", "voters.py", "--save", "saved"]
+    assert subprocess.run(command, cwd=tmp_path, capture_output=True).returncode == 0
