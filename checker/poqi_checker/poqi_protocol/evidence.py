@@ -28,7 +28,12 @@ from poqi_checker.poqi_protocol.planner.verdicts import Finding, SearchResult, S
 from poqi_checker.question import Question
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.node.state import NodeState, initial
-from poqi_core.properties import Property, property_named
+from poqi_core.properties import (
+    Property,
+    follows_from_agreement_on_evidence,
+    is_termination,
+    property_named,
+)
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 
@@ -94,10 +99,14 @@ _OUTCOMES = Facet.HISTORY | Facet.CONFLICTS | Facet.OUTCOMES | Facet.REWARDS
 
 def rests_on_evidence(question: Question, entry: Property) -> bool:
     """Return whether a property can be checked from the evidence that nodes agree on."""
-    # Properties about the end of runs need evidence to be decided eventually.  Only broadcast
-    # guarantees that, as it takes a fixed number of rounds.
-    ends = question.config.has_broadcast or not entry.when_stuck
-    return entry.of_evidence or (ends and entry.of_signed is None and not entry.facets & ~_OUTCOMES)
+    if entry.of_evidence:
+        return follows_from_agreement_on_evidence(entry)
+    # Termination needs evidence to be decided eventually.  Only broadcast guarantees that, as it
+    # takes a fixed number of rounds.
+    if entry.when_stuck and not (is_termination(entry) and question.config.has_broadcast):
+        return False
+    # The check gives all nodes the same record, and may renumber them.
+    return entry.pairwise and entry.of_signed is None and not entry.facets & ~_OUTCOMES
 
 
 class EvidenceEngine:

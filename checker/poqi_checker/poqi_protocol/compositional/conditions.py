@@ -11,7 +11,7 @@ from poqi_checker.poqi_protocol.assumptions.independence import views_are_indepe
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_core.config import Config
 from poqi_core.history import Facet
-from poqi_core.properties import Property
+from poqi_core.properties import Property, is_termination
 from poqi_core.readings import Readings
 from poqi_core.runs.faults_and_networks import Fault
 
@@ -135,17 +135,17 @@ def is_composable(question: Setting, entry: Property) -> bool:
 
     The conditions are:
 
-    - The property is not about evidence or signed messages.
-    - If the property is about the end of runs, the question has only one sample, and enough views
-      for nodes to reject every primary.
+    - The property is declared ``pairwise`` (V5 in ``docs/design/reductions.md``).
+    - It is not about evidence or signed messages.
+    - If it is about the end of runs, it is termination, and the question has only one sample, and
+      enough views for nodes to reject every primary.
     - If the property is about rewards, the reading ``reward_when`` is ``decided``.
     """
-    # The engine assumes that all remaining properties compare at most two nodes and stay violated
-    # once violated (V5 in docs/design/reductions.md).
-    if entry.of_evidence or entry.of_signed is not None:
+    if not entry.pairwise or entry.of_evidence or entry.of_signed is not None:
         return False
     if entry.when_stuck:
-        return question.samples == 1 and question.views_a_sample >= question.config.conflict_after
+        has_all_views = question.views_a_sample >= question.config.conflict_after
+        return is_termination(entry) and question.samples == 1 and has_all_views
     return question.readings.reward_when == "decided" or Facet.REWARDS not in entry.facets
 
 

@@ -104,7 +104,9 @@ class ComposedEngine:
 
         The key is the view in which the run starts, and how the node finished the sample.
         """
-        self._judged: dict[tuple[int, Ending, Ending | None, frozenset[Label], str], Judged] = {}
+        self._judged: dict[
+            tuple[int, Ending, Ending | None, frozenset[Label], Property], Judged
+        ] = {}
 
     def explore(
         self,
@@ -265,7 +267,7 @@ class ComposedEngine:
         ``pair`` describes how these nodes finish the sample.
         """
         labels = frozenset(instance.predicted_by_honest[0].values())
-        key = instance.start_view, pair.first, pair.second, labels, entry.name
+        key = instance.start_view, pair.first, pair.second, labels, entry
         known = self._judged.get(key)
         if known is None:
             records = dict(enumerate(self._records_of(instance, search, pair)))

@@ -40,13 +40,14 @@ def system_of(question: Question, instance: Instance, properties: Sequence[Prope
     A reduction is enabled only if it cannot change the answer to ``question``.  If one of the
     ``properties`` is about signed messages, each step also reports what the node sends.
     """
+    reads_signers = any(entry.of_signed is not None and not entry.pairwise for entry in properties)
     return PoqiSystem(
         instance,
-        name_signers=question.unreduced or not counts_signers(instance.config),
+        name_signers=question.unreduced or reads_signers or not counts_signers(instance.config),
         shows_sends=any(entry.of_signed is not None for entry in properties),
         tries_everything=not ignored_events_have_no_effect(instance.config),
         lets_votes_wait=question.network == "asynchronous"
-        and not question.unreduced
+        and not (question.unreduced or reads_signers)
         and counts_signers(instance.config)
         and lets_votes_wait(instance.config),
     )

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.planner.verdicts import Finding, Status
-from poqi_core.properties import Property
+from poqi_core.properties import EVERY_PROPERTY, Property
 
 
 class Vacuity(NamedTuple):
@@ -67,6 +67,8 @@ def vacuity_of(entry: Property, findings: Mapping[Instance, Finding]) -> Vacuity
 def by_bounds(instance: Instance, entry: Property) -> Vacuity | None:
     """Return why the bounds of ``instance`` leave ``entry`` nothing to break; None if they do."""
     config, name = instance.config, entry.name
+    if all(entry != built_in.for_protocol(config) for built_in in EVERY_PROPERTY):
+        return None  # What follows is known of the built-in properties, not of their names.
     if len(instance.predicted) == 1:
         if name in _ORDERS:
             return Vacuity("one sample leaves nothing to order", needs_samples=True)

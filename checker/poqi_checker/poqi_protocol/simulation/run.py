@@ -237,9 +237,9 @@ def is_violated(execution: Execution, entry: Property) -> bool:
 
     A property about the end of runs is checked as if the run ended here.
     """
-    if entry.of_signed is not None:
+    if entry.of_signed is not None or not entry.pairwise:
         return execution.violation(entry) is not None
-    # Properties compare at most two nodes, so keep at most two nodes per distinct record.
+    # Such properties compare at most two nodes, so keep at most two nodes per distinct record.
     holders: dict[Record, list[int]] = {}
     for node, record in execution.records.items():
         holders.setdefault(record, []).append(node)
