@@ -3,6 +3,7 @@
 import argparse
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
+from datetime import datetime
 from pathlib import Path
 
 from poqi_cluster.history.reader import HistoryReader, NoHistoryError
@@ -39,6 +40,11 @@ def opened_history(cluster: Path, files: Sequence[Path]) -> Iterator[HistoryRead
             yield reader
     except NoHistoryError as error:
         raise CommandError(str(error)) from None
+
+
+def iso_time(time: float) -> str:
+    """Return seconds since 1970 as a local time in ISO 8601, with its offset."""
+    return datetime.fromtimestamp(time).astimezone().isoformat(timespec="milliseconds")
 
 
 def read_note(path: Path) -> str:

@@ -4,6 +4,7 @@ Examples:
   poqi cluster audit lab
   poqi cluster audit lab --save lab.checkpoint
   poqi cluster audit lab --since lab.checkpoint --save lab.checkpoint
+  poqi cluster audit lab --since lab.checkpoint --save lab.checkpoint --only-new
 
 Keep the saved checkpoint away from the nodes: a later audit then shows that nothing in it was
 changed or removed, even by all operators together.
@@ -16,7 +17,13 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from poqi.command_line.history import CLUSTER_HELP, add_file_option, opened_history, read_note
+from poqi.command_line.history import (
+    CLUSTER_HELP,
+    add_file_option,
+    iso_time,
+    opened_history,
+    read_note,
+)
 from poqi.command_line.options import seconds, whole_number_from
 from poqi_cluster.history.audit import Audit, ReplicaAudit, audit
 from poqi_cluster.history.checkpoint import SignedHead, base64
@@ -31,7 +38,7 @@ from poqi_core.version import format_fields
 from poqi_traces.text.words import node_names
 
 _WAIT = 10.0
-"""Default seconds to wait for nodes that lack the latest entries."""
+"""Default seconds to wait for each node that is slow or lacks the latest entries."""
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -41,6 +48,11 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "--since", type=Path, metavar="CHECKPOINT", help="earlier head that the history must extend"
     )
     parser.add_argument(
+        "--only-new",
+        action="store_true",
+        help="read only the entries after --since; --save then writes only if the audit passes",
+    )
+    parser.add_argument(
         "--save", type=Path, metavar="OUT", help="write the signed head, unless the audit fails"
     )
     parser.add_argument(
@@ -48,7 +60,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=seconds,
         default=_WAIT,
         metavar="S",
-        help=f"seconds to wait for nodes that lack the latest entries ({_WAIT:g})",
+        help=f"seconds to wait for each node that lags (default: {_WAIT:g})",
     )
     parser.add_argument(
         "--pruned",
@@ -63,6 +75,8 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Audit the history at all nodes, and print what was found at each."""
+    if arguments.only_new and arguments.since is None:
+        raise CommandError("--only-new needs --since, with the head that a full audit has saved")
     try:
         since = SignedHead.of(read_note(arguments.since)).head if arguments.since else None
     except ValueError as error:
@@ -72,11 +86,21 @@ def run(arguments: argparse.Namespace) -> int:
     check_writable(arguments.save)
     with opened_history(arguments.cluster, arguments.file) as reader:
         with StepProgress(None, "entries") as progress:
-            found = audit(reader, since, arguments.wait, progress.of, arguments.pruned)
+            found = audit(
+                reader,
+                since,
+                arguments.wait,
+                progress.of,
+                arguments.pruned,
+                only_new=arguments.only_new,
+            )
         lines = map(printable, _lines(found, reader, since))
         report = json.dumps(_fields(found, reader)) if arguments.json else "\n".join(lines)
     print_answer(report, arguments.save)
-    if arguments.save and reader.checkpoint and found.verdict != "violated" and not found.doubt:
+    is_sound = found.verdict != "violated" and not found.doubt
+    # The next audit of what is new would skip whatever this one could not check.
+    may_save = found.verdict == "holds" if arguments.only_new else is_sound
+    if arguments.save and reader.checkpoint and may_save:
         write_result(arguments.save, str(reader.checkpoint))
     return Exit.of_verdict(found.verdict)
 
@@ -104,6 +128,9 @@ def _fields(found: Audit, reader: HistoryReader) -> dict[str, object]:
         "root": base64(reader.head.root) if reader.checkpoint else None,
         "checked": found.checked,
         "unchecked": found.unchecked,
+        "not_reread": found.first_new,
+        "until": iso_time(found.until) if found.until else None,
+        "current": found.is_current,
         "violation": found.violation or found.stopped or None,
         "doubt": found.doubt or found.unknown or None,
         "left_out": reader.left_out(),
@@ -122,21 +149,35 @@ def _lines(found: Audit, reader: HistoryReader, since: Head[bytes] | None) -> It
         extends = f"the history extends the earlier head of {since.size:,} entries"
         yield found.violation or found.doubt or extends
     yield f"entries: {found.checked:,} checked, {found.unchecked:,} not checked"
+    if found.first_new:
+        yield f"the first {found.first_new:,} entries were not reread; only a full audit does that"
     yield from reader.left_out()
+    if found.until and not found.is_current:
+        yield f"checked up to {iso_time(found.until)}; later decisions may be missing"
+    yield _verdict(found)
+
+
+def _verdict(found: Audit) -> str:
     if found.verdict == "holds":
-        yield (
-            "audit passed: all have one history up to the last decision, and each label that was "
-            "checked follows from its signed votes"
+        end = "the last decision" if found.is_current else "that time"
+        if found.first_new:
+            return (
+                f"audit passed: all extend the earlier head alike up to {end}, and each new label "
+                "that was checked follows from its signed votes"
+            )
+        return (
+            f"audit passed: all have one history up to {end}, and each label that was checked "
+            "follows from its signed votes"
         )
-    elif wrong := [node.replica.name for node in found.nodes if node.violation]:
-        yield f"audit failed: the history of {joined(wrong)} is wrong"
-    elif found.verdict == "violated":
-        yield f"audit failed: {found.stopped or 'the history does not extend the earlier head'}"
-    else:
-        unchecked = [node.replica.name for node in found.nodes if node.doubt]
-        unchecked += ["the earlier head"] * bool(found.doubt)
-        why = f"{joined(unchecked)} could not be checked" if unchecked else found.unknown
-        yield f"audit undetermined: nothing wrong was found, but {why}"
+    if wrong := [node.replica.name for node in found.nodes if node.violation]:
+        return f"audit failed: the history of {joined(wrong)} is wrong"
+    if found.verdict == "violated":
+        return f"audit failed: {found.stopped or 'the history does not extend the earlier head'}"
+    unchecked = [node.replica.name for node in found.nodes if node.doubt]
+    if found.doubt:
+        unchecked.append("the earlier head")
+    why = f"{joined(unchecked)} could not be checked" if unchecked else found.unknown
+    return f"audit undetermined: nothing wrong was found, but {why}"
 
 
 def _checked(node: ReplicaAudit) -> str:

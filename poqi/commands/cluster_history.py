@@ -29,7 +29,7 @@ from pathlib import Path
 
 from msgspec import UNSET
 
-from poqi.command_line.history import CLUSTER_HELP, add_file_option, opened_history
+from poqi.command_line.history import CLUSTER_HELP, add_file_option, iso_time, opened_history
 from poqi.command_line.options import whole_number_from
 from poqi_cluster.admin.history import set_limits, start_history
 from poqi_cluster.client.inputs import load_inputs
@@ -156,6 +156,9 @@ def run(arguments: argparse.Namespace) -> int:
 
 def _what_may_be_missing(reader: HistoryReader) -> Iterator[str]:
     yield from reader.left_out()
+    silent = [replica.name for replica in reader.replicas if replica.is_silent]
+    if silent and len(reader.readable()) <= reader.cluster.faults:
+        yield f"{joined(silent)} did not answer in time, so entries may be missing"
     if has_stopped(reader):
         yield "the history lacks the latest decisions; poqi cluster audit says which"
 
@@ -197,16 +200,12 @@ def _export(reader: HistoryReader, folder: Path) -> int:
     return Exit.OK
 
 
-def _iso(time: float) -> str:
-    return datetime.fromtimestamp(time).astimezone().isoformat(timespec="milliseconds")
-
-
 def _print(listed: Iterable[Listed], reader: HistoryReader, as_json: bool) -> int:
     lines = 0
     for one in listed:
         lines += 1
         if as_json:
-            where = {"entry": one.position, "time": _iso(one.time)}
+            where = {"entry": one.position, "time": iso_time(one.time)}
             print(
                 json.dumps({**format_fields(1, "schema"), **where, **_fields(one, reader.cluster)})
             )
@@ -260,7 +259,7 @@ def _write(listed: Iterable[Listed], cluster: ClusterDescription, out: Path) -> 
                 if isinstance(one, ListedInput) and one.votes:
                     inputs += 1
                     agreed = "" if one.label is None else cluster.class_name(one.label)
-                    decision = _iso(one.time), one.request.hex(), agreed
+                    decision = iso_time(one.time), one.request.hex(), agreed
                     for voter, label in one.votes.items():
                         models.add(model := str(voter))
                         table.writerow((one.sample, model, cluster.class_name(label), *decision))

@@ -281,14 +281,14 @@ class Cluster:
             self.follow()
             if self.description.epoch != epoch:
                 return self.status()
-        return [_status_in(said[node]) for node in nodes]
+        return [status_in(said[node]) for node in nodes]
 
     def close(self) -> None:
         """Close all connections to nodes."""
         self._requests.close()
 
 
-def _status_in(said: Document | ClusterError) -> NodeStatus | str:
+def status_in(said: Document | ClusterError) -> NodeStatus | str:
     """Return the status in a node's response, or the reason why there is none."""
     if isinstance(said, ClusterError):
         return str(said)

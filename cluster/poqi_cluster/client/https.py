@@ -75,9 +75,9 @@ class NodeRequests:
 
     def close(self) -> None:
         """Close all connections."""
-        for connection in self._connections.values():
+        connections, self._connections = self._connections, {}
+        for connection in list(connections.values()):
             connection.close()
-        self._connections.clear()
 
     def send(
         self,
@@ -88,6 +88,7 @@ class NodeRequests:
         *,
         at_once: bool = False,
         enough: float = math.inf,
+        seconds: float = math.inf,
     ) -> Generator[tuple[int, Document | ClusterError], None, None]:
         """Send a request to several nodes, and yield their answers as they arrive.
 
@@ -100,6 +101,7 @@ class NodeRequests:
                 only when the caller wants another answer or the previous node is slow.
             enough: the number of answers after which the timeout for the remaining nodes is cut
                 short.
+            seconds: a shorter timeout for this request.
 
         Yields:
             ``(node number, JSON object or error)``.
@@ -107,7 +109,7 @@ class NodeRequests:
         waiting, running = deque(nodes), dict[int, tuple[_Connection, float]]()
         answers = SimpleQueue[tuple[int, Document | ClusterError]]()
         next_at, patience = 0.0, max(_PATIENCE, _TIMES_SLOWER * self._usual)
-        heard, limit = 0, self._seconds
+        heard, limit = 0, min(self._seconds, seconds)
         headers = {
             "Authorization": f"Bearer {self._token}",
             "Content-Type": MESSAGE_PACK,
@@ -146,7 +148,8 @@ class NodeRequests:
                 else:
                     if node not in running:  # The answer comes after the node was given up.
                         continue
-                    self._connections[node], began = running.pop(node)
+                    connection, began = running.pop(node)
+                    self._keep(node, connection)
                     took = time.monotonic() - began
                     self._usual += (took - self._usual) / 8
                     heard += not isinstance(said, ClusterError)
@@ -157,6 +160,11 @@ class NodeRequests:
         finally:
             for connection, _ in running.values():
                 _interrupt(connection)
+
+    def _keep(self, node: int, connection: "_Connection") -> None:
+        """Keep a connection for the next request, unless another thread has left one meanwhile."""
+        if self._connections.setdefault(node, connection) is not connection:
+            connection.close()
 
     def _new_connection(self, address: str) -> "_Connection":
         return _Connection(address, self._seconds, self._context)

@@ -3,18 +3,23 @@
 Every entry that a node keeps is read from that node.  Its leaves must give the root of each signed
 head, each body must have the hash in its leaf, each vote and commit must be signed, and the core
 must compute the recorded labels from the votes.  The entries must reach as far as the nodes have
-decided (:mod:`.claims`), and only the cluster's limits excuse pruned ones.
+decided (:mod:`.claims`), and only the cluster's limits excuse pruned ones (:mod:`.losses`).
+
+An audit of what is new begins at an earlier head.  The tree of the entries before it comes from the
+node's stored hashes, and the new leaves must lead from there to the signed root.
 """
 
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
-from time import monotonic, sleep, time
+from functools import partial
+from time import monotonic, sleep
 from typing import NamedTuple
 
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history.asking import at_each
 from poqi_cluster.history.checkpoint import SignedHead
-from poqi_cluster.history.claims import Claims, Place, claims_about
-from poqi_cluster.history.clock import TOLERANCE
+from poqi_cluster.history.claims import Claims, Place, claims_about, slow_nodes
 from poqi_cluster.history.entry import (
     INDEX_SLACK,
     DecisionBody,
@@ -23,8 +28,9 @@ from poqi_cluster.history.entry import (
     Verified,
     time_of,
 )
-from poqi_cluster.history.pruning import DAY, GIGABYTE
-from poqi_cluster.history.reader import HistoryReader, Replica
+from poqi_cluster.history.losses import Losses
+from poqi_cluster.history.reader import HistoryReader
+from poqi_cluster.history.replica import Replica
 from poqi_cluster.history.store import Extent, stored_bytes
 from poqi_cluster.history.tree import SHA256, TILE, completed_by, read_leaf, with_leaves
 from poqi_cluster.network.wire import HistoryEntry, StateFrame
@@ -34,8 +40,8 @@ from poqi_core.ledger import Head, Ledger, Tree
 _LOOK_EVERY = 0.5
 """Seconds between two questions to a node that lags."""
 
-_OVERHEAD, _EMPTY_FILE = 2.5, 1 << 16
-"""Most that a file is larger than its entries: a factor for half-empty pages, and bytes on top."""
+_LEAST_PATIENCE = 10.0
+"""Fewest seconds for which a node that has answered before is waited for."""
 
 
 class ReplicaAudit:
@@ -49,15 +55,23 @@ class ReplicaAudit:
         checked: the number of entries whose content was checked.
         decisions: the number of batches whose votes and labels were checked.
         labels: the number of labels in those batches.
+        first_leaf: the position before which it has said that its leaves are pruned.
+        until: the time of the last entry that was read; 0 if none was.
     """
 
-    def __init__(self, replica: Replica, reader: HistoryReader, claims: Claims) -> None:
+    def __init__(
+        self, replica: Replica, reader: HistoryReader, claims: Claims, first_new: int
+    ) -> None:
+        """Prepare to check the entries from the position ``first_new`` on."""
         self.replica, self._reader, self._claims = replica, reader, claims
         self.violation, self.doubt = "", str(replica.failure or "")
         self.size = self.checked = self.decisions = self.labels = 0
         self.place: Place | None = None
-        self._first_body = self._bytes = 0
-        self._oldest: float | None = None
+        self.until = 0.0
+        self._first_new = first_new
+        self.first_leaf = self._first_body = 0
+        self._tile_bytes = Counter[int]()
+        self._fetched: list[HistoryEntry] = []
         self._checker = EntryChecker(reader.clusters)
         self._tree = Tree[bytes]()
         self._end: Ledger[bytes] | None = None
@@ -74,19 +88,14 @@ class ReplicaAudit:
         except ClusterError as error:
             self.doubt, self.size = str(error), 0
 
-    def begin(self, size: int, ends: float) -> None:
-        """Wait until the node has ``size`` entries and all decisions, or the time is ``ends``."""
+    def begin(self, size: int, seconds: float) -> None:
+        """Wait up to ``seconds`` until the node has ``size`` entries and all decisions."""
         replica, name = self.replica, self._claims.furthest
         if replica.failure is not None:
             return
         with self._noting():
-            decided, extent = self._claims.decided[name], self._find_end()
-            while replica.file is None and monotonic() < ends:
-                if extent.size >= size and (self.place or Place(-1, 0)) >= decided:
-                    break
-                sleep(_LOOK_EVERY)
-                replica.refresh()
-                extent = self._find_end()
+            decided = self._claims.decided[name]
+            extent = self._wait_for(size, decided, seconds)
             if extent.size and extent.origin != self._reader.cluster.history:
                 raise ValueError(f"it has another history, {extent.origin}")
             if extent.checkpoint:
@@ -95,9 +104,26 @@ class ReplicaAudit:
                 self.doubt = f"it has only {extent.size:,} of the {size:,} entries so far"
             elif self.place is not None and self.place < decided:
                 self.doubt = f"it lacks the decisions from {self.place} on; {name} is at {decided}"
-            elif damage := replica.damage():
+            elif not self._first_new and (damage := replica.damage()):  # That reads the whole file.
                 self.doubt = f"its file is damaged: {damage}"
             self.size = extent.size if extent.first_leaf <= size else 0
+            self.first_leaf = extent.first_leaf
+            self._first_body = max(extent.first_leaf, min(extent.first_body, self._first_new))
+
+    def _wait_for(self, size: int, decided: Place, seconds: float) -> Extent:
+        """Return the node's extent once it reaches that far, or after ``seconds``."""
+        ends, pause = monotonic() + seconds, 0.0
+        extent = self._find_end()
+        while extent.size < size or (self.place or Place(-1, 0)) < decided:
+            # The first extent is older than the others' word on their decisions, so every node
+            # gets a second look.  The file of a node that does not answer will not grow later.
+            if pause and (self.replica.file is not None or monotonic() >= ends):
+                break
+            sleep(pause)
+            pause = _LOOK_EVERY
+            self.replica.refresh()
+            extent = self._find_end()
+        return extent
 
     def _find_end(self) -> Extent:
         """Note where the node's last entry ends, and return the extent that ends with it."""
@@ -121,23 +147,32 @@ class ReplicaAudit:
                 raise ValueError("its checkpoint was changed")
             self.doubt = "too few known members have signed its checkpoint; copy epochs.json"
 
-    def check_tile(self, begin: int, heads: Collection[Head[bytes]], verified: Verified) -> None:
-        """Check the entries of the tile that begins at this position against the signed heads."""
-        replica, end = self.replica, min(self.size, begin + TILE)
+    def fetch(self, begin: int) -> None:
+        """Get the entries from this position to the end of its tile, unless they are pruned."""
+        replica, end = self.replica, min(self.size, _next_tile(begin))
+        self._fetched = []
         with self._noting():
             entries = replica.entries(begin, end) if begin >= replica.extent.first_leaf else []
             if begin < replica.extent.first_leaf:
+                self.first_leaf = max(self.first_leaf, _next_tile(begin))
+                self._first_body = max(self._first_body, self.first_leaf)
                 return
-            if self._tree.size != begin:  # The node has pruned the leaves before.
+            if self._tree.size != begin:  # The entries before are pruned, or not new.
                 self._tree, self._end, self._state = replica.tree(begin), None, None
-                self._first_body, self._oldest = begin, None
-            for position, entry in enumerate(entries, begin):
+            self._fetched = entries
+
+    def check(self, begin: int, heads: Collection[Head[bytes]], verified: Verified) -> None:
+        """Check what :meth:`fetch` got for this position against the signed heads."""
+        if not self.first_leaf <= begin < self.size:
+            return
+        with self._noting():
+            for position, entry in enumerate(self._fetched, begin):
                 try:
                     self._check_entry(entry, position, verified)
                 except ValueError as error:
                     raise ValueError(f"entry {position:,} is wrong: {error}") from None
                 self._extend(entry.leaf, heads)
-            if self._tree.size < end:
+            if self._tree.size < min(self.size, _next_tile(begin)):
                 raise ValueError(f"entry {self._tree.size:,} was removed")
 
     def _check_entry(self, entry: HistoryEntry, position: int, verified: Verified) -> None:
@@ -145,13 +180,13 @@ class ReplicaAudit:
             raise ValueError("its content was removed")
         leaf, body, committers, after = checked = self._checker.check(entry, verified)
         self._checker.learn(checked)
-        self.checked += body is not None
         if body is None:
-            self._first_body, self._oldest = position + 1, None
-        elif self._oldest is None and isinstance(body, DecisionBody):
-            self._oldest = time_of(entry, body)
+            self._first_body = max(self._first_body, position + 1)
+        else:
+            self.until = time_of(entry, body)
+            self.checked += position >= self._first_new
         if self._first_body:
-            self._bytes += stored_bytes(entry)
+            self._tile_bytes[position // TILE] += stored_bytes(entry)
         if abs(time_of(entry, body) - entry.time) > INDEX_SLACK:
             self.doubt = f"its search index has a wrong time for entry {position:,}"
         if self._end is not None and not ledger.follows(self._end, leaf):
@@ -159,11 +194,11 @@ class ReplicaAudit:
         if isinstance(body, DecisionBody):
             if self._state not in (None, body.state):
                 raise ValueError("its view or rewards do not follow from the entry before it")
-            if committers:
+            if not committers:
+                self.doubt = f"the members of epoch {leaf.epoch} are not known; copy epochs.json"
+            elif position >= self._first_new:
                 self.decisions += 1
                 self.labels += sum(len(labels) - labels.count(None) for labels in body.labels)
-            else:
-                self.doubt = f"the members of epoch {leaf.epoch} are not known; copy epochs.json"
         self._end, self._state = Ledger("", self._tree, leaf.epoch, leaf.following), after
 
     def _extend(self, leaf: bytes, heads: Collection[Head[bytes]]) -> None:
@@ -182,18 +217,36 @@ class ReplicaAudit:
         """Note what the entries have not shown; those before ``pruned`` are known to be gone."""
         if self.violation or self.doubt:
             return
-        limits = self._claims.limits
-        is_old = self._oldest is not None and self._oldest < time() - limits.days * DAY + TOLERANCE
-        is_full = _OVERHEAD * self._bytes + _EMPTY_FILE > limits.gigabytes * GIGABYTE
         if not self._has_head:
             self.doubt = "it keeps no entry that a head of the current members covers"
         elif self._end is None or Place(self._end.epoch, self._end.sample) != self.place:
             self.violation = "its last entry has changed during the audit"
-        elif self._first_body > pruned and not (is_old or is_full):
-            self.doubt = (
-                f"its votes before entry {self._first_body:,} are gone, which {limits} do not "
-                f"explain; if you know why, add --pruned {self._first_body}"
-            )
+        elif self._first_body > pruned:
+            try:
+                self.doubt = self._unexplained(pruned)
+            except (ClusterError, ValueError) as error:  # It may have pruned more just now.
+                self.doubt = f"what it has pruned could not be compared with the limits: {error}"
+
+    def _unexplained(self, pruned: int) -> str:
+        """Return what the node has lost although no limit let it; "" if nothing."""
+        tile_bytes = None if self._first_new else self._tile_bytes
+        losses = Losses(self._reader, self.replica, self._claims, tile_bytes)
+        first_leaf, first_body = self.first_leaf, self._first_body
+        if not losses.explain_bodies(first_body):
+            what, before = "votes", first_body
+        elif first_leaf > pruned and not losses.explain_leaves(first_leaf, first_body):
+            what, before = "leaves", first_leaf
+        else:
+            return ""
+        return (
+            f"its {what} before entry {before:,} are gone, which the limits since then do not "
+            f"explain; if you know why, add --pruned {before}"
+        )
+
+
+def _next_tile(position: int) -> int:
+    """Return the position at which the tile after that of ``position`` begins."""
+    return (position // TILE + 1) * TILE
 
 
 class Audit(NamedTuple):
@@ -204,6 +257,8 @@ class Audit(NamedTuple):
         doubt: why the history could not be compared with the earlier head; "" if it was.
         stopped: how all nodes' histories end before what they have decided; "" if they do not.
         unknown: why nothing shows that the history is current; "" if something does.
+        is_current: whether running nodes have said that the history ends where it does.
+        first_new: the number of entries at the beginning that were not read again.
     """
 
     nodes: tuple[ReplicaAudit, ...]
@@ -211,6 +266,8 @@ class Audit(NamedTuple):
     doubt: str = ""
     stopped: str = ""
     unknown: str = ""
+    is_current: bool = False
+    first_new: int = 0
 
     @property
     def verdict(self) -> str:
@@ -226,8 +283,13 @@ class Audit(NamedTuple):
         return max(node.checked for node in self.nodes)
 
     @property
+    def until(self) -> float:
+        """The time of the latest entry that was checked at any node; 0 if none was."""
+        return max((node.until for node in self.nodes if not node.violation), default=0.0)
+
+    @property
     def unchecked(self) -> int:
-        """The number of other entries, which are pruned, wrong or out of reach."""
+        """The number of other entries, which are old, pruned, wrong or out of reach."""
         sizes = (node.size or node.replica.extent.size for node in self.nodes)
         return max(max(sizes) - self.checked, 0)
 
@@ -238,36 +300,64 @@ def audit(
     seconds: float,
     progress: Callable[[int, int], object],
     pruned: int,
+    *,
+    only_new: bool = False,
 ) -> Audit:
     """Audit the history at all nodes.
 
     Args:
         reader: the nodes.
         since: a head from an earlier audit, which the history must extend.
-        seconds: how long to wait for nodes that lack the latest entries.
+        seconds: how long to wait for each node that is slow or lacks the latest entries.
         progress: called with the number of entries checked so far, and of all.
         pruned: the position before which entries may be pruned, whatever the limits are.
+        only_new: True to read only the entries that ``since`` does not cover.
 
     Raises:
         ClusterError: no node can be read.
     """
-    size, ends = reader.checkpoint.head.size if reader.checkpoint else 0, monotonic() + seconds
-    begin = min(size, *(one.extent.first_leaf for one in reader.readable())) // TILE * TILE
+    for replica in reader.replicas:
+        replica.patience = max(seconds, _LEAST_PATIENCE)
+    reader.wait_for(slow_nodes(reader))
+    reader.readable()
+    size = reader.checkpoint.head.size if reader.checkpoint else 0
+    first_new = 0
+    if only_new and since is not None and since.origin == reader.cluster.history:
+        first_new = min(since.size, size)
     claims = claims_about(reader)
-    nodes = tuple(ReplicaAudit(replica, reader, claims) for replica in reader.replicas)
-    for node in nodes:
-        node.begin(size, ends)
+    nodes = tuple(ReplicaAudit(one, reader, claims, first_new) for one in reader.replicas)
+    at_each(nodes, lambda node: node.begin(size, seconds))
+    # The last old entry is read, too, since the first new one must follow from it.
+    kept = min((node.first_leaf for node in nodes if node.size), default=0)
+    _check_entries(reader, nodes, max(kept, first_new - 1), progress)
+    at_each(nodes, lambda node: node.end(pruned))
+    stopped, unknown = _current(reader, nodes, claims)
+    if not (stopped or unknown or first_new or any(node.decisions for node in nodes)):
+        unknown = "it has no decision to check"
+    violation, doubt = _compared(reader, since)
+    ends = [node.place for node in nodes if node.place is not None and node.size]
+    is_current = claims.is_current and any(end >= claims.decided[claims.furthest] for end in ends)
+    return Audit(nodes, violation, doubt, stopped, unknown, is_current, first_new)
+
+
+def _check_entries(
+    reader: HistoryReader,
+    nodes: Collection[ReplicaAudit],
+    first: int,
+    progress: Callable[[int, int], object],
+) -> None:
+    """Check each node's entries from the position ``first`` on, a tile at a time."""
     signed = reader.checkpoint, *map(reader.checkpoint_of, reader.replicas)
     heads = {one.head for one in signed if one is not None}
+    begin = first
     while going := [node for node in nodes if begin < node.size]:
-        progress(begin, max(size, begin + 1))
+        progress(begin - first, max(node.size for node in going) - first)
+        at_each(going, partial(ReplicaAudit.fetch, begin=begin))
+        # One node after the other, so that each signature is verified only once.
         verified = Verified()
         for node in going:
-            node.check_tile(begin, heads, verified)
-        begin += TILE
-    for node in nodes:
-        node.end(pruned)
-    return Audit(nodes, *_compared(reader, since), *_current(reader, nodes, claims))
+            node.check(begin, heads, verified)
+        begin = _next_tile(begin)
 
 
 def _current(
@@ -285,8 +375,8 @@ def _current(
                     "history --start"
                 ), ""
     if not claims.is_enough:
-        return "", "too few nodes say how far they have decided, so its end may be missing"
-    return "", "" if any(node.decisions for node in nodes) else "it has no decision to check"
+        return "", "too few running nodes say how far they have decided, so its end may be missing"
+    return "", ""
 
 
 def _compared(reader: HistoryReader, since: Head[bytes] | None) -> tuple[str, str]:
@@ -304,13 +394,16 @@ def _same_origin(reader: HistoryReader, since: Head[bytes]) -> tuple[str, str]:
     earlier, later = (since, head) if since.size <= head.size else (head, since)
     if all(replica.extent.size < since.size for replica in reader.readable()):
         return f"the earlier head has {since.size:,} entries, and no node has as many now", ""
-    for replica in reader.readable():
-        with suppress(ClusterError, ValueError):
-            # The hashes count only if they lead to the later of the two roots.
-            tree = replica.tree(earlier.size)
-            if replica.proves(tree, later):
-                changed = f"the first {earlier.size:,} entries were changed since the earlier head"
-                return "" if tree.root(SHA256) == earlier.root else changed, ""
+
+    def prove(replica: Replica) -> Tree[bytes]:
+        tree = replica.tree(earlier.size)
+        if not replica.proves(tree, later):
+            raise ValueError("its hashes do not lead to the later of the two roots")
+        return tree
+
+    if (tree := reader.first_proof(prove)) is not None:
+        changed = f"the first {earlier.size:,} entries were changed since the earlier head"
+        return "" if tree.root(SHA256) == earlier.root else changed, ""
     if later is since:
         return "no node has the entries of the earlier head", ""
     return "", (

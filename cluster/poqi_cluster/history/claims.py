@@ -3,22 +3,26 @@
 An audit compares a history with this, since a history that was cut off looks like a whole one.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
-from pathlib import Path
 from typing import NamedTuple
 
 from msgspec import UNSET
 
-from poqi_cluster.client.cluster import Cluster
-from poqi_cluster.client.readiness import answering
+from poqi_cluster.auth import read_token
+from poqi_cluster.client.cluster import status_in
+from poqi_cluster.client.https import NodeRequests
 from poqi_cluster.config import NodeFolder
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.history.pruning import Retention, limits_of_nodes
+from poqi_cluster.history.pruning import Retention
 from poqi_cluster.history.reader import HistoryReader
+from poqi_cluster.history.replica import Replica
 from poqi_cluster.membership.epochs import Epochs, read_epochs
 from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_cluster.storage.journal import JOURNAL, has_run, latest_unsigned_ballot, latest_writer
+
+_PATIENCE = 10.0
+"""Timeout in seconds for the status of a node."""
 
 
 class Place(NamedTuple):
@@ -37,14 +41,19 @@ class Claims(NamedTuple):
     Attributes:
         decided: how far the cluster has decided, by the name of who says so.
         running: the names of the nodes that have said it just now, rather than their journals.
-        is_enough: whether a decision that none of them knows is impossible.
-        limits: the strictest limits that the cluster is known to have had.
+        is_current: whether a later decision is impossible: N-f running nodes know of none, or the
+            history has been closed.
+        is_enough: whether that is so, or files were named and all nodes' journals are at hand.
+        settings: the limits that each known node has of its own, or else the default ones.
+        file_bytes: name of a running node -> the size of its history.
     """
 
     decided: Mapping[str, Place]
     running: frozenset[str]
+    is_current: bool
     is_enough: bool
-    limits: Retention
+    settings: Sequence[Retention]
+    file_bytes: Mapping[str, int]
 
     @property
     def furthest(self) -> str:
@@ -54,46 +63,74 @@ class Claims(NamedTuple):
 
 def claims_about(reader: HistoryReader) -> Claims:
     """Ask the nodes for their status, and read the journals of those that do not answer."""
-    cluster, folders = reader.cluster, reader.folders
+    cluster = reader.cluster
     if reader.is_earlier:
         end = _end_of(cluster.epoch, read_epochs(reader.folder))
-        limits = _limits(reader, limits_of_nodes(folders, {}))
         return Claims(
-            {"epochs.json": end or Place(cluster.epoch, 0)}, frozenset(), bool(end), limits
+            decided={"epochs.json": end or Place(cluster.epoch, 0)},
+            running=frozenset(),
+            is_current=end is not None,
+            is_enough=end is not None,
+            settings=_settings(reader, {}),
+            file_bytes={},
         )
-    stopped = {number: node for number, node in folders.items() if has_run(node.path)}
-    # If the nodes are on several machines, their folders here are only copies.
-    are_all_here = len(cluster.hosts) == 1 and len(stopped) == len(cluster.members)
-    is_offline = reader.has_only_files and are_all_here
-    statuses = {} if is_offline else _statuses(reader.folder)
+    statuses = _statuses(reader)
     running = {
         f"node {number}": Place(status.epoch or 0, status.sample)
         for number, status in statuses.items()
     }
+    used = {number: node for number, node in reader.folders.items() if has_run(node.path)}
     decided = running | {
         f"the journal of node {number}": place
-        for number, node in stopped.items()
+        for number, node in used.items()
         if number not in statuses and (place := _journal_end(node))
     }
+    # A journal can show that a history is too short, but not that it is whole: it may be a copy.
+    # Only whoever names the files of a cluster on one machine asks about them as they are.
+    are_all_here = len(cluster.hosts) == 1 and len(used) == len(cluster.members)
+    witnesses = decided if reader.has_only_files and are_all_here else running
     return Claims(
-        decided | {"cluster.toml": Place(cluster.epoch, 0)},
-        frozenset(running),
-        len(decided) >= cluster.config.nodes_needed,
-        _limits(reader, limits_of_nodes(folders, statuses)),
+        decided=decided | {"cluster.toml": Place(cluster.epoch, 0)},
+        running=frozenset(running),
+        is_current=len(running) >= cluster.config.nodes_needed,
+        is_enough=len(witnesses) >= cluster.config.nodes_needed,
+        settings=_settings(reader, statuses),
+        file_bytes={f"node {n}": one.history.bytes for n, one in statuses.items() if one.history},
     )
 
 
 def has_stopped(reader: HistoryReader) -> bool:
     """Return whether all nodes that answer say that their history lacks their latest decisions."""
     is_live = any(replica.file is None for replica in reader.readable())
-    statuses = _statuses(reader.folder).values() if is_live else ()
+    statuses = _statuses(reader).values() if is_live else ()
     return {bool(status.history and status.history.has_gap) for status in statuses} == {True}
 
 
-def _statuses(folder: Path) -> dict[int, NodeStatus]:
-    with suppress(ClusterError), closing(Cluster(folder, seconds=10.0)) as client:
-        return answering(client.status())
-    return {}
+def slow_nodes(reader: HistoryReader) -> list[Replica]:
+    """Return the silent nodes that are running after all, as more than f others hear from them."""
+    silent = {number: one for number, one in enumerate(reader.replicas) if one.is_silent}
+    statuses = _statuses(reader).values() if silent else ()
+    return [
+        replica
+        for number, replica in silent.items()
+        if sum(number in status.connected for status in statuses) > reader.cluster.faults
+    ]
+
+
+def _statuses(reader: HistoryReader) -> dict[int, NodeStatus]:
+    """Return the status of each node that answers, without asking those known to be silent."""
+    cluster = reader.cluster
+    silent = {number for number, one in enumerate(reader.replicas) if one.is_silent}
+    nodes = [number for number in range(len(cluster.members)) if number not in silent]
+    try:
+        requests = NodeRequests(cluster, read_token(reader.folder), _PATIENCE)
+    except ClusterError:
+        return {}
+    with closing(requests):
+        needed = cluster.config.nodes_needed
+        said = dict(requests.send(nodes, "GET", "/v1/status", at_once=True, enough=needed))
+    statuses = {number: status_in(said[number]) for number in nodes}
+    return {number: one for number, one in statuses.items() if not isinstance(one, str)}
 
 
 def _journal_end(node: NodeFolder) -> Place | None:
@@ -114,14 +151,19 @@ def _end_of(epoch: int, epochs: Epochs | None) -> Place | None:
     return None
 
 
-def _limits(reader: HistoryReader, settings: list[Retention]) -> Retention:
-    """Return the strictest limits of any epoch, or of more than f nodes' ``settings``."""
-    settings = settings or [Retention()]
-    shared = min(reader.cluster.faults, len(settings) - 1)
-    days, gigabytes = (sorted(limits)[shared] for limits in zip(*settings, strict=True))
-    for cluster in reader.clusters.values():
-        if cluster.history_days is not UNSET:
-            days = min(days, cluster.history_days)
-        if cluster.history_gigabytes is not UNSET:
-            gigabytes = min(gigabytes, cluster.history_gigabytes)
-    return Retention(days, gigabytes)
+def _settings(reader: HistoryReader, statuses: Mapping[int, NodeStatus]) -> list[Retention]:
+    """Return the limits in each node's ``node.toml``, as far as its status or its folder tell."""
+    agreed_days, agreed_gigabytes = reader.cluster.history_limits
+    settings = {
+        number: Retention(node.history_days, node.history_gigabytes)
+        for number, node in reader.folders.items()
+    }
+    for number, status in statuses.items():
+        if status.history and status.history.days > 0:
+            # A status has the node's own limit only while the cluster has agreed on none.
+            days, gigabytes = settings.get(number, Retention())
+            settings[number] = Retention(
+                status.history.days if agreed_days is UNSET else days,
+                status.history.gigabytes if agreed_gigabytes is UNSET else gigabytes,
+            )
+    return list(settings.values()) or [Retention()]

@@ -191,6 +191,8 @@ class HistoryKeeper:
             self._may_lack.clear()
             while await self._transfer.fetch():
                 self._heads.answer()
+                await self._transfer.complete_tiles()
+            await self._transfer.complete_tiles()  # PoQI 0.5 has skipped entries without this.
 
     async def sign_all(self) -> None:
         """Try for a moment to get a checkpoint of all entries so far."""

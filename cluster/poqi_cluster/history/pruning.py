@@ -19,7 +19,7 @@ from poqi_cluster.config import (
     NodeFolder,
     limits_in_words,
 )
-from poqi_cluster.history.store import ClockPeriod, HistoryStore
+from poqi_cluster.history.store import ClockPeriod, HistoryStore, LimitsPeriod
 from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.monitoring.metrics import NodeStatus
 
@@ -67,6 +67,8 @@ class Pruner:
     def __init__(self, store: HistoryStore, limits: Retention) -> None:
         self._store, self.limits = store, limits
         self._periods = store.clock_periods()
+        noted = store.limits()
+        self._noted = Retention(noted[-1].days, noted[-1].gigabytes) if noted else None
         self._looked: float | None = None
         self._size = store.saved
         self._saved = self._next = -math.inf
@@ -81,6 +83,9 @@ class Pruner:
         """
         store, age, size = self._store, self.limits.days * DAY, self.limits.gigabytes * GIGABYTE
         store.save()
+        if self.limits != self._noted:  # An audit judges by them even after they were raised.
+            store.note_limits(LimitsPeriod(store.saved, now or time.time(), *self.limits))
+            self._noted = self.limits
         old, older = (0.0, 0) if now is None else self._old(now, age)
         if time.monotonic() < self._next:
             return

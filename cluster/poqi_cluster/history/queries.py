@@ -11,7 +11,7 @@ from typing import Annotated, ClassVar, Generic, TypeAlias, TypeVar, get_args
 
 from msgspec import Meta, Struct, convert
 
-from poqi_cluster.history.store import Extent, HistoryFile, Page
+from poqi_cluster.history.store import Extent, HistoryFile, LimitsPeriod, Page
 from poqi_cluster.history.tree import TILE, bundle_of
 from poqi_cluster.network.wire import Position
 from poqi_core.ledger import Span
@@ -144,7 +144,25 @@ class DamageQuery(HistoryQuery[FileDamage], frozen=True):
         return FileDamage(file.damage(_MOST_CHECKED))
 
 
-AnyQuery: TypeAlias = ExtentQuery | EntriesQuery | HashesQuery | SearchQuery | DamageQuery
+class NotedLimits(Struct, frozen=True):
+    """The limits by which a node has pruned, each until the next."""
+
+    limits: tuple[LimitsPeriod, ...]
+
+
+class LimitsQuery(HistoryQuery[NotedLimits], frozen=True):
+    """Question for the limits that the node has had."""
+
+    route = "limits"
+
+    def answer(self, file: HistoryFile) -> NotedLimits:
+        """Return the limits in their order."""
+        return NotedLimits(file.limits())
+
+
+AnyQuery: TypeAlias = (
+    ExtentQuery | EntriesQuery | HashesQuery | SearchQuery | DamageQuery | LimitsQuery
+)
 
 _QUERIES = {kind.route: kind for kind in get_args(AnyQuery)}
 

@@ -1,147 +1,48 @@
 """Read a cluster's history from its nodes, trusting none of them.
 
-Each node is asked over HTTPS.  If it does not answer and its folder is at hand, its file is read
-instead.  Whatever is read is checked against a checkpoint of the current members.
+All nodes are asked at once over HTTPS, and a silent one is not waited for if the others' answers
+can be verified.  If a node does not answer and its folder is at hand, its file is read instead.
+Whatever is read is checked against a checkpoint of the current members.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+import math
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
+from time import monotonic
 from typing import NamedTuple
-from urllib.parse import urlencode
 
-from msgspec import ValidationError, convert, structs
+from msgspec import structs
 
 from poqi_cluster.auth import member_token, read_token
 from poqi_cluster.client.cluster import Cluster
 from poqi_cluster.client.https import NodeRequests, UnreachableError
 from poqi_cluster.config import NODE_FILE, ClusterDescription, NodeFolder, read_node_file
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history.asking import Answer, Answers, ask_nodes
 from poqi_cluster.history.checkpoint import SignedHead
 from poqi_cluster.history.entry import CheckedEntry, EntryChecker, body_of, time_of
 from poqi_cluster.history.queries import (
-    DamageQuery,
-    EntriesQuery,
-    ExtentQuery,
-    FileDamage,
-    Found,
-    FoundTiles,
-    HashesQuery,
-    HistoryQuery,
     SearchQuery,
-    SubtreeHashes,
 )
-from poqi_cluster.history.store import HISTORY_FILE, HISTORY_FILES, Extent, Page, earlier_file
+from poqi_cluster.history.replica import PATIENCE, Replica
+from poqi_cluster.history.store import HISTORY_FILE, HISTORY_FILES, Extent, earlier_file
 from poqi_cluster.history.tree import SHA256, TILE, read_leaf, with_leaves
 from poqi_cluster.membership.epochs import read_epochs, with_known_history
 from poqi_cluster.network.wire import HistoryEntry
-from poqi_core import ledger
-from poqi_core.ledger import Head, Span, Tree, spans
+from poqi_core.ledger import Head, Span
 
-_PATIENCE = 60.0
-"""Timeout in seconds for a node's answer; a search can read a large file."""
+_GRACE = 1.0
+"""Seconds for which the last nodes are waited for, once enough others have answered."""
+
+_GRACE_OF_SOME, _GRACE_OF_FEW = 3.0, 10.0
+"""Seconds for which they are waited for if fewer than N-f nodes have answered, and if at most f.
+An honest node can take two seconds to get its latest entries signed."""
 
 
 class NoHistoryError(ClusterError):
     """Error for a cluster that keeps no history, or whose history the user may not read."""
-
-
-class Replica:
-    """The history as one node has it.
-
-    Attributes:
-        name: such as "node 2", for messages.
-        file: the file that is read; None if the running node is asked.
-        extent: which entries it had when it was last asked.
-        failure: why it cannot be read at all; None if it can.
-    """
-
-    def __init__(
-        self, name: str, file: Path | None, node: tuple[NodeRequests, int] | None = None
-    ) -> None:
-        """Ask the ``node`` for its extent, or read ``file`` if the node does not answer."""
-        self.name, self.file, self._node = name, None if node else file, node
-        self.extent = Extent()
-        self.failure: ClusterError | None = None
-        try:
-            try:
-                self.refresh()
-            except UnreachableError:
-                if file is None or not file.exists():
-                    raise
-                self.file = file
-                self.refresh()
-        except ClusterError as error:
-            self.failure = error
-
-    def _ask(self, query: HistoryQuery[Found], kind: type[Found]) -> Found:
-        if self.file is not None:
-            return query.answer_from(self.file)
-        assert self._node is not None
-        requests, number = self._node
-        given = {name: value for name, value in structs.asdict(query).items() if value is not None}
-        path = f"/v1/history/{query.route}?{urlencode(given)}"
-        with closing(requests.send([number], "GET", path)) as answers:
-            _, said = next(answers)
-        if isinstance(said, ClusterError):
-            raise said
-        try:
-            return convert(said, kind)
-        except ValidationError as error:
-            raise ClusterError(f"its answer is not valid: {error}") from None
-
-    def refresh(self) -> None:
-        """Ask again which entries the node has."""
-        self.extent = self._ask(ExtentQuery(), Extent)
-
-    def entries(self, begin: int, end: int) -> list[HistoryEntry]:
-        """Return the entries ``range(begin, end)`` of one tile, up to the first that is missing."""
-        found: list[HistoryEntry] = []
-        while begin + len(found) < end:
-            first = begin + len(found)
-            page = self._ask(EntriesQuery(first, end - first), Page)
-            self.extent = page.extent
-            if not page.entries:
-                break
-            found += page.entries[: end - first]
-        return found
-
-    def hashes(self, subtrees: Sequence[Span]) -> tuple[bytes, ...]:
-        """Return the hash of each of up to 256 subtrees; an empty one if the node lacks it."""
-        ranges = ",".join(f"{begin}-{end}" for begin, end in subtrees)
-        return self._ask(HashesQuery(ranges), SubtreeHashes).hashes if subtrees else ()
-
-    def tree(self, size: int) -> Tree[bytes]:
-        """Return the tree of the first ``size`` entries, as the node claims it.
-
-        Raises:
-            ClusterError: the node cannot be read.
-            ValueError: the node lacks that tree.
-        """
-        peaks = self.hashes(list(spans(0, size)))
-        if len(peaks) != size.bit_count() or not all(peaks):
-            raise ValueError(f"it lacks the hashes of its first {size:,} entries")
-        return Tree(size, peaks)
-
-    def proves(self, tree: Tree[bytes], head: Head[bytes]) -> bool:
-        """Return whether the node can prove that ``tree`` is a beginning of ``head``."""
-        return ledger.grows_to(SHA256, tree, self.hashes(list(spans(tree.size, head.size))), head)
-
-    def search(self, query: SearchQuery) -> tuple[int, ...]:
-        """Return the numbers of the tiles that the node finds."""
-        return self._ask(query, FoundTiles).tiles
-
-    def damage(self) -> str:
-        """Return what is wrong with the structure of the file; "" if nothing, or if unknown."""
-        with suppress(ClusterError):  # PoQI 0.4 does not know the question.
-            return self._ask(DamageQuery(), FileDamage).damage
-        return ""
-
-    def close(self) -> None:
-        """Close the connection."""
-        if self._node is not None:
-            self._node[0].close()
 
 
 class ReadEntry(NamedTuple):
@@ -203,11 +104,41 @@ class HistoryReader:
         self.has_only_files, self.is_earlier = bool(files), origin != client.description.history
         earlier = (cluster for epoch, cluster in known.items() if epoch < min(self.clusters))
         self._earlier = {cluster.history: cluster.epoch for cluster in earlier if cluster.history}
+        self.checker = EntryChecker(self.clusters)
+        self._head_start = _GRACE
         if not files:
             self.replicas = _replicas(folder, self.cluster, self.folders)
-        self.checker = EntryChecker(self.clusters)
+            self._ask_for_extents()
+        self.checkpoint = self._latest_checkpoint()
+
+    def _ask_for_extents(self) -> None:
+        answers = ask_nodes(self.replicas, Replica.ask_extent, self._patience_given)
+        for replica, extent in answers.found.items():
+            replica.use_node(extent)
+        for replica, error in answers.failed.items():
+            replica.give_up_node(error if isinstance(error, ClusterError) else ClusterError(error))
+        for replica in answers.silent:
+            replica.is_silent = True
+            replica.give_up_node(UnreachableError("it does not answer, while other nodes do"))
+
+    def _patience_given(self, extents: Collection[Extent]) -> float:
+        """Return how long to wait for the other nodes, once some have shown these extents."""
+        if not any(map(self._checkpoint_in, extents)):
+            return math.inf
+        if len(extents) >= self.cluster.config.nodes_needed:
+            return _GRACE
+        return _GRACE_OF_SOME if len(extents) > self.cluster.faults else _GRACE_OF_FEW
+
+    def wait_for(self, replicas: Collection[Replica]) -> None:
+        """Ask silent nodes again, and wait for each until its timeout."""
+        answers = ask_nodes(replicas, Replica.ask_extent)
+        for replica, extent in answers.found.items():
+            replica.use_node(extent)
+        self.checkpoint = self._latest_checkpoint()
+
+    def _latest_checkpoint(self) -> SignedHead | None:
         signed = filter(None, map(self.checkpoint_of, self.replicas))
-        self.checkpoint = max(signed, key=lambda one: one.head.size, default=None)
+        return max(signed, key=lambda one: one.head.size, default=None)
 
     def left_out(self) -> list[str]:
         """Return a sentence for each history that the cluster had before this one: where it is."""
@@ -229,13 +160,16 @@ class HistoryReader:
 
     def checkpoint_of(self, replica: Replica) -> SignedHead | None:
         """Return the checkpoint of a node, if more than f current members have signed it."""
+        return self._checkpoint_in(replica.extent)
+
+    def _checkpoint_in(self, extent: Extent) -> SignedHead | None:
         with suppress(ValueError):
-            signed = SignedHead.of(replica.extent.checkpoint)
+            signed = SignedHead.of(extent.checkpoint)
             return signed if signed.vouching([self.cluster]) else None
         return None
 
     def readable(self) -> list[Replica]:
-        """Return the copies that can be read, those with most bodies first.
+        """Return the copies that can be read, those with most bodies first and silent ones last.
 
         Raises:
             NoHistoryError: the nodes refuse the token, or no file can be read.
@@ -251,7 +185,9 @@ class HistoryReader:
             raise (UnreachableError if is_down else NoHistoryError)(
                 f"the history cannot be read; {first.name}: {first.failure}"
             )
-        return sorted(found, key=lambda one: (one.extent.first_body, -one.extent.size))
+        return sorted(
+            found, key=lambda one: (one.is_silent, one.extent.first_body, -one.extent.size)
+        )
 
     @property
     def head(self) -> Head[bytes]:
@@ -269,16 +205,47 @@ class HistoryReader:
         return self.checkpoint.head
 
     def search(self, queries: Sequence[SearchQuery]) -> list[int]:
-        """Return the tiles that any node finds, so that a single node cannot hide one."""
-        tiles, problems = set[int](), []
-        for replica in self.readable():
-            try:
-                tiles.update(tile for query in queries for tile in replica.search(query))
-            except ClusterError as error:
-                problems.append(f"{replica.name}: {error}")
-        if len(problems) == len(self.readable()):
-            raise ClusterError(f"no node can search the history; {'; '.join(problems)}")
+        """Return the tiles that any node finds; more than f are heard, so that none can hide one.
+
+        Raises:
+            ClusterError: no node can search.
+        """
+
+        def search(replica: Replica) -> set[int]:
+            return {tile for query in queries for tile in replica.search(query)}
+
+        def patience(found: Collection[object]) -> float:
+            return _GRACE if len(found) > self.cluster.faults else math.inf
+
+        files = ask_nodes([one for one in self.readable() if one.file is not None], search)
+        nodes = ask_nodes([one for one in self.readable() if one.file is None], search, patience)
+        for replica in nodes.silent:
+            replica.is_silent = True
+        if not files.found and not nodes.found:
+            problems = _told(files.failed | nodes.failed)
+            raise ClusterError(f"no node can search the history; {problems}")
+        tiles = set[int]().union(*files.found.values(), *nodes.found.values())
         return sorted(tile for tile in tiles if tile * TILE < self.head.size + TILE)
+
+    def _ask_in_turn(
+        self,
+        replicas: Iterable[Replica],
+        ask: Callable[[Replica], Answer],
+        patience: Callable[[Collection[Answer]], float],
+    ) -> Answers[Replica, Answer]:
+        """Ask the next node only if the last one fails, is slow, or its answer is not enough."""
+        began = monotonic()
+        answers = ask_nodes(replicas, ask, patience, head_start=self._head_start)
+        # Over a slow link, all nodes would otherwise be asked for every large tile.
+        self._head_start = max(_GRACE, 2 * (monotonic() - began))
+        for replica in answers.silent:
+            replica.is_silent = True
+        return answers
+
+    def first_proof(self, prove: Callable[[Replica], Answer]) -> Answer | None:
+        """Return the first result of ``prove`` at any node; it raises a ``ValueError`` if wrong."""
+        answers = self._ask_in_turn(self.readable(), prove, lambda found: 0.0)
+        return next(iter(answers.found.values()), None)
 
     def tile(self, number: int) -> list[ReadEntry]:
         """Return the entries of a tile from the node that has most of them right; none if pruned.
@@ -286,24 +253,33 @@ class HistoryReader:
         Raises:
             ClusterError: nodes say that they have the tile, but none has it right.
         """
-        begin, problems, pruned = number * TILE, [], []
-        for replica in self.readable():
-            try:
-                if replica.extent.first_leaf <= begin:
-                    found = list(self._tile(replica, begin))
-                    if all(entry.stored.body for entry in found):
-                        return found
-                    pruned.append(found)
-            except (ClusterError, ValueError) as error:
-                if replica.extent.first_leaf <= begin:
-                    problems.append(f"{replica.name}: {error}")
-        if problems and not pruned:
+
+        def patience(found: Collection[list[ReadEntry]]) -> float:
+            is_whole = any(_bodies_in(entries) == len(entries) for entries in found)
+            return 0.0 if is_whole or len(found) >= responsive else _GRACE_OF_SOME
+
+        def keeping(replicas: Iterable[Replica]) -> list[Replica]:
+            return [one for one in replicas if one.extent.first_leaf <= number * TILE]
+
+        replicas = keeping(self.readable())
+        responsive = sum(not replica.is_silent for replica in replicas)
+        answers = self._ask_in_turn(replicas, partial(self.tile_at, number=number), patience)
+        # A node that has pruned the tile meanwhile is not at fault.
+        problems = {replica: answers.failed[replica] for replica in keeping(answers.failed)}
+        if problems and not answers.found:
             raise ClusterError(
-                f"no node has the entries from {begin:,} on right; {'; '.join(problems)}"
+                f"no node has the entries from {number * TILE:,} on right; {_told(problems)}"
             )
-        return max(
-            pruned, key=lambda found: sum(bool(one.stored.body) for one in found), default=[]
-        )
+        return max(answers.found.values(), key=_bodies_in, default=[])
+
+    def tile_at(self, replica: Replica, number: int) -> list[ReadEntry]:
+        """Return the entries of a tile at one node, checked against the signed head.
+
+        Raises:
+            ClusterError: the node cannot be read.
+            ValueError: the node lacks the entries, or they are wrong.
+        """
+        return list(self._tile(replica, number * TILE))
 
     def _tile(self, replica: Replica, begin: int) -> Iterator[ReadEntry]:
         head, entries = self.head, replica.entries(begin, begin + TILE)
@@ -328,19 +304,29 @@ class HistoryReader:
 
     def proved_hashes(self, subtrees: Sequence[Span]) -> tuple[bytes, ...]:
         """Return the hashes of up to 256 equal subtrees in a row; none if no node proves them."""
-        for replica in self.readable():
-            with suppress(ClusterError, ValueError):
-                hashes, tree = replica.hashes(subtrees), replica.tree(subtrees[0][0])
-                for (begin, end), subtree in zip(subtrees, hashes, strict=True):
-                    tree = tree.plus(SHA256, subtree, end - begin)
-                if replica.proves(tree, self.head):
-                    return hashes
-        return ()
+
+        def prove(replica: Replica) -> tuple[bytes, ...]:
+            hashes, tree = replica.hashes(subtrees), replica.tree(subtrees[0][0])
+            for (begin, end), subtree in zip(subtrees, hashes, strict=True):
+                tree = tree.plus(SHA256, subtree, end - begin)
+            if not replica.proves(tree, self.head):
+                raise ValueError("its hashes do not lead to the signed root")
+            return hashes
+
+        return self.first_proof(prove) or ()
 
     def close(self) -> None:
         """Close all connections."""
         for replica in self.replicas:
             replica.close()
+
+
+def _bodies_in(entries: Iterable[ReadEntry]) -> int:
+    return sum(bool(entry.stored.body) for entry in entries)
+
+
+def _told(problems: Mapping[Replica, Exception]) -> str:
+    return "; ".join(sorted(f"{replica.name}: {error}" for replica, error in problems.items()))
 
 
 def _changes(client: Cluster, files: Sequence[Path]) -> Sequence[ClusterDescription]:
@@ -362,16 +348,15 @@ def _folders(folder: Path, cluster: ClusterDescription) -> dict[int, NodeFolder]
 def _replicas(
     folder: Path, cluster: ClusterDescription, folders: Mapping[int, NodeFolder]
 ) -> list[Replica]:
-    """Open the history of each member, with the key of a node in ``folder`` or else its token."""
+    """Prepare to ask each member, with the key of a node in ``folder`` or else its token."""
     keys = {number: node.key for number, node in folders.items()}
     files = {number: node.path / HISTORY_FILE for number, node in folders.items()}
 
     def replica(number: int) -> Replica:
-        requests = NodeRequests(cluster, _token(folder, cluster, keys, number), _PATIENCE)
+        requests = NodeRequests(cluster, _token(folder, cluster, keys, number), PATIENCE)
         return Replica(f"node {number}", files.get(number), (requests, number))
 
-    with ThreadPoolExecutor(len(cluster.members)) as threads:
-        return list(threads.map(replica, range(len(cluster.members))))
+    return [replica(number) for number in range(len(cluster.members))]
 
 
 def _token(folder: Path, cluster: ClusterDescription, keys: Mapping[int, bytes], node: int) -> str:

@@ -15,6 +15,7 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.checkpoint import SignedHead, base64
 from poqi_cluster.history.queries import SearchQuery
 from poqi_cluster.history.reader import HistoryReader
+from poqi_cluster.history.replica import Replica
 from poqi_cluster.history.tree import digest, read_leaf, root_above, siblings
 
 _FIRST_LINE = "c2sp.org/tlog-proof@v1"
@@ -121,11 +122,17 @@ def receipt_for(reader: HistoryReader, certificate: Certificate) -> Receipt:
 
 
 def _with_path(reader: HistoryReader, leaf: bytes, position: int) -> Receipt:
-    assert reader.checkpoint is not None
-    for replica in reader.readable():
-        with suppress(ClusterError):
-            path = replica.hashes(siblings(position, reader.head.size))
-            receipt = Receipt(leaf, position, path, reader.checkpoint)
-            if receipt.leads_to_root():
-                return receipt
-    raise ClusterError("no node gives a valid proof; poqi cluster audit says which is wrong")
+    checkpoint = reader.checkpoint
+    assert checkpoint is not None
+
+    def prove(replica: Replica) -> Receipt:
+        path = replica.hashes(siblings(position, checkpoint.head.size))
+        receipt = Receipt(leaf, position, path, checkpoint)
+        if not receipt.leads_to_root():
+            raise ValueError("its proof does not lead to the signed root")
+        return receipt
+
+    receipt = reader.first_proof(prove)
+    if receipt is None:
+        raise ClusterError("no node gives a valid proof; poqi cluster audit says which is wrong")
+    return receipt

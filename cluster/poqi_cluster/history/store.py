@@ -3,7 +3,7 @@
 The tables ``leaves``, ``bodies`` and ``search`` have a row for each entry.  ``subtrees`` has the
 hash of each complete subtree of a tile or more, and ``state`` one row with the end of the history.
 Pruning deletes the oldest bodies, and later the oldest leaves.  The subtrees stay.  ``clock`` says
-how the clock has moved while the node ran (:mod:`.pruning`).
+how the clock has moved while the node ran (:mod:`.pruning`), and ``limits`` which limits it had.
 
 Entries are written about once a second, in one transaction.  Until then the journal has them.
 """
@@ -18,7 +18,7 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple, Self
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.checkpoint import history_id
@@ -120,6 +120,15 @@ class ClockPeriod(NamedTuple):
     first: int
     until: float
     offset: float
+
+
+class LimitsPeriod(Struct, frozen=True):
+    """Limits that a node has had since ``time``, when its history had ``first`` entries."""
+
+    first: int
+    time: float
+    days: float
+    gigabytes: float
 
 
 class HistoryFile:
@@ -252,6 +261,14 @@ class HistoryFile:
         with self._errors():
             return bisect_left(range(extent.size), True, extent.first_leaf, key=ends_later)
 
+    def limits(self) -> tuple[LimitsPeriod, ...]:
+        """Return the limits that the node has had, in order; PoQI 0.5 has not noted them."""
+        with self._errors():
+            if not self._number("SELECT count(*) FROM sqlite_master WHERE name = 'limits'"):
+                return ()
+            rows = self._database.execute("SELECT * FROM limits ORDER BY rowid")
+            return tuple(LimitsPeriod(int(first), *map(float, rest)) for first, *rest in rows)
+
     def size_in_bytes(self) -> int:
         """Return the size of the pages that are in use."""
         with self._errors():
@@ -293,6 +310,11 @@ def _packed(body: bytes) -> bytes:
 def stored_bytes(entry: HistoryEntry) -> int:
     """Return about how many bytes an entry takes in the file."""
     return _BYTES_PER_LEAF + len(_packed(entry.body)) + len(entry.proof) + len(entry.index)
+
+
+def are_too_many_leaves(bare: int, size: float) -> bool:
+    """Return whether ``bare`` leaves without bodies make a node prune a tile at this ``size``."""
+    return bare > TILE and 2 * bare * _BYTES_PER_LEAF > size
 
 
 class HistoryStore(HistoryFile):
@@ -343,6 +365,7 @@ class HistoryStore(HistoryFile):
         if is_new:
             self._database.executescript(_TABLES)
         self._database.execute("CREATE TABLE IF NOT EXISTS clock(first, until, ahead)")
+        self._database.execute("CREATE TABLE IF NOT EXISTS limits(first, time, days, gigabytes)")
 
     def _state(self) -> tuple[object, ...]:
         origin, (size, peaks), epoch, sample = self.end
@@ -418,6 +441,19 @@ class HistoryStore(HistoryFile):
             self._database.execute("DELETE FROM clock")
             self._database.executemany("INSERT INTO clock VALUES (?, ?, ?)", periods)
 
+    def note_limits(self, period: LimitsPeriod) -> None:
+        """Write that the node has other limits from now on."""
+        with self._errors(), self._database:
+            self._database.execute(
+                "INSERT INTO limits VALUES (?, ?, ?, ?)", structs.astuple(period)
+            )
+
+    def add_subtrees(self, subtrees: Mapping[Span, bytes]) -> None:
+        """Write verified hashes of subtrees whose leaves the node has never had."""
+        rows = [(*span, one) for span, one in subtrees.items()]
+        with self._errors(), self._database:
+            self._database.executemany("INSERT OR REPLACE INTO subtrees VALUES (?, ?, ?)", rows)
+
     @contextmanager
     def _pruning(self) -> Iterator[None]:
         self.save()
@@ -447,8 +483,7 @@ class HistoryStore(HistoryFile):
             for _ in range(_PRUNED_AT_ONCE // _STEP):
                 if self.size_in_bytes() <= size:
                     return False
-                bare = self.first_body - self.first_leaf
-                if bare > TILE and 2 * bare * _BYTES_PER_LEAF > size:
+                if are_too_many_leaves(self.first_body - self.first_leaf, size):
                     self.first_leaf += TILE
                     self._database.execute(
                         "DELETE FROM leaves WHERE position < ?", (self.first_leaf,)

@@ -3,12 +3,14 @@
 The node asks one peer at a time for the entries after its last one.  It checks the signatures and
 labels of each (:mod:`.entry`), and takes those for which an honest member vouches
 (:func:`poqi_core.ledger.taken`).  It does without pruned entries only if more than f peers say that
-they have pruned them, so a liar cannot make it forget any.
+they have pruned them, so a liar cannot make it forget any.  It then asks for the hashes that its
+upper tiles lack, and takes them if they lead to the hashes that it has.
 """
 
 import asyncio
+import math
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 
@@ -24,9 +26,16 @@ from poqi_cluster.history.tree import SHA256, TILE, read_leaf
 from poqi_cluster.membership.epochs import read_epochs
 from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.network.transport import Connections
-from poqi_cluster.network.wire import EntriesFrame, FetchEntriesFrame, HeadFrame, packed
+from poqi_cluster.network.wire import (
+    HASH_BYTES,
+    EntriesFrame,
+    FetchEntriesFrame,
+    HeadFrame,
+    WireError,
+    packed,
+)
 from poqi_core import ledger
-from poqi_core.ledger import Offer, Tree, spans
+from poqi_core.ledger import Offer, Span, Tree, spans
 
 _MOST_ENTRIES, _MOST_BARE, _MOST_BYTES = 32, 1024, 1 << 17
 """Limits of one transfer, so that checking it does not hold up a vote: the number of entries, the
@@ -34,6 +43,9 @@ number of leaves whose bodies are pruned, and the bytes."""
 
 _PATIENCE = 3.0
 """Seconds after which a node asks another peer."""
+
+_ASK_AGAIN = 10.0
+"""Seconds after which a node asks the same peer again for the hashes of a tile."""
 
 
 def entries_after(store: HistoryStore, size: int) -> EntriesFrame:
@@ -57,6 +69,47 @@ def entries_after(store: HistoryStore, size: int) -> EntriesFrame:
     return EntriesFrame(first, entries, store.checkpoint, proof, peaks)
 
 
+def _subtrees_for(store: HistoryStore, subtrees: Sequence[Span]) -> EntriesFrame:
+    """Return the hashes that a peer wants for one of its upper tiles.
+
+    Raises:
+        ClusterError: the history cannot be read or written.
+        WireError: no tile has such hashes.
+    """
+    if any(end - begin < TILE or (end - begin).bit_count() != 1 for begin, end in subtrees):
+        raise WireError("it asks for hashes that no tile has")
+    store.save()
+    return EntriesFrame(0, (), subtrees=store.hashes(subtrees))
+
+
+def _lacking_subtrees(store: HistoryStore) -> list[Span]:
+    """Return the pruned part of the lowest tile that has kept entries, but lacks hashes before.
+
+    Raises:
+        ClusterError: the history cannot be read or written.
+    """
+    store.save()
+    width = TILE
+    while width <= store.first_leaf:
+        count = store.first_leaf // width
+        subtrees = [(at * width, (at + 1) * width) for at in range(count - count % TILE, count)]
+        if not all(store.hashes(subtrees)):
+            return subtrees
+        width *= TILE
+    return []
+
+
+def _fit(store: HistoryStore, subtrees: Sequence[Span], hashes: Sequence[bytes]) -> bool:
+    """Return whether the ``hashes`` of subtrees in a row lead to those that ``store`` has."""
+    if [len(one) for one in hashes] != [HASH_BYTES] * len(subtrees):
+        return False
+    first, last = subtrees[0][0], subtrees[-1][1]
+    tree = Tree(first, store.hashes(list(spans(0, first))))
+    for (begin, end), subtree in zip(subtrees, hashes, strict=True):
+        tree = tree.plus(SHA256, subtree, end - begin)
+    return tree.peaks == store.hashes(list(spans(0, last)))
+
+
 class Transfer:
     """One node's part in filling gaps: its own, and those of its peers."""
 
@@ -74,6 +127,10 @@ class Transfer:
         self._asked = -1
         self._failed: dict[int, float] = {}
         """Peer -> the last time at which it sent nothing of use."""
+        self._lacked: dict[int, float] = {}
+        """Peer -> the last time at which it did not send the hashes for a tile."""
+        self._has_tiles_from = 0
+        """Value of ``first_leaf`` at which the upper tiles were last found to be whole."""
 
     @cached_property
     def _checker(self) -> EntryChecker:
@@ -81,9 +138,17 @@ class Transfer:
         return EntryChecker(read_epochs(self._folder.path).clusters() | {cluster.epoch: cluster})
 
     def serve(self, peer: int, frame: FetchEntriesFrame) -> None:
-        """Send a peer the entries that it asks for."""
+        """Send a peer the entries or hashes that it asks for.
+
+        Raises:
+            WireError: no honest node asks for that.
+        """
+        store = self._recorder.store
         with suppress(ClusterError):  # If the disk fails, the next regular write stops the node.
-            reply = entries_after(self._recorder.store, frame.size)
+            if frame.subtrees:
+                reply = _subtrees_for(store, frame.subtrees)
+            else:
+                reply = entries_after(store, frame.size)
             self._connections.send_long(peer, Transfer, [packed(reply)])
 
     def receive(self, peer: int, frame: EntriesFrame) -> None:
@@ -114,20 +179,43 @@ class Transfer:
         peer, size = self._source(), self._recorder.size
         if peer is None:
             return False
-        self._asked, self._reply = peer, asyncio.get_running_loop().create_future()
-        self._connections.send(peer, packed(FetchEntriesFrame(size)))
-        await asyncio.wait([self._reply], timeout=_PATIENCE)
+        reply = await self._ask(peer, FetchEntriesFrame(size))
         began, has_grown = time.monotonic(), False
         if self._recorder.size != size:
             return False  # The node has decided the entries itself.
         try:
-            has_grown = self._reply.done() and self._take(self._reply.result())
+            has_grown = reply is not None and self._take(reply)
         except ValueError as error:
             LOG.warning("refused history entries of node %d: %s", peer, error)
         if not has_grown:
             self._failed[peer] = began
         await asyncio.sleep(time.monotonic() - began)  # Leave half of the time to voting.
         return has_grown
+
+    async def _ask(self, peer: int, frame: FetchEntriesFrame) -> EntriesFrame | None:
+        """Return the reply of a peer; None if it does not come in time."""
+        self._asked, self._reply = peer, asyncio.get_running_loop().create_future()
+        self._connections.send(peer, packed(frame))
+        await asyncio.wait([self._reply], timeout=_PATIENCE)
+        return self._reply.result() if self._reply.done() else None
+
+    async def complete_tiles(self) -> None:
+        """Fetch the hashes that the upper tiles lack, as the node has skipped pruned entries."""
+        store = self._recorder.store
+        while self._has_tiles_from != store.first_leaf:
+            subtrees, now = _lacking_subtrees(store), time.monotonic()
+            if not subtrees:
+                self._has_tiles_from = store.first_leaf
+                return
+            peers = sorted(self._shown.keys() & self._connections.connected)
+            due = [one for one in peers if now > self._lacked.get(one, -math.inf) + _ASK_AGAIN]
+            if not due:
+                return
+            reply = await self._ask(due[0], FetchEntriesFrame(self._recorder.size, tuple(subtrees)))
+            if reply is not None and _fit(store, subtrees, reply.subtrees):
+                store.add_subtrees(dict(zip(subtrees, reply.subtrees, strict=True)))
+            else:
+                self._lacked[due[0]] = time.monotonic()
 
     def _take(self, frame: EntriesFrame) -> bool:
         """Add the entries of a peer that can be trusted; return whether there were any.

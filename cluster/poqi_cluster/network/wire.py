@@ -240,9 +240,14 @@ class ClockFrame(Struct, array_like=True, frozen=True, tag=17):
 
 
 class FetchEntriesFrame(Struct, array_like=True, frozen=True, tag=15):
-    """Message that asks for the entries after the ``size`` entries of the sender's history."""
+    """Message that asks for the entries after the ``size`` entries of the sender's history.
+
+    Attributes:
+        subtrees: subtrees whose hashes the sender wants instead of entries.  PoQI 0.5 ignores this.
+    """
 
     size: Position
+    subtrees: Annotated[tuple[tuple[Position, Position], ...], Meta(max_length=256)] = ()
 
 
 class EntriesFrame(Struct, array_like=True, frozen=True, tag=16):
@@ -252,6 +257,7 @@ class EntriesFrame(Struct, array_like=True, frozen=True, tag=16):
         checkpoint: a signed head that covers the entries; "" if there is none yet.
         hashes: the subtrees between the last entry and that head.
         peaks: the subtrees before the first entry, if the sender has pruned some that were wanted.
+        subtrees: the hash of each subtree that was asked for; empty if the sender lacks it.
     """
 
     first: Position
@@ -259,6 +265,7 @@ class EntriesFrame(Struct, array_like=True, frozen=True, tag=16):
     checkpoint: str = ""
     hashes: tuple[bytes, ...] = ()
     peaks: tuple[bytes, ...] = ()
+    subtrees: tuple[bytes, ...] = ()
 
 
 Frame: TypeAlias = (

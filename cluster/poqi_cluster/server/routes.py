@@ -187,6 +187,7 @@ class HttpApi:
                 web.get("/v1/history/hashes", self._history),
                 web.get("/v1/history/search", self._history),
                 web.get("/v1/history/damage", self._history),
+                web.get("/v1/history/limits", self._history),
                 web.get(TLOG + "{history}/{name:.+}", self._tlog),
                 web.get("/health", self._health),
                 web.get("/metrics", self._metrics),

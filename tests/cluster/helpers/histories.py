@@ -49,11 +49,11 @@ def files_of(folder):
     return sorted(folder.glob(f"node*/{HISTORY_FILE}"))
 
 
-def audit_of(folder, since=None, files=None):
+def audit_of(folder, since=None, files=None, *, only_new=False):
     """Audit the history files of a stopped cluster, with the epochs that node 0 knows."""
     write_epochs(folder, read_epochs(folder / "node0"), read_cluster(folder / "node0"))
     with closing(HistoryReader(folder, files or files_of(folder))) as reader:
-        return audit(reader, since, 0, lambda done, total: None, pruned=0)
+        return audit(reader, since, 0, lambda done, total: None, pruned=0, only_new=only_new)
 
 
 def edit(file, statement, *values):

@@ -26,6 +26,7 @@ from poqi_cluster.auth import member_token
 from poqi_cluster.client.https import NodeRequests
 from poqi_cluster.config import read_node, write_cluster
 from poqi_cluster.history import keeper
+from poqi_cluster.history.checkpoint import SignedHead
 from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import TILE
 from poqi_core.messages.prediction import ZERO
@@ -90,6 +91,11 @@ def run(decided, tmp_path, monkeypatch, capsys):
     return run
 
 
+def named_files(folder="lab"):
+    """Return the options with which an audit of a stopped cluster can pass."""
+    return " ".join(f"--file {file}" for file in files_of(Path(folder)))
+
+
 def test_the_history_is_searched_by_input_and_time(run):
     found = [json.loads(line) for line in run("history lab --input early.npy --json").splitlines()]
     assert [(one["sample"], one["label"]) for one in found] == [(0, 7), (1, 3)]
@@ -125,7 +131,7 @@ def test_the_table_of_a_cluster_of_numbers_is_read_as_numbers(run, tmp_path):
     shutil.rmtree("lab")
     create_cluster(tmp_path / "lab", "--kind", "numbers", "--decimals", 2)
     run_lab(tmp_path, scenario)
-    assert "audit passed" in run("audit lab")
+    assert "audit passed" in run(f"audit lab {named_files()}")
     run("history lab --out numbers.csv")
     assert main(["evaluate", "--outputs", "numbers.csv", "--save-labels", "agreed.csv"]) == 0
     rows = csv.DictReader(Path("agreed.csv").read_text().splitlines())
@@ -161,8 +167,8 @@ EDITS = [
 
 def test_an_audit_names_the_node_at_which_any_row_was_changed_or_removed(run):
     files = files_of(Path("lab"))
-    assert "audit passed" in run("audit lab --since early --save early")
-    assert "extends the earlier head of 8 entries" in run("audit lab --since early")
+    assert "audit passed" in run(f"audit lab {named_files()} --since early --save early")
+    assert "extends the earlier head of 8 entries" in run("audit lab --since early", 3)
     whole = files[1].read_bytes()
     for statement in EDITS:
         files[1].write_bytes(whole)
@@ -177,8 +183,46 @@ def test_an_audit_names_the_node_at_which_any_row_was_changed_or_removed(run):
     assert "node 1 could not be checked" in run("audit lab", 3)
 
 
+def test_only_running_nodes_make_a_history_current(run):
+    last = json.loads(run("history lab --last 1 --json"))["time"]
+    for files, status in ("", 3), (named_files(), 0):
+        told = run(f"audit lab {files}", status)
+        assert f"checked up to {last}; later decisions may be missing" in told
+        assert "last decision" not in told
+        found = json.loads(run(f"audit lab {files} --json", status))
+        assert (found["until"], found["current"], found["checked"]) == (last, False, 8)
+    cluster = Path("lab/cluster.toml")  # With several machines, the journals here are copies.
+    cluster.write_text(cluster.read_text().replace("127.0.0.1", "localhost", 1))
+    assert "too few running nodes" in run(f"audit lab {named_files()}", 3)
+
+
+def test_an_audit_of_what_is_new_finds_any_change_there_and_reads_nothing_old(run):
+    files, early = files_of(Path("lab")), Path("early").read_text("utf-8")
+    nightly = f"audit lab {named_files()} --since early --only-new"
+    found = json.loads(run(f"{nightly} --json"))
+    assert (found["not_reread"], found["checked"], found["unchecked"]) == (2, 6, 2)
+    whole, since = files[1].read_bytes(), SignedHead.of(early).head
+    for statement in EDITS:
+        files[1].write_bytes(whole)
+        edit(files[1], statement)
+        is_old = statement.endswith("position = 0") and "leaves" not in statement
+        found = audit_of(Path("lab"), since, files[:2], only_new=True)
+        assert [bool(node.violation) for node in found.nodes] == [False, not is_old], statement
+    files[1].write_bytes(whole)
+    forged = audit_of(Path("lab"), since._replace(root=bytes(32)), only_new=True)
+    assert "2 entries were changed" in forged.violation
+
+    run("audit lab --since early --only-new --save early", 3)
+    assert Path("early").read_text("utf-8") == early
+    assert "the first 2 entries were not reread" in run(f"{nightly} --save early")
+    assert "entries: 0 checked, 8 not checked" in run(nightly)
+    edit(files[1], "DELETE FROM bodies WHERE position < 4")
+    edit(files[1], "UPDATE state SET first_body = 4")
+    assert "add --pruned 4" in run(nightly, 3)
+
+
 def test_an_earlier_head_shows_that_all_operators_have_rewritten_the_history(run, tmp_path):
-    run("audit lab --save late")
+    run("audit lab --save late", 3)
 
     async def scenario(lab):
         for label in range(3):
@@ -190,7 +234,7 @@ def test_an_earlier_head_shows_that_all_operators_have_rewritten_the_history(run
             file.unlink()
         (node / "journal").write_text("unused\n")
     run_lab(tmp_path, scenario)
-    run("audit lab")
+    run(f"audit lab {named_files()}")
     assert "2 entries were changed" in run("audit lab --since early", 1)
     assert "no node has as many" in run("audit lab --since late", 1)
     assert "another decision" in run("prove early.cert --cluster lab", 1)
@@ -228,6 +272,7 @@ def test_a_certificate_is_proved_to_be_in_the_history_offline(run):
         ("audit lab --file nowhere", "there is no file"),
         ("history nowhere", "cannot read"),
         ("audit lab --since early.cert", "is not a checkpoint"),
+        ("audit lab --only-new", "needs --since"),
         ("audit lab --save early.npy", "overwrites only its own"),
         ("prove early --cluster lab", "is not a certificate"),
     ],
@@ -349,18 +394,18 @@ def test_a_recovery_begins_another_history_that_shows_what_was_lost(run, tmp_pat
     run_lab(tmp_path, decide)
     run("backup lab lab.tar.gz")
     run_lab(tmp_path, decide_more)
-    run("audit lab --save late")
+    run("audit lab --save late", 3)
     shutil.rmtree("lab")
     with tarfile.open("lab.tar.gz") as archive:
         archive.extractall(**{"filter": "data"} if hasattr(tarfile, "data_filter") else {})
     run("recover lab")
     run_lab(tmp_path, decide_more)
-    assert run("audit lab").count("2 entries; 2 labels") == 4
+    assert run(f"audit lab {named_files()}").count("2 entries; 2 labels") == 4
     assert "a recovery has lost 1 of" in run("audit lab --since late", 1)
     assert "with --file" in run("audit lab --since early", 3)
     (old,) = Path("lab/node0").glob("history.*.sqlite")
     for command in "history lab", "history lab --out votes.csv", "audit lab", "audit lab --json":
-        assert f"--file {old} reads it" in run(command)
+        assert f"--file {old} reads it" in run(command, 3 if "audit" in command else 0)
     assert f"--file {old}" in run("prove early.cert --cluster lab", 3)
     assert "9 entries; 1,353 labels" in run(f"audit lab --since early --file {old}")
     run(f"prove early.cert --cluster lab --file {old}")
@@ -390,6 +435,8 @@ def test_go_verifies_head_inclusion_and_consistency(run, verifier):
     run("history lab --tiles export")
     run("prove early.cert --cluster lab")
     assert verifier() == ["head", "leaves", "consistency", "inclusion"]
+    witnesses = re.findall("^witness .*", Path("export/policy").read_text(), re.MULTILINE)
+    assert [line.split()[3][:8] for line in witnesses] == ["https://"] * 4
     receipt, leaves = Path("early.tlog-proof"), Path("export/tile/entries/000.p/8")
     receipt.write_text(receipt.read_text("utf-8").replace("index 1", "index 0"), "utf-8")
     leaves.write_bytes(leaves.read_bytes()[87:])
@@ -451,7 +498,7 @@ def test_go_verifies_a_history_of_several_tiles_and_refuses_a_fork(run, verifier
     run("prove early.cert --cluster lab")
     assert verifier() == ["head", "leaves", "consistency", "inclusion"]
     run_lab(tmp_path / "fork", fork, nodes=[0])
-    run("audit fork/lab --save early")
+    run("audit fork/lab --save early", 3)
     assert verifier() == ["head", "leaves", "inclusion"]
     edit(files_of(Path("lab"))[0], "UPDATE subtrees SET hash = zeroblob(32)")
     assert "entries up to 255, or their hash, was changed" in run("audit lab", 1)
