@@ -2,7 +2,10 @@
 
 import argparse
 import sys
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from poqi.command_line.options import whole_number_from
 from poqi.evaluating.inputs import ONLY_FOR_EVALUATE, request_of
@@ -11,6 +14,13 @@ from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_warnings, printable
 from poqi_runner.errors import DataError
 from poqi_runner.models.names import CACHE
+from poqi_runner.reading.request import ReadRequest
+
+if TYPE_CHECKING:
+    from poqi_runner.models.answering import Job, ModelProgress
+    from poqi_runner.models.ask import Announcement
+    from poqi_runner.models.inputs import InputSet
+    from poqi_runner.models.result import AskedModels
 
 _ABOUT_THE_TABLE = ("index_col", "label_col", "usecols", "header", "sep", "decimal", "encoding")
 """Options that describe the table of ``--inputs`` if there is a ``--model``."""
@@ -18,6 +28,9 @@ _ABOUT_THE_TABLE = ("index_col", "label_col", "usecols", "header", "sep", "decim
 _ABOUT_OUTPUTS = ("outputs", "data_set", "models_in", "sample_names")
 
 _ABOUT_MODELS = ("cache", "batch_size", "fresh", "device", "prepare", "prompt")
+
+_LONGEST_PROMPT = 2000
+"""Number of characters of a prompt that are printed."""
 
 
 def add_model_options(parser: argparse.ArgumentParser) -> None:
@@ -27,7 +40,7 @@ def add_model_options(parser: argparse.ArgumentParser) -> None:
         metavar="PATH",
         nargs="+",
         type=Path,
-        help="folder of pictures (subfolders are true labels), texts, or a table",
+        help="folder of images (subfolders are true labels), texts, or a table",
     )
     parser.add_argument(
         "--model",
@@ -37,20 +50,25 @@ def add_model_options(parser: argparse.ArgumentParser) -> None:
     parser.set_defaults(asked=None)
     models = parser.add_argument_group("running models")
     models.add_argument(
-        "--prompt", metavar="TEXT", help="question with {input} for chat models, or its file"
+        "--prompt",
+        metavar="TEXT",
+        help="question with {input} or {COLUMN} for chat models, or its file",
     )
     models.add_argument(
         "--prepare",
         metavar="KEY",
         nargs="+",
         action="extend",
-        help="pictures for torch, such as resize=32 crop=none mean=0.5 std=0.25",
+        help="images for torch and ONNX, such as resize=32 crop=none mean=0.5 std=0.25",
     )
     models.add_argument(
         "--device", metavar="NAME", help="cpu, cuda, cuda:1 or mps (a GPU, if torch finds one)"
     )
     models.add_argument(
-        "--fresh", action="store_true", default=None, help="ask anew, whatever the cache has"
+        "--fresh",
+        action="store_true",
+        default=None,
+        help="run the models again, whatever the cache has",
     )
     models.add_argument(
         "--cache", metavar="DIR", type=Path, help=f"folder for the models' outputs ({CACHE})"
@@ -76,52 +94,49 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
     if arguments.inputs is None:
         return
     # Lazy imports, so that commands without models start faster.
-    from poqi_runner.models.ask import Job, ModelProgress, ask_in_turn
-    from poqi_runner.models.inputs import InputColumns, labels_in, read_input_set
-    from poqi_runner.models.model import RunOptions
+    from poqi_runner.models.ask import ask_in_turn
+    from poqi_runner.models.inputs import InputColumns, read_input_set
 
     request = request_of(arguments)
-    if arguments.model and (request.parts[0].role or request.schemas[1:]) and arguments.schema:
+    if not arguments.model:
+        with _as_command_errors():
+            columns = InputColumns(classes=[*map(str, request.classes)])
+            arguments.previews = read_input_set(arguments.inputs, columns)
+        return
+    if (request.parts[0].role or request.schemas[1:]) and arguments.schema:
         raise CommandError("with --model, --schema takes only keys such as extract; leave it out")
-
-    def tell(progress: ModelProgress) -> None:
-        if progress.change:
-            _say(f"{progress.name} was asked anew: {progress.change}")
-        print_warnings(command, progress.warnings)
-
-    try:
-        if not arguments.model:
-            arguments.previews = read_input_set(arguments.inputs)
-            return
-        columns = InputColumns(arguments.index_col, arguments.label_col, request.usecols)
-        with TaskProgress("reading the inputs"):
-            inputs = read_input_set(arguments.inputs, columns, request.settings.dialect)
-        if arguments.samples is not None and not 1 <= arguments.samples <= len(inputs):
-            raise CommandError(
-                f"--samples must be from 1 to {len(inputs)}, not {arguments.samples}"
-            )
-        inputs = inputs.first(arguments.samples)
-        if arguments.labels is not None and not arguments.labels.exists():
-            raise CommandError(f"there is no file {arguments.labels}")
-        _say(f"{len(inputs):,} inputs: {inputs.meaning}")
+    with _as_command_errors():
+        job = _job_of(arguments, request)
+        inputs = _inputs_of(arguments, request, job)
         if needs_truth and not inputs.truth and arguments.labels is None:
+            print_warnings(command, inputs.warnings)
             raise CommandError(
                 f"{command} needs true labels; put the inputs into a subfolder for each class, or "
                 "name a column with --label-col or a file with --labels"
             )
-        prepare = dict(
-            word.partition("=")[::2] for word in " ".join(arguments.prepare or ()).split()
-        )
-        options = RunOptions(
-            [*map(str, request.classes)], arguments.device, prepare, arguments.prompt or ""
-        )
-        is_other = request.kind in ONLY_FOR_EVALUATE or request.parts[0].has_replies
-        cache = arguments.cache or Path(CACHE)
-        labels = None
-        if arguments.labels is not None and not is_other:
-            labels = labels_in(arguments.labels, request.settings.dialect)
-        job = Job(options, cache, arguments.batch_size, bool(arguments.fresh), not is_other, labels)
-        asked = ask_in_turn(arguments.model, inputs, job, tell)
+        asked = ask_in_turn(arguments.model, inputs, job, lambda news: _tell(news, command))
+    _sum_up(asked, job.cache)
+    if min(asked.unanswered.values()) == len(inputs):
+        raise CommandError("no model has answered any input")
+    if inputs.later:
+        from poqi_runner.models.trial import with_classes_of_full_run
+
+        asked = with_classes_of_full_run(asked, job) if request.kind != "texts" else asked
+    else:
+        arguments.samples = None
+    vars(arguments).update(
+        dict.fromkeys(_ABOUT_THE_TABLE),
+        outputs=[*asked.files.values()],
+        previews=inputs,
+        asked=asked,
+    )
+    arguments.profile = arguments.profile or "hardened"
+
+
+@contextmanager
+def _as_command_errors() -> Iterator[None]:
+    try:
+        yield
     except DataError as error:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
@@ -131,25 +146,98 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
     except ModuleNotFoundError as error:
         if error.name != "PIL":
             raise
-        raise CommandError(f"pictures need Pillow; {install_hint('models')}") from None
-    for preparation in dict.fromkeys(asked.preparation.values()):
-        names = [name for name, own in asked.preparation.items() if own == preparation]
+        raise CommandError(f"images need Pillow; {install_hint('models')}") from None
+
+
+def _job_of(arguments: argparse.Namespace, request: ReadRequest) -> "Job":
+    """Collect the options for all models.
+
+    Raises:
+        CommandError, DataError: the file of ``--labels`` is missing, or cannot be read.
+    """
+    from poqi_runner.models.answering import Job
+    from poqi_runner.models.inputs import labels_in
+    from poqi_runner.models.model import RunOptions
+
+    if arguments.labels is not None and not arguments.labels.exists():
+        raise CommandError(f"there is no file {arguments.labels}")
+    prepare = dict(word.partition("=")[::2] for word in " ".join(arguments.prepare or ()).split())
+    classes = [*map(str, request.classes)]
+    has_classes = request.kind not in ONLY_FOR_EVALUATE and not request.parts[0].has_replies
+    labels = None
+    if arguments.labels is not None and has_classes:
+        labels = labels_in(arguments.labels, request.settings.dialect)
+    files = [*arguments.inputs, arguments.labels, getattr(arguments, "save_labels", None)]
+    return Job(
+        RunOptions(classes, arguments.device, prepare, arguments.prompt or ""),
+        arguments.cache or Path(CACHE),
+        arguments.batch_size,
+        bool(arguments.fresh),
+        has_classes,
+        labels,
+        [*filter(None, files)],
+    )
+
+
+def _inputs_of(arguments: argparse.Namespace, request: ReadRequest, job: "Job") -> "InputSet":
+    """Read the inputs, or the first ``--samples`` of them, and say how they were understood.
+
+    Raises:
+        CommandError, DataError: they cannot be read.
+    """
+    from poqi_runner.models.inputs import InputColumns, read_input_set
+
+    if arguments.samples is not None and arguments.samples < 1:
+        raise CommandError(f"--samples must be at least 1, not {arguments.samples}")
+    columns = InputColumns(
+        arguments.index_col,
+        arguments.label_col,
+        request.usecols,
+        job.options.classes,
+        job.labels or (),
+    )
+    with TaskProgress("reading the inputs"):
+        inputs = read_input_set(arguments.inputs, columns, request.settings.dialect)
+    inputs = inputs.first(arguments.samples)
+    _say(f"{len(inputs):,} inputs: {inputs.meaning}")
+    return inputs
+
+
+def _tell(news: "Announcement | ModelProgress", command: str) -> None:
+    from poqi_runner.models.ask import Announcement
+
+    if isinstance(news, Announcement):
+        for prompt, names in _grouped(news.prompts).items():
+            _say(f"the first prompt for {', '.join(names)}:")
+            for line in prompt[:_LONGEST_PROMPT].split("\n"):
+                _say(f"  {line}")
+            if len(prompt) > _LONGEST_PROMPT:
+                _say(f"and {len(prompt) - _LONGEST_PROMPT:,} more characters")
+    elif news.change:
+        _say(f"{news.name} was run again: {news.change}")
+    print_warnings(command, news.warnings)
+
+
+def _sum_up(asked: "AskedModels", cache: Path) -> None:
+    """Say how the inputs were prepared, and how many answers were in the cache."""
+    from poqi_runner.models.preparation import is_of_images
+
+    for preparation, names in _grouped(asked.preparation).items():
         who = "each model" if len(names) == len(asked.files) else ", ".join(names)
-        _say(f"for {who}, {preparation}" + "; --prepare changes that" * ("pictures" in preparation))
-    cached, total = sum(asked.cached.values()), len(inputs) * len(asked.files)
-    _say(
-        f"{cached:,} of {total:,} answers from the cache in {cache}"
-        + "; --fresh asks anew" * bool(cached)
-    )
-    if min(asked.unanswered.values()) == len(inputs):
-        raise CommandError("no model has answered any input")
-    vars(arguments).update(
-        dict.fromkeys(_ABOUT_THE_TABLE),
-        outputs=[*asked.files.values()],
-        previews=inputs,
-        asked=asked,
-    )
-    arguments.profile = arguments.profile or "hardened"
+        hint = "; --prepare changes that" if is_of_images(preparation) else ""
+        _say(f"for {who}, {preparation}{hint}")
+    cached = sum(asked.cached.values())
+    total = len(asked.inputs) * len(asked.files)
+    hint = "; --fresh runs the models again" if cached else ""
+    _say(f"{cached:,} of {total:,} answers from the cache in {cache}{hint}")
+
+
+def _grouped(texts: Mapping[str, str]) -> dict[str, list[str]]:
+    """Return for each text the models that have it."""
+    groups: dict[str, list[str]] = {}
+    for name, text in texts.items():
+        groups.setdefault(text, []).append(name)
+    return groups
 
 
 def _check(arguments: argparse.Namespace) -> None:
@@ -160,7 +248,7 @@ def _check(arguments: argparse.Namespace) -> None:
     """
     if arguments.model:
         if arguments.inputs is None:
-            raise CommandError("--model needs --inputs: a folder of pictures, texts, or a table")
+            raise CommandError("--model needs --inputs: a folder of images, texts, or a table")
         for name in _ABOUT_OUTPUTS:
             if getattr(arguments, name) is not None:
                 option = f"--{name.replace('_', '-')}"

@@ -19,8 +19,10 @@ from poqi_core.version import format_fields
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting, writing
 from poqi_runner.formats.table import column_of_text
+from poqi_runner.models.authors import AUTHORS
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.inputs import HASH_BYTES, InputSet
+from poqi_runner.models.names import answering_part
 from poqi_runner.models.reads import Dependencies
 from poqi_runner.provenance import FORMAT, Note, check_format
 
@@ -76,7 +78,11 @@ class CachedAnswers:
             note, arrays = _read(file)
             if identity is None:
                 continue
-            change = dependencies.change_since(note) if note["model"] == identity else "the model"
+            change = (
+                dependencies.change_since(note)
+                if _is_same(note["model"], identity)
+                else "the model"
+            )
             self.change = change and f"{change} has changed"
             if change:
                 continue
@@ -85,9 +91,15 @@ class CachedAnswers:
                 is_current = arrays.pop("classes").tolist() == self._classes
             else:
                 is_current = not self._lacks_classes(arrays)
-            self.answers |= _answers_in(arrays)
-            self.about |= about if isinstance(about := note.get("about"), dict) else {}
+            about = about if isinstance(about := note.get("about"), dict) else {}
+            answers = _answers_in(arrays)
+            if about.get("kind") == "texts" and AUTHORS not in about:
+                # Release 0.5 has stored an error with the status 200 as an empty reply.
+                answers = {one: said for one, said in answers.items() if said is not None}
+            self.answers |= answers
+            self.about |= about
             if file == path:
+                is_current &= note["model"] == identity
                 self._saved = saved if is_current else None
             else:
                 self._moved = {*self.answers}
@@ -153,6 +165,13 @@ class CachedAnswers:
             path.parent.mkdir(parents=True, exist_ok=True)
             with replacing(path) as file:
                 np.savez(file, **arrays)  # type: ignore[arg-type]
+
+
+def _is_same(saved: object, identity: Note) -> bool:
+    """Return whether a file's note describes this model, apart from what changes no answer."""
+    if not isinstance(saved, dict) or {**saved, "name": ""} != {**identity, "name": ""}:
+        return False
+    return answering_part(str(saved.get("name"))) == answering_part(str(identity["name"]))
 
 
 def _read(path: Path) -> tuple[Note, dict[str, AnyArray]]:

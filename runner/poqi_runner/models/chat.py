@@ -6,23 +6,15 @@ import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from math import inf
-from time import monotonic
+from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from msgspec import Struct, convert
 
-from poqi_common.words import without_passwords
-from poqi_runner.models.http import (
-    AT_ONCE,
-    LateError,
-    RefusedError,
-    exchange,
-    in_threads,
-    reason_in,
-    seconds_for,
-    seconds_of_node,
-)
+from poqi_common.words import listed, without_passwords
+from poqi_runner.models.http import RefusedError, exchange, pacer_for, reason_in, seconds_of_node
 from poqi_runner.models.model import (
+    Author,
     InputBatch,
     LoadedModel,
     ModelLoadError,
@@ -30,7 +22,8 @@ from poqi_runner.models.model import (
     RunOptions,
     UnansweredError,
 )
-from poqi_runner.models.names import ModelAddress
+from poqi_runner.models.names import OF_THE_CLIENT, ModelAddress, chat_route
+from poqi_runner.models.pacing import AT_ONCE, Deadline, LateError, OverloadedError, Pacer
 from poqi_runner.models.prompts import filled, prompt_of
 
 _SECONDS = 20.0
@@ -45,7 +38,16 @@ _FINISHED = re.compile("stop|eos|end|complete", re.I)
 _ABOUT_ALL = (401, 402, 404, 405)
 """HTTP statuses that are about the account or the address, and not about one question."""
 
-_ROUTE = "/chat/completions"
+_OF_THE_BODY = re.compile(
+    r"(max|min|num|top|typical|tfs|mirostat|repeat|dry|xtc|guided|logit|reasoning|chat_template"
+    r"|stop|tool)(_\w+)?|\w+_(penalty|tokens|logprobs|options|format|schema|eos)"
+    r"|n|seed|temperature|logprobs|stream|user|metadata|store|service_tier|verbosity|tools"
+    r"|think(ing)?|enable_thinking|keep_alive|options|format|grammar|provider|cache_prompt"
+)
+"""Pattern for the usual fields of a chat request.  These leave the query of an address."""
+
+_OF_THE_QUERY = re.compile(r".*[-.].*|api_?(version|key)|code|sig|(access_)?token|model|messages")
+"""Pattern for the parameters that only an address can mean.  Any others are sent both ways."""
 
 
 class _Part(Struct):
@@ -67,6 +69,13 @@ class _Completion(Struct):
     choices: list[_Choice]
     model: str | None = None
     system_fingerprint: str | None = None
+
+
+class _Reply(NamedTuple):
+    """Whole reply to one question; the ``text`` is "" if the model refuses to answer."""
+
+    text: str
+    model: str
 
 
 class LanguageModelError(ValueError):
@@ -104,10 +113,11 @@ def choose(
     Raises:
         LanguageModelError: every request failed, because the API refused it or was unreachable.
     """
-    ends = monotonic() + ((seconds_of_node() or _SECONDS) if seconds is None else seconds)
-    chat = _Chat(api, model, key, {})
-    said = in_threads(lambda question: chat.answer(question, ends, inf), [*questions])
-    if said and not any(isinstance(reply, str | _UnfinishedError) for reply in said):
+    if seconds is None:
+        seconds = seconds_of_node() or _SECONDS
+    chat = _Chat(api, model, key, {}, inf)
+    said = Pacer(seconds, is_per_batch=True).each(chat.answer, [*questions])
+    if said and not any(isinstance(reply, _Reply | _UnfinishedError) for reply in said):
         raise LanguageModelError(str(said[0]))
     return chat.replies(said).among(classes)
 
@@ -119,29 +129,32 @@ def load_chat(model: str, options: RunOptions) -> LoadedModel:
         ModelLoadError: the prompt or the key is missing, or an option is invalid.
     """
     name, address = ModelAddress.of_chat(model)
-    prompt, seconds = prompt_of(address, options), seconds_for(address)
-    api = address.place + "/v1" * (not urlsplit(address.place).path)
-    api = api.removesuffix(_ROUTE) + _ROUTE
+    prompt = prompt_of(address, options)
+    pacer = pacer_for(address)
+    api = address.url(
+        chat_route(address),
+        lambda key: key not in OF_THE_CLIENT and not _OF_THE_BODY.fullmatch(key),
+    )
     settings = {
-        option: _json_value(text)
-        for option, text in address.options.items()
-        if option not in ("key", "prompt", "seconds")
+        key: _json_value(text)
+        for key, text in address.options.items()
+        if key not in OF_THE_CLIENT and not _OF_THE_QUERY.fullmatch(key)
     }
-    chat, is_node = _Chat(api, name, _key_for(address), settings), seconds_of_node() is not None
+    chat = _Chat(api, name, _key_for(address), settings, _TRIES)
 
     def answer(inputs: InputBatch) -> Replies:
-        began = monotonic()
-
-        def ask(question: str) -> str | ValueError:
-            # A node has its time for a whole batch.
-            return chat.answer(question, (began if is_node else monotonic()) + seconds, _TRIES)
-
-        said = in_threads(ask, [filled(prompt, value, options.classes) for value in inputs])
+        said = pacer.each(chat.answer, [filled(prompt, value, options.classes) for value in inputs])
         if all(_is_about_all(reply, len(said)) for reply in said):
-            raise UnansweredError(str(said[0]))
+            raise UnansweredError(_why(said[0]))
         return chat.replies(said)
 
-    return LoadedModel(answer, kind="texts")
+    return LoadedModel(answer, kind="texts", warnings=chat.warnings)
+
+
+def _why(failure: object) -> str:
+    if isinstance(failure, LateError) and seconds_of_node() is None:
+        return f"{failure}; the option seconds=N in its query allows more"
+    return str(failure)
 
 
 def _json_value(text: str) -> object:
@@ -165,7 +178,7 @@ def _key_for(address: ModelAddress) -> str | None:
     return os.environ[variable].strip() if variable else None
 
 
-def _is_about_all(reply: str | ValueError, questions: int) -> bool:
+def _is_about_all(reply: _Reply | ValueError, questions: int) -> bool:
     """Return whether a failure, if all of some questions have it, is not about these questions."""
     if isinstance(reply, LateError):
         return questions >= AT_ONCE
@@ -177,29 +190,51 @@ class _Chat:
     """Connection to the API of a language model."""
 
     def __init__(
-        self, api: str, model: str, key: str | None, settings: Mapping[str, object]
+        self, api: str, model: str, key: str | None, settings: Mapping[str, object], tries: float
     ) -> None:
-        self._api, self._settings = api, {**settings, "model": model}
-        self._defaults: dict[str, object] = {"temperature": 0}
+        self._api = api
+        self._public = without_passwords(api.partition("?")[0])
+        self._fields = {"temperature": 0, **settings, "model": model}
+        self._guessed = {name for name in settings if not _OF_THE_BODY.fullmatch(name)}
+        """Fields that are also in the query, where they may belong."""
+        self._optional = self._guessed | ({"temperature"} - settings.keys())
+        self._refused: frozenset[str] = frozenset()
         self._head = {"Authorization": f"Bearer {key}"} if key else {}
+        if key and "api-version=" in api:  # Azure has its own header for keys.
+            self._head["api-key"] = key
+        self._tries = tries
         self._version = ""
 
-    def answer(self, question: str, ends: float, tries: float) -> str | ValueError:
-        """Send a question, and return the whole reply, or why there is none."""
-        defaults, messages = self._defaults, [{"role": "user", "content": question}]
-        body = json.dumps({**defaults, **self._settings, "messages": messages}).encode()
+    def answer(self, question: str, deadline: Deadline) -> _Reply | ValueError:
+        """Send a question, and return the whole reply, or why there is none.
+
+        Raises:
+            OverloadedError: the server is busy or late.
+        """
+        fields = {name: one for name, one in self._fields.items() if name not in self._refused}
+        body = json.dumps({**fields, "messages": [{"role": "user", "content": question}]}).encode()
         try:
-            return self._text_in(exchange(self._api, ends, body, self._head, tries=tries).body)
+            reply = exchange(self._api, deadline, body, self._head, tries=self._tries)
+            return self._reply_in(reply.body)
+        except OverloadedError:
+            raise
         except RefusedError as refusal:
-            if refusal.status == 400 and "temperature" in refusal.words and defaults:
-                self._defaults = {}
-                return self.answer(question, ends, tries)
-            return refusal
+            named = self._optional & fields.keys() & {*re.findall(r"\w+", refusal.words)}
+            if refusal.status not in (400, 422) or not named:
+                return refusal
+            self._refused |= named
+            return self.answer(question, deadline)
         except ValueError as error:
             return error
 
-    def _text_in(self, body: bytes) -> str:
-        """Return the text of a reply; "" if the model refuses to answer.
+    def warnings(self) -> list[str]:
+        """Say which of the user's options the model has not got."""
+        if refused := sorted(self._refused & self._guessed):
+            return [f"its server refuses {listed(refused)} in a request, so only the query has it"]
+        return []
+
+    def _reply_in(self, body: bytes) -> _Reply:
+        """Read the body of a reply.
 
         Raises:
             ValueError: the reply is unfinished, or not that of a chat API.
@@ -208,22 +243,26 @@ class _Chat:
             completion = convert(json.loads(body), _Completion)
         except ValueError as error:
             reason = reason_in(body.decode(errors="replace")) or error
-            raise ValueError(
-                f"{without_passwords(self._api)} does not answer like a chat API: {reason}"
-            ) from None
+            raise ValueError(f"{self._public} does not answer like a chat API: {reason}") from None
         self._version = " ".join(filter(None, (completion.model, completion.system_fingerprint)))
         if not completion.choices:
             raise _UnfinishedError("the reply is empty")
-        content, end = completion.choices[0].message.content, completion.choices[0].finish_reason
+        content = completion.choices[0].message.content
+        end = completion.choices[0].finish_reason
         if end and not _FINISHED.match(end):
-            hint = "; allow more with ?max_tokens=N after the address" * (end == "length")
+            hint = "; the option max_tokens=N in its query allows more" if end == "length" else ""
             raise _UnfinishedError(f"the reply was cut off or filtered ({end}){hint}")
         if isinstance(content, list):
-            return "".join(part.text for part in content if part.type in ("text", "output_text"))
-        return content or ""
+            content = "".join(part.text for part in content if part.type in ("text", "output_text"))
+        if not content and not end:  # Nothing shows that the model has run.
+            raise _UnfinishedError("the reply is empty")
+        return _Reply(content or "", completion.model or "")
 
-    def replies(self, said: Sequence[str | ValueError]) -> Replies:
+    def replies(self, said: Sequence[_Reply | ValueError]) -> Replies:
         """Part the replies from the failures."""
-        texts = (reply.strip() or None if isinstance(reply, str) else None for reply in said)
-        failures = {n: str(reply) for n, reply in enumerate(said) if not isinstance(reply, str)}
-        return Replies(texts, failures, self._version)
+        whole = [reply if isinstance(reply, _Reply) else _Reply("", "") for reply in said]
+        failures = {n: _why(reply) for n, reply in enumerate(said) if isinstance(reply, ValueError)}
+        texts = [reply.text.strip() or None for reply in whole]
+        asked = f"{self._fields['model']}@{self._public}"
+        authors = [Author(asked, reply.model) for reply in whole]
+        return Replies(texts, failures, self._version, authors)

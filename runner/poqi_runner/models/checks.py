@@ -65,7 +65,9 @@ def identity_of(model: object, options: RunOptions) -> Note | None:
             identity["classes"] = [*options.classes]
     if form in ("onnx", "joblib"):
         identity["rules"] = _OWN_DECISION
-    if form in ("function", "torchvision") and options.prepare:
+    if form == "onnx" and ModelAddress.of(model).options:
+        identity["has_steps"] = True  # Release 0.5 ignored them.
+    if form in ("function", "torchvision", "onnx") and options.prepare:
         if callable(options.prepare):
             return None
         identity["prepare"] = f"{sorted(options.prepare)} {Preparation().changed(options.prepare)}"
@@ -113,7 +115,7 @@ def _check_input(model: str, inputs: InputSet, options: RunOptions, *, takes_tex
     """
     value = None
     with suppress(DataError):  # A damaged file is only this input's problem.
-        value = inputs.value(0)
+        value = inputs.row(0) if form_of(model) == "chat" else inputs.value(0)
     try:
         if value is not None and form_of(model) == "chat":
             filled(prompt_of(ModelAddress.of_chat(model)[1], options), value, options.classes)

@@ -6,6 +6,7 @@ from typing import cast
 
 import numpy as np
 
+from poqi_common.words import listed
 from poqi_runner.arrays import AnyArray
 from poqi_runner.models.model import AnswerKind, InputBatch, LoadedModel, ModelLoadError
 from poqi_runner.models.names import ModelAddress
@@ -31,6 +32,10 @@ def model_of_estimator(estimator: object, address: ModelAddress = _UNSAVED) -> L
             f"{address.place} has a {type(estimator).__name__}, which cannot predict"
         )
     columns = [*getattr(estimator, "feature_names_in_", ())]
+    if columns and address.fields and [*address.fields] != columns:
+        raise ModelLoadError(
+            f"{address.place} was fitted on the columns {listed(columns)}; leave out ?fields="
+        )
     known = np.asarray(getattr(estimator, "classes_", ()) if has_scores else ()).tolist()
     classes = tuple(map(class_text, known))
 
@@ -42,7 +47,12 @@ def model_of_estimator(estimator: object, address: ModelAddress = _UNSAVED) -> L
         if columns and isinstance(inputs[0], dict):
             import pandas  # The estimator was fitted on a frame, and checks its columns.
 
-            return pandas.DataFrame(inputs)[columns]
+            frame = pandas.DataFrame(inputs)
+            if lacking := [name for name in columns if name not in frame]:
+                raise ValueError(
+                    f"the inputs lack {listed(lacking)}, on which the model was fitted"
+                )
+            return frame[columns]
         return feed_of(inputs, [Tensor("X")], address)[0][0]
 
     def answer(inputs: InputBatch) -> object:

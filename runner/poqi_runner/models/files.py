@@ -26,7 +26,7 @@ def values_in(path: Path, most_pixels: int = MOST_PIXELS) -> object:
         return pixels_in(path, most_pixels)[None]
     except NoPictureError:
         others = ", ".join(READERS)
-        raise ValueError(f"it is neither a picture that Pillow reads nor a {others} file") from None
+        raise ValueError(f"it is neither an image that Pillow reads nor a {others} file") from None
 
 
 @contextmanager

@@ -1,5 +1,6 @@
 """Models given as ``module:function``: import them, note which files they read, and free them."""
 
+import ast
 import os
 import re
 import sys
@@ -8,11 +9,13 @@ from contextlib import suppress
 from importlib import import_module, invalidate_caches
 from importlib.machinery import PathFinder
 from pathlib import Path
+from warnings import catch_warnings
 
 from poqi_runner.models.estimator import model_of_estimator
 from poqi_runner.models.model import LoadedModel, ModelLoadError, RunOptions
 from poqi_runner.models.names import ModelAddress, weights_of
 from poqi_runner.models.onnx import companions_of
+from poqi_runner.models.options import check_taken
 from poqi_runner.models.reads import Reads, is_installed, is_users
 from poqi_runner.models.torch import is_network, model_of_network, network_with, torch_device
 
@@ -43,6 +46,10 @@ def load_function(model: str, options: RunOptions) -> LoadedModel:
         given = network_with(given, weights)
     if is_network(given):
         return model_of_network(given.to(torch_device(options.device)), address, options)
+    if not callable(given) and hasattr(given, "predict"):
+        check_taken(address, "an estimator", ("fields",))
+        return model_of_estimator(given, address)
+    check_taken(address, "a function")
     return model_of_object(model, given, options)
 
 
@@ -63,7 +70,7 @@ def model_of_object(name: str, given: object, options: RunOptions) -> LoadedMode
         return model_of_network(given, ModelAddress(name), options)
     if isinstance(given, type) and any(map(_is_module_class, given.__mro__)):
         raise ModelLoadError(
-            f"the model {name} is a class without weights; give a network, or module:Class@FILE"
+            f"the model {name} is a class without weights; give an instance, or module:Class@FILE"
         )
     if callable(given):
         return LoadedModel(given)
@@ -188,9 +195,21 @@ def _named_in(source: Path) -> Iterator[str]:
         code = source.read_text(errors="replace") if source.suffix == ".py" else ""
         for text in re.findall(r"""["']([^"'\n\0]+)["']""", code):
             yield from (text, str(source.parent / text))
-        for name in re.findall(r"^\s*(?:from|import) (\w+)", code, re.M):
+        for name in _imported_in(code):
             if not name.startswith("poqi"):
                 yield getattr(sys.modules.get(name), "__dict__", {}).get("__file__") or ""
+
+
+def _imported_in(code: str) -> list[str]:
+    """Return the packages that a module's source imports, anywhere in it."""
+    with suppress(SyntaxError, ValueError), catch_warnings(action="ignore"):
+        nodes = [*ast.walk(ast.parse(code))]
+        modules = [node.module or "" for node in nodes if isinstance(node, ast.ImportFrom)]
+        modules += [
+            one.name for node in nodes if isinstance(node, ast.Import) for one in node.names
+        ]
+        return [module.partition(".")[0] for module in modules]
+    return []
 
 
 def _texts_in(value: object, depth: int) -> Iterator[str]:

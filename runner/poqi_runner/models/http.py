@@ -3,26 +3,32 @@
 import json
 import os
 from base64 import b64encode
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
-from http.client import HTTPException, HTTPResponse
+from functools import cache
+from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from itertools import count
-from queue import Empty, SimpleQueue
-from threading import Thread
+from socket import SHUT_RDWR, socket
+from threading import local
 from time import monotonic
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from urllib.error import HTTPError, URLError
 from urllib.parse import unquote, urlsplit
-from urllib.request import Request, urlopen
+from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, Request, build_opener
 
 from poqi_common.retry import TransientError, retry, retry_after
 from poqi_common.words import without_passwords
 from poqi_core.version import __version__
 from poqi_runner.models.model import MODEL_SECONDS, ModelLoadError, UnansweredError
 from poqi_runner.models.names import ModelAddress
-
-AT_ONCE = 8
-"""Number of requests that are sent in parallel."""
+from poqi_runner.models.pacing import (
+    AT_ONCE,
+    Deadline,
+    LateError,
+    OverloadedError,
+    Pacer,
+    in_threads,
+)
 
 _SECONDS = 120.0
 """Default time for one request and its retries, outside a node."""
@@ -38,8 +44,13 @@ _BROKEN, _GATEWAYS = (408, 500), (502, 504)
 
 _LONGEST_REASON = 300
 
-_Item = TypeVar("_Item")
-_Returned = TypeVar("_Returned")
+_MOST_AT_ONCE = 256
+
+_SECRETS = ("Authorization", "api-key")
+"""Headers that a redirection must not take to another server."""
+
+_of_thread = local()
+"""Has ``sockets``, the list in which a thread notes the connections of its request."""
 
 
 class RefusedError(ValueError):
@@ -48,10 +59,6 @@ class RefusedError(ValueError):
     def __init__(self, message: str, status: int = 0, words: str = "") -> None:
         super().__init__(message)
         self.status, self.words = status, words
-
-
-class LateError(UnansweredError):
-    """Error for a request whose deadline has passed."""
 
 
 class HttpReply(NamedTuple):
@@ -81,15 +88,27 @@ def seconds_for(address: ModelAddress) -> float:
     raise ModelLoadError(f"seconds must be a positive number, not {given!r}")
 
 
+def pacer_for(address: ModelAddress) -> Pacer:
+    """Return the sender of requests that the options of an address describe.
+
+    Raises:
+        ModelLoadError: the option ``seconds`` or ``parallel`` is invalid.
+    """
+    given = address.options.get("parallel", str(AT_ONCE))
+    if not given.isdecimal() or not 1 <= int(given) <= _MOST_AT_ONCE:
+        raise ModelLoadError(f"parallel must be from 1 to {_MOST_AT_ONCE}, not {given!r}")
+    return Pacer(seconds_for(address), int(given), is_per_batch=seconds_of_node() is not None)
+
+
 def exchange(
     address: str,
-    ends: float,
+    deadline: Deadline,
     body: bytes | None = None,
     headers: Mapping[str, str] | None = None,
     *,
     tries: float = 1,
 ) -> HttpReply:
-    """Send a request, and return the successful reply before the monotonic time ``ends``.
+    """Send a request, and return the successful reply before the deadline.
 
     A busy server is asked again until then, and one that fails or is unreachable ``tries`` times.
 
@@ -97,21 +116,23 @@ def exchange(
         UnansweredError: the server is unreachable, busy or late.
         RefusedError: it refuses the request.
     """
-    public, parts = without_passwords(address), urlsplit(address)
+    parts = urlsplit(address)
+    public = without_passwords(address.partition("?")[0])
     sent = {"User-Agent": f"poqi/{__version__}", "Content-Type": "application/json"}
     if parts.username is not None:
         login = unquote(f"{parts.username}:{parts.password or ''}")
         sent["Authorization"] = f"Basic {b64encode(login.encode()).decode()}"
     sent |= headers or {}
-    secret, failures = sent.pop("Authorization", ""), count(1)
+    secrets = {name: sent.pop(name) for name in _SECRETS if name in sent}
+    failures = count(1)
 
     def attempt() -> HttpReply:
-        request = Request(public, body, sent)
-        if secret:  # A redirection must not take it to another server.
-            request.add_unredirected_header("Authorization", secret)
+        request = Request(f"{public}?{parts.query}" if parts.query else public, body, sent)
+        for name, secret in secrets.items():
+            request.add_unredirected_header(name, secret)
         problem: ValueError
         try:
-            (reply,) = in_threads(lambda _: _received(request, ends), [None], ends)
+            reply = _in_time(request, deadline)
         except TimeoutError:
             raise LateError(f"{public} does not answer in time") from None
         except (OSError, HTTPException) as error:
@@ -120,34 +141,78 @@ def exchange(
             cause = error.reason if isinstance(error, URLError) else error
             problem = UnansweredError(f"{public} does not answer: {cause}")
         else:
-            if 200 <= reply.status < 300:
+            status = _status_of_failure(reply)
+            if status is None:
                 return reply
             words = reply.body.decode(errors="replace")
-            words = words.replace(secret.split()[-1], "***") if secret else words
-            message = f"{public} refuses: {reply.status} {reason_in(words)}".rstrip()
-            is_unanswered = reply.status in (*_BUSY, *_GATEWAYS)
-            problem = (
-                UnansweredError(message)
-                if is_unanswered
-                else RefusedError(message, reply.status, words)
-            )
-            # OpenAI also says 429 if an account has no credit, which waiting does not mend.
-            if reply.status in _BUSY and "insufficient_quota" not in words:
+            for secret in secrets.values():
+                words = words.replace(secret.split()[-1], "***")
+            problem = _refusal(public, status, words)
+            if isinstance(problem, OverloadedError):
                 raise TransientError(problem, retry_after(reply.headers.get("retry-after", "")))
-            if reply.status not in (*_BROKEN, *_GATEWAYS):
+            if status not in (*_BROKEN, *_GATEWAYS):
                 raise problem
         raise TransientError(problem) if next(failures) < tries else problem
 
-    return retry(attempt, ends - monotonic())
+    return retry(attempt, deadline.left())
 
 
-def _received(request: Request, ends: float) -> HttpReply:
-    """Send a request once, and read the reply until ``ends`` at most."""
-    if (seconds := ends - monotonic()) <= 0:
+def _status_of_failure(reply: HttpReply) -> int | None:
+    """Return the HTTP status of a failure; None for a success.
+
+    A gateway that has already sent the status 200 can report a failure only in the body.
+    """
+    if not 200 <= reply.status < 300:
+        return reply.status
+    if b'"error"' not in reply.body:
+        return None
+    try:
+        document = json.loads(reply.body)
+        first_choice = (document.get("choices") or [{}])[0]
+        error = document.get("error") or first_choice.get("error")
+    except (ValueError, AttributeError, LookupError, TypeError):
+        return None  # Whoever reads the reply will say what is wrong with it.
+    if not error:
+        return None
+    code = str(error.get("code")) if isinstance(error, dict) else ""
+    return int(code) if code.isdecimal() and 400 <= int(code) < 600 else reply.status
+
+
+def _refusal(address: str, status: int, words: str) -> ValueError:
+    message = f"{address} refuses: {status} {reason_in(words)}".rstrip()
+    # OpenAI also says 429 if an account has no credit, which waiting does not mend.
+    if status in _BUSY and "insufficient_quota" not in words:
+        return OverloadedError(message)
+    if status in (*_BUSY, *_GATEWAYS):
+        return UnansweredError(message)
+    return RefusedError(message, status, words)
+
+
+def _in_time(request: Request, deadline: Deadline) -> HttpReply:
+    """Send a request once, and hang up at the deadline, so that the server stops working on it."""
+    sockets: list[socket] = []
+
+    def receive(_: None) -> HttpReply:
+        _of_thread.sockets = sockets
+        return _received(request, deadline)
+
+    try:
+        return in_threads(receive, [None], deadline=deadline)[0]
+    except TimeoutError:
+        for connection in sockets:
+            with suppress(OSError):
+                connection.shutdown(SHUT_RDWR)
+        raise
+
+
+def _received(request: Request, deadline: Deadline) -> HttpReply:
+    """Send a request once, and read the reply until the deadline at most."""
+    seconds = deadline.latest - monotonic()
+    if seconds <= 0:
         raise TimeoutError
     reply: HTTPResponse | HTTPError
     try:
-        reply = urlopen(request, timeout=seconds)
+        reply = _opener().open(request, timeout=seconds)
     except HTTPError as refusal:
         reply = refusal
     with reply:
@@ -155,10 +220,39 @@ def _received(request: Request, ends: float) -> HttpReply:
         # The timeout of a socket starts anew with each byte, and gateways send blank lines.
         while part := reply.read1(1 << 20):
             parts.append(part)
-            if monotonic() > ends:
+            if deadline.left() < 0:
                 raise TimeoutError
         headers = {name.lower(): value for name, value in reply.headers.items()}
         return HttpReply(reply.status or 0, headers, b"".join(parts))
+
+
+class _NotedConnection(HTTPConnection):
+    """Connection that another thread can end; urllib does not hand out its socket."""
+
+    def connect(self) -> None:
+        super().connect()
+        _of_thread.sockets.append(self.sock)
+
+
+class _NotedTlsConnection(HTTPSConnection):
+    def connect(self) -> None:
+        super().connect()
+        _of_thread.sockets.append(self.sock)
+
+
+class _Handler(HTTPHandler):
+    def http_open(self, req: Request) -> HTTPResponse:
+        return self.do_open(_NotedConnection, req)
+
+
+class _TlsHandler(HTTPSHandler):
+    def https_open(self, req: Request) -> HTTPResponse:
+        return self.do_open(_NotedTlsConnection, req, context=vars(self).get("_context"))
+
+
+@cache
+def _opener() -> OpenerDirector:
+    return build_opener(_Handler, _TlsHandler)
 
 
 def reason_in(words: str) -> str:
@@ -170,42 +264,3 @@ def reason_in(words: str) -> str:
     for field in ("error", "detail", "message"):
         reason = reason.get(field) or reason if isinstance(reason, dict) else reason
     return " ".join(str(reason).split())[:_LONGEST_REASON]
-
-
-def in_threads(
-    call: Callable[[_Item], _Returned], items: Sequence[_Item], ends: float | None = None
-) -> list[_Returned]:
-    """Call a function for each item, several at once.
-
-    Unlike with an executor, neither Ctrl-C nor the end of the program waits for a slow server.
-
-    Raises:
-        TimeoutError: the monotonic time ``ends`` has passed.
-        Exception: the first that a call has raised; no further call begins.
-    """
-    waiting = [*enumerate(items)][::-1]
-    done: SimpleQueue[tuple[int, _Returned] | BaseException] = SimpleQueue()
-
-    def work() -> None:
-        with suppress(IndexError):
-            while True:
-                position, item = waiting.pop()
-                try:
-                    done.put((position, call(item)))
-                except BaseException as error:
-                    done.put(error)
-
-    results: dict[int, _Returned] = {}
-    try:
-        for _ in items[:AT_ONCE]:
-            Thread(target=work, daemon=True).start()
-        while len(results) < len(items):
-            result = done.get(timeout=None if ends is None else max(ends - monotonic(), 0))
-            if isinstance(result, BaseException):
-                raise result
-            results[result[0]] = result[1]
-    except Empty:
-        raise TimeoutError from None
-    finally:
-        waiting.clear()
-    return [results[position] for position in range(len(items))]

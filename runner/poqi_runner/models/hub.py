@@ -103,7 +103,7 @@ class HubModel(NamedTuple):
         if "ForSequenceClassification" in kinds[0]:
             return "text-classification"
         raise ModelLoadError(
-            f"hf:{self.name} is a {kinds[0]}, not a classifier of pictures or texts; call it in a "
+            f"hf:{self.name} is a {kinds[0]}, not a classifier of images or texts; call it in a "
             "function, and name that as module:function"
         )
 
@@ -307,7 +307,7 @@ def texts_in(inputs: InputBatch) -> list[str]:
             f"the model takes texts, not records with the fields {listed([*other])}; choose one"
         )
     if not isinstance(other, str):
-        raise ValueError("the model takes texts, not pictures, numbers or lists")
+        raise ValueError("the model takes texts, not images, numbers or lists")
     return [*map(str, inputs)]
 
 

@@ -11,7 +11,7 @@ import os
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from io import BytesIO
 from pathlib import Path
@@ -28,8 +28,10 @@ from poqi_runner.formats.registry import READ, ending_of, table_in
 from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.files import READERS, lines_of, naming_file, values_in
+from poqi_runner.models.leaks import Leaks, leaks_among
 from poqi_runner.models.model import Inputs, TableRow
 from poqi_runner.models.pictures import ENDINGS, is_picture, pixels_in, thumbnail_of, with_pixels
+from poqi_runner.models.prompts import PromptRow
 from poqi_runner.reading.names import ColumnRole, role_by_name
 
 GivenInputs: TypeAlias = str | os.PathLike[str] | Iterable[object]
@@ -48,11 +50,18 @@ _WITHOUT_REFERENCES = 2
 
 @dataclass(frozen=True)
 class InputColumns:
-    """The columns of a table that the user has named; the others are told by their names."""
+    """The columns of a table that the user has named; the others are told by their names.
+
+    Attributes:
+        classes: the names of the classes, by which a column of true labels can be told.
+        labels: the true labels from another file, which may lack its first row.
+    """
 
     sample: str | None = None
     truth: str | None = None
     used: Sequence[str] = ()
+    classes: Sequence[str] = ()
+    labels: Sequence[str] = ()
 
 
 @dataclass(frozen=True, eq=False)
@@ -63,8 +72,15 @@ class InputSet(Mapping[str, str | bytes]):
         cells: each input, or the path of its picture or text, or the bytes of its picture.
         names: a different name for each input.
         truth: the true label of each input; empty unless all are known.
-        meaning: how the user's files were understood, such as "pictures; true labels: subfolders".
+        meaning: how the user's files were understood, such as "images; true labels: subfolders".
         classes: the names of the classes in their order, if a data set of pictures has them.
+        columns: the columns of a table that are not fields of the inputs; a prompt can name them.
+        input_column: the one among them that is the input itself, if the inputs are texts.
+        revealing: those among them that have the true labels, or give them away.
+        prompted: those among them that a prompt names, and that so are a part of each input.
+        are_named: True if the user has named the columns of the inputs.
+        warnings: what the user should know about the choice of the columns.
+        later: the true label, or "", of each input that :meth:`first` has cut off.
     """
 
     cells: Sequence[object] | Inputs
@@ -72,14 +88,41 @@ class InputSet(Mapping[str, str | bytes]):
     truth: Sequence[str] = ()
     meaning: str = ""
     classes: tuple[str, ...] = ()
+    columns: Mapping[str, Sequence[object]] = field(default_factory=dict)
+    input_column: str = ""
+    revealing: tuple[str, ...] = ()
+    prompted: tuple[str, ...] = ()
+    are_named: bool = False
+    warnings: tuple[str, ...] = ()
+    later: Sequence[str] = ()
+
+    def __setstate__(self, state: dict[str, object]) -> None:
+        vars(self).update({"columns": {}}, **state)  # Release 0.5 has stored none.
 
     def first(self, count: int | None) -> "InputSet":
         """Return the first ``count`` inputs; all for None."""
-        cells, names, truth = self.cells[:count], self.names[:count], self.truth[:count]
-        return replace(self, cells=cells, names=names, truth=truth)
+        if count is None or count >= len(self):
+            return self
+        return replace(
+            self,
+            cells=self.cells[:count],
+            names=self.names[:count],
+            truth=self.truth[:count],
+            columns={name: cells[:count] for name, cells in self.columns.items()},
+            later=self.truth[count:] or [""] * (len(self) - count),
+        )
 
-    def value(self, position: int) -> object:
-        """Return an input as a model gets it.
+    def row(self, position: int) -> PromptRow:
+        """Return an input as a chat model gets it.
+
+        Raises:
+            DataError: its file cannot be read.
+        """
+        cells = {name: column[position] for name, column in self.columns.items()}
+        return PromptRow(self.value(position), cells)
+
+    def value(self, position: int, *, is_deep: bool = False) -> object:
+        """Return an input as a model gets it; with ``is_deep``, a picture keeps 16-bit colours.
 
         Raises:
             DataError: its file cannot be read.
@@ -87,16 +130,22 @@ class InputSet(Mapping[str, str | bytes]):
         cell = self.cells[position]
         if isinstance(cell, bytes):
             with naming_file(Path(self.names[position])):
-                return pixels_in(BytesIO(cell))
+                return pixels_in(BytesIO(cell), is_deep=is_deep)
         if not isinstance(cell, Path):
             return cell
         with naming_file(cell):
-            return "\n".join(lines_of(cell)) if cell.suffix.lower() == _TEXT else pixels_in(cell)
+            if cell.suffix.lower() == _TEXT:
+                return "\n".join(lines_of(cell))
+            return pixels_in(cell, is_deep=is_deep)
 
     @cached_property
     def hashes(self) -> list[bytes]:
         """A hash of each input's content."""
-        return [hashlib.sha256(_bytes_of(cell)).digest()[:HASH_BYTES] for cell in self.cells]
+        hashes = [_hash_of(cell) for cell in self.cells]
+        for name in self.prompted:
+            pairs = zip(hashes, self.columns[name], strict=True)
+            hashes = [_hash_of([so_far.hex(), name, cell]) for so_far, cell in pairs]
+        return hashes
 
     @cached_property
     def _positions(self) -> dict[str, int]:
@@ -112,7 +161,7 @@ class InputSet(Mapping[str, str | bytes]):
                 return thumbnail_of(value)
             return np.array2string(value, precision=4, threshold=20)
         if isinstance(value, dict):
-            return ", ".join(f"{field}: {cell}" for field, cell in value.items())
+            return ", ".join(f"{name}: {cell}" for name, cell in value.items())
         return str(value)
 
     def __iter__(self) -> Iterator[str]:
@@ -120,6 +169,10 @@ class InputSet(Mapping[str, str | bytes]):
 
     def __len__(self) -> int:
         return len(self.names)
+
+
+def _hash_of(cell: object) -> bytes:
+    return hashlib.sha256(_bytes_of(cell)).digest()[:HASH_BYTES]
 
 
 def _bytes_of(cell: object) -> bytes:
@@ -141,7 +194,7 @@ def _bytes_of(cell: object) -> bytes:
         return json.dumps(cell, default=_plain).encode()
     except (TypeError, ValueError) as error:
         raise DataError(
-            f"an input must be a text, a picture, numbers, or a record of such: {error}"
+            f"an input must be a text, an image, numbers, or a record of such: {error}"
         ) from None
 
 
@@ -203,7 +256,7 @@ def _at(path: Path, columns: InputColumns, dialect: TableOptions) -> InputSet:
     if path.is_dir():
         return _in_folder(path)
     if ending in ENDINGS:
-        return InputSet([path], [path.name], meaning="pictures")
+        return InputSet([path], [path.name], meaning="images")
     if ending == ".npz":
         return _of_arrays(path, columns)
     if ending in READ and path.suffix.lower() not in READERS:
@@ -232,13 +285,11 @@ def _with_binary_columns(
     if not used:
         others = f"name the inputs with {setting('usecols')}"
         if not any(isinstance(own[0], str) for own in cells.values()):
-            raise DataError(
-                f"{table.path} has {listed([*binary])}, which are not pictures; {others}"
-            )
+            raise DataError(f"{table.path} has {listed([*binary])}, which are not images; {others}")
         binary = {}
     elif used[1:] and binary.keys() & {*used}:
         raise DataError(
-            f"{table.path} has pictures in {listed([*binary])}; choose one column with "
+            f"{table.path} has images in {listed([*binary])}; choose one column with "
             f"{setting('usecols', used[0])}"
         )
     truth = columns.truth or _column_of_truth([*cells], table.path)
@@ -266,6 +317,8 @@ def _joined(parts: Mapping[Path, InputSet]) -> InputSet:
     truth = [label for one in parts.values() for label in one.truth or [""] * len(one)]
     cells = [cell for one in parts.values() for cell in one.cells]
     classes = {one.classes for one in parts.values()}
+    sets = [*parts.values()]
+    shared = [name for name in sets[0].columns if all(name in one.columns for one in sets)]
     meanings = dict.fromkeys(one.meaning for one in parts.values())
     return InputSet(
         cells,
@@ -273,6 +326,11 @@ def _joined(parts: Mapping[Path, InputSet]) -> InputSet:
         truth if any(truth) else (),
         " and ".join(meanings),
         classes.pop() if len(classes) == 1 else (),
+        {name: [cell for one in sets for cell in one.columns[name]] for name in shared},
+        sets[0].input_column if len({one.input_column for one in sets}) == 1 else "",
+        (*dict.fromkeys(name for one in sets for name in one.revealing),),
+        are_named=all(one.are_named for one in sets),
+        warnings=(*dict.fromkeys(warning for one in sets for warning in one.warnings),),
     )
 
 
@@ -287,13 +345,13 @@ def _in_folder(folder: Path) -> InputSet:
     chosen = pictures or [one for one in files if one.suffix.lower() == _TEXT]
     if not chosen:
         raise DataError(
-            f"{folder} has no pictures and no {_TEXT} files"
+            f"{folder} has no images and no {_TEXT} files"
             + (f"; to read a file in it, name that, such as {min(files)}" if files else "")
         )
     chosen.sort(key=_in_order)
     places = [one.relative_to(folder) for one in chosen]
     truth = [one.parts[0] if one.parts[1:] else "" for one in places]
-    meaning = "pictures" if pictures else "texts"
+    meaning = "images" if pictures else "texts"
     meaning += "; true labels: the subfolders" if any(truth) else ""
     if others := sorted({*files} - {*chosen}):
         meaning += f"; files left out: {listed([one.name for one in others])}"
@@ -394,50 +452,92 @@ def _of_records(
     records: Sequence[dict[str, object]], columns: InputColumns, path: Path | None
 ) -> InputSet:
     """Split records into names, true labels and inputs.  A single field of texts gives texts."""
-    fields = [*dict.fromkeys(field for one in records for field in one)]
+    fields = [*dict.fromkeys(name for one in records for name in one)]
     _check_named(columns, fields, path)
     free = [one for one in fields if one not in (*columns.used, columns.sample, columns.truth)]
-
-    def texts(field: str) -> list[str]:
-        cells = (one.get(field) for one in records)
-        return ["" if cell is None or cell != cell else class_text(cell) for cell in cells]
-
     truth = columns.truth or _column_of_truth(free if fields[1:] else [], path)
     free = [one for one in free if one != truth]
-    folder = path.parent if path else Path()
-    pictures = [
-        one
-        for one in (*columns.used, *free)
-        if _are_pictures(record.get(one) for record in records)
-    ]
-    sample = columns.sample or next(
-        (
-            one
-            for one in free
-            if role_by_name(one) is ColumnRole.SAMPLE and (columns.used or free[1:])
-            if one not in pictures and len({*texts(one)} - {""}) == len(records)
-        ),
-        None,
+    pictures = [one for one in (*columns.used, *free) if _are_pictures(_cells(records, one))]
+    sample = columns.sample
+    if sample is None and (columns.used or free[1:]):
+        sample = _column_of_names(records, [one for one in free if one not in pictures])
+    labels = _texts(records, truth) if truth else ()
+    used, leaks = [*columns.used] or pictures[:1], Leaks()
+    if not used:
+        candidates = {one: _TextColumn(records, one) for one in free if one != sample}
+        known = labels or _in_rows(columns.labels, len(records))
+        leaks = leaks_among(candidates, known, truth or "", [*columns.classes, *{*columns.labels}])
+        used = [one for one in candidates if one not in leaks.withheld]
+    found = _inputs_in(records, used, pictures, path)
+    meaning = [f"the {'columns' if used[1:] else 'column'} {listed(used)}"]
+    if truth:
+        meaning.append(f"true labels: {truth}")
+    if sample:
+        meaning.append(f"names: {sample}")
+    beside = [one for one in fields if one not in used and one not in pictures]
+    return replace(
+        found,
+        names=_distinct(_texts(records, sample), path or "the table") if sample else found.names,
+        truth=labels,
+        meaning="; ".join(meaning),
+        columns={**found.columns, **{one: [*_cells(records, one)] for one in beside}},
+        revealing=tuple(one for one in beside if one == truth or one in leaks.withheld),
+        are_named=bool(columns.used),
+        warnings=leaks.warnings,
     )
-    used = [*columns.used] or pictures[:1] or [one for one in free if one != sample]
-    names = _distinct(texts(sample), path or "the table") if sample else _counted(len(records))
-    cells: list[object]
+
+
+def _inputs_in(
+    records: Sequence[dict[str, object]], used: list[str], pictures: list[str], path: Path | None
+) -> InputSet:
+    """Take the ``used`` fields as inputs: pictures, texts, or else records."""
+    names = _counted(len(records))
     if len(used) == 1 and used[0] in pictures:
-        cells = [_picture_in(record.get(used[0]), folder) for record in records]
-        files = [_name_in(record.get(used[0])) for record in records]
-        if not sample and len({*files} - {""}) == len(files):
-            names = files
-    elif len(used) == 1 and any(isinstance(one.get(used[0]), str) for one in records):
-        cells = [*texts(used[0])]
-    else:
-        cells = [_with_fields(one, used) for one in records]
-    meaning = f"the column{'s' * (len(used) > 1)} {listed(used)}"
-    meaning += f"; true labels: {truth}" * bool(truth) + f"; names: {sample}" * bool(sample)
-    return InputSet(cells, names, texts(truth) if truth else (), meaning)
+        folder = path.parent if path else Path()
+        files = [*map(_name_in, _cells(records, used[0]))]
+        are_distinct = len({*files} - {""}) == len(files)
+        cells = [_picture_in(cell, folder) for cell in _cells(records, used[0])]
+        return InputSet(cells, files if are_distinct else names)
+    if len(used) == 1 and any(isinstance(cell, str) for cell in _cells(records, used[0])):
+        texts = _texts(records, used[0])
+        return InputSet(texts, names, columns={used[0]: texts}, input_column=used[0])
+    return InputSet([_with_fields(one, used) for one in records], names)
+
+
+def _column_of_names(records: Sequence[dict[str, object]], fields: list[str]) -> str | None:
+    """Return the first field that is called like a name, and differs in all records."""
+    named = (one for one in fields if role_by_name(one) is ColumnRole.SAMPLE)
+    return next((one for one in named if len({*_texts(records, one)} - {""}) == len(records)), None)
+
+
+def _in_rows(labels: Sequence[str], rows: int) -> Sequence[str]:
+    """Return the labels of another file for each row; none unless their number fits."""
+    return ["", *labels][-rows:] if labels and len(labels) in (rows - 1, rows) else ()
+
+
+def _cells(records: Sequence[dict[str, object]], name: str) -> Iterator[object]:
+    return (one.get(name) for one in records)
+
+
+def _texts(records: Sequence[dict[str, object]], name: str) -> list[str]:
+    return [*_TextColumn(records, name)]
+
+
+@dataclass(frozen=True)
+class _TextColumn:
+    """Cells of one field as texts, which are written only as far as they are read."""
+
+    records: Sequence[dict[str, object]]
+    name: str
+
+    def __iter__(self) -> Iterator[str]:
+        for cell in _cells(self.records, self.name):
+            is_empty = cell is None or (not isinstance(cell, np.ndarray) and cell != cell)
+            yield "" if is_empty else class_text(cell)
 
 
 def _with_fields(record: dict[str, object], fields: Sequence[str]) -> dict[str, object]:
-    return type(record)({field: record[field] for field in fields if field in record})
+    return type(record)({name: record[name] for name in fields if name in record})
 
 
 def _are_pictures(cells: Iterable[object]) -> bool:

@@ -19,6 +19,7 @@ from poqi_runner.models.hub import HubModel
 from poqi_runner.models.model import LoadedModel, ModelLoadError, RunOptions, reason_of
 from poqi_runner.models.names import ModelAddress, form_of, weights_of, why_not_a_model
 from poqi_runner.models.onnx import load_onnx
+from poqi_runner.models.options import check_options
 from poqi_runner.models.prompts import prompt_of
 from poqi_runner.models.torch import load_torchvision
 from poqi_runner.provenance import digest
@@ -51,7 +52,7 @@ def load_model(
         if form == "torchvision":
             return load_torchvision(model, options)
         if form == "onnx":
-            return load_onnx(address, options.device)
+            return load_onnx(address, options)
         if form == "joblib":
             import joblib
 
@@ -69,7 +70,7 @@ def check_model(model: str) -> None:
     """Check what can be known of a model without loading it.
 
     Raises:
-        ModelLoadError: the name has no known form, or its file is missing.
+        ModelLoadError: the name has no known form, its file is missing, or an option does not fit.
     """
     form = form_of(model)
     if form is None:
@@ -79,6 +80,7 @@ def check_model(model: str) -> None:
         place = weights_of(model)
     if place and not Path(place).is_file():
         raise ModelLoadError(f"there is no file {place}")
+    check_options(model)
 
 
 def digest_of(model: str, options: RunOptions = _NO_OPTIONS) -> str:

@@ -2,10 +2,11 @@
 
 import gc
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from math import inf
+from threading import get_ident
 from time import monotonic
 from traceback import clear_frames
 from typing import Literal, NamedTuple, TypeAlias, TypeVar
@@ -76,6 +77,8 @@ class LoadedModel:
         classes: the class of each score, by the model's own configuration; empty if it has none.
         resizes: True if the model also takes a list of pictures that differ in size.
         preparation: says how the model has prepared its inputs, if PoQI does that.
+        is_deep: True if the model's images can have 16 bits for each colour.
+        warnings: says what the user should know about how the model has got its inputs.
     """
 
     function: Callable[[InputBatch], object]
@@ -83,10 +86,19 @@ class LoadedModel:
     resizes: bool = False
     kind: AnswerKind = ""
     preparation: Callable[[], str] = str
+    is_deep: bool = False
+    warnings: Callable[[], Sequence[str]] = tuple
 
     def __call__(self, inputs: InputBatch) -> object:
         """Return what the model answers."""
         return self.function(inputs)
+
+
+class Author(NamedTuple):
+    """Model that was asked for, and the one that the reply names; "" if it names none."""
+
+    asked: str
+    answered: str
 
 
 class Replies(list[str | None]):
@@ -94,34 +106,61 @@ class Replies(list[str | None]):
 
     Attributes:
         failures: position of a None -> why the model has not answered; it may another time.
-        version: what the server calls the model.
+        version: what the server calls the model, with its fingerprint.
+        authors: the author of each reply.
     """
 
     def __init__(
-        self, answers: Iterable[str | None], failures: Mapping[int, str], version: str
+        self,
+        answers: Iterable[str | None],
+        failures: Mapping[int, str],
+        version: str,
+        authors: Sequence[Author],
     ) -> None:
         super().__init__(answers)
-        self.failures, self.version = failures, version
-        for reasons in [*_listeners.values()]:
-            reasons += failures.values()
+        self.failures = failures
+        self.version = version
+        self.authors = authors
+        note_replies(failures.values(), authors)
 
     def among(self, classes: Sequence[str]) -> "Replies":
         """Return the class that each reply names; None if it names none or several."""
         named = (match_option(text, classes) if text else None for text in self)
-        return Replies(named, self.failures, self.version)
+        return Replies(named, self.failures, self.version, self.authors)
 
 
-_listeners: dict[object, list[str]] = {}
+class Heard(NamedTuple):
+    """What servers have replied during a call: why some failed, and which models they name."""
+
+    failures: list[str]
+    authors: set[Author]
+
+
+_listeners: dict[int, list[Heard]] = {}
+"""Thread that calls a model -> what it hears, for each of its nested calls."""
 
 
 @contextmanager
-def failures_of_replies() -> Iterator[list[str]]:
-    """Collect the failures in a ``with`` block, whatever a user's function makes of its replies."""
-    key = object()
+def listening() -> Iterator[Heard]:
+    """Collect the replies in a ``with`` block, whatever a user's function makes of them."""
+    heard = Heard([], set())
+    own = _listeners.setdefault(get_ident(), [])
+    own.append(heard)
     try:
-        yield _listeners.setdefault(key, [])
+        yield heard
     finally:
-        del _listeners[key]
+        own.pop()
+        if not own:
+            del _listeners[get_ident()]
+
+
+def note_replies(failures: Collection[str], authors: Collection[Author]) -> None:
+    """Tell whoever is :func:`listening` of a server's replies."""
+    # A thread that a user's function has started can work for any of the listeners.
+    threads = {**_listeners}
+    for heard in threads.get(get_ident()) or [one for own in threads.values() for one in own]:
+        heard.failures.extend(failures)
+        heard.authors.update(authors)
 
 
 def in_halves(

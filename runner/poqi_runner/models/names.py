@@ -1,12 +1,12 @@
 """The forms in which a user names a model, such as ``hf:NAME``."""
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from types import MappingProxyType
 from typing import Literal, NamedTuple, Self, TypeAlias
-from urllib.parse import parse_qs, urlsplit
+from urllib.parse import parse_qs, unquote_plus, urlsplit
 
 from poqi_common.words import without_passwords
 
@@ -21,12 +21,18 @@ FORMS = (
 )
 
 NO_PROGRAMS = (
-    "TorchScript is deprecated, and loading a .pt2 file can run code.  Export the network to ONNX; "
+    "TorchScript is deprecated, and loading a .pt2 file can run code.  Export the model to ONNX; "
     "or save its state_dict, and name that as torchvision:NAME@FILE or module:Class@FILE; or, if "
-    "you trust the file, load it in a module of your own, and name that as module:network"
+    "you trust the file, load it in a module of your own, as in network = "
+    "torch.export.load(FILE).module(), and name that as module:network"
 )
 
-_OF_TORCH = (".bin", ".ckpt", ".pt", ".pt2", ".pth", ".safetensors", ".torchscript", ".ts")
+OF_THE_CLIENT = ("key", "parallel", "prompt", "seconds")
+"""Options after the address of a server that PoQI uses itself, and does not send."""
+
+_OF_TORCH = (".bin", ".ckpt", ".pt", ".pt2", ".pth", ".safetensors", ".tar", ".torchscript", ".ts")
+
+_CHAT_ROUTE = "/chat/completions"
 
 _CHAT = re.compile(r"chat:(.+?)@(https?://.+)", re.S)
 
@@ -68,7 +74,8 @@ def short_name(model: str) -> str:
         module, _, function = place.partition("@")[0].partition(":")
         parts = [module.rpartition(".")[2], function] if form == "function" else [function]
         weights = Path(weights_of(model)).stem
-        return ".".join(dict.fromkeys(parts)) + f"@{weights}" * bool(weights)
+        name = ".".join(dict.fromkeys(parts))
+        return f"{name}@{weights}" if weights else name
     if form == "hf":
         return Path(model.removeprefix("hf:")).name
     if form == "chat":
@@ -78,6 +85,31 @@ def short_name(model: str) -> str:
     return Path(place).stem
 
 
+def answering_part(model: str) -> object:
+    """Return what decides a model's answers in its name; a deadline, for example, does not.
+
+    The file of a prompt does not either, as its content has a digest.
+    """
+    form = form_of(model)
+    if form not in ("chat", "server"):
+        return model
+    name, address = ModelAddress.of_chat(model) if form == "chat" else ("", ModelAddress.of(model))
+    sent = {key: value for key, value in address.options.items() if key not in OF_THE_CLIENT}
+    place = chat_route(address) if form == "chat" else address.place
+    return name, place, address.fields, address.output, sent
+
+
+def address_of(model: str) -> "ModelAddress":
+    """Return the address in the name of any model."""
+    return ModelAddress.of_chat(model)[1] if form_of(model) == "chat" else ModelAddress.of(model)
+
+
+def chat_route(address: "ModelAddress") -> str:
+    """Complete the address of a chat API, of which the user can give only the first part."""
+    base = address.place if urlsplit(address.place).path else f"{address.place}/v1"
+    return base.removesuffix(_CHAT_ROUTE) + _CHAT_ROUTE
+
+
 class ModelAddress(NamedTuple):
     """A server or a file, as in ``iris.onnx?fields=width,height#scores``.
 
@@ -85,12 +117,14 @@ class ModelAddress(NamedTuple):
         fields: the fields of a record that form a row of the model's one input tensor.
         output: the name of the output with the answers, if the model has several.
         options: the other settings after the question mark.
+        query: all after the question mark, as it was written.
     """
 
     place: str
     fields: tuple[str, ...] = ()
     output: str = ""
     options: Mapping[str, str] = MappingProxyType({})
+    query: str = ""
 
     @classmethod
     def of(cls, text: str) -> Self:
@@ -102,13 +136,19 @@ class ModelAddress(NamedTuple):
         place, _, query = rest.partition("?")
         options = {key: ",".join(values) for key, values in parse_qs(query).items()}
         fields = tuple(options.pop("fields").split(",")) if "fields" in options else ()
-        return cls(place.rstrip("/"), fields, output, options)
+        return cls(place.rstrip("/"), fields, output, options, query)
 
     @classmethod
     def of_chat(cls, model: str) -> tuple[str, Self]:
         """Split ``chat:NAME@ADDRESS``."""
         name, address = _CHAT.findall(model)[0]
         return name, cls.of(address.replace("#", "%23"))
+
+    def url(self, route: str, is_kept: Callable[[str], bool]) -> str:
+        """Return the address of a route, with the parameters of the query that are kept."""
+        pairs = filter(None, self.query.split("&"))
+        kept = "&".join(pair for pair in pairs if is_kept(unquote_plus(pair.partition("=")[0])))
+        return f"{route}?{kept}" if kept else route
 
     def hint(self, fields: Iterable[str]) -> str:
         """Say how to name the fields of records."""

@@ -3,6 +3,7 @@
 A picture with transparent parts is refused, because its colours depend on the background.
 """
 
+import re
 import sys
 import warnings
 from contextlib import suppress
@@ -16,6 +17,7 @@ from poqi_runner.models.model import Inputs
 
 if TYPE_CHECKING:
     from PIL.Image import Image as Picture
+    from PIL.ImageFile import ImageFile
 
 ENDINGS = frozenset(
     f".{ending}"
@@ -48,6 +50,9 @@ _AS_THEY_ARE = ("L", "LA", "RGB", "RGBA", "I", "I;16", "I;16B", "I;16L", "I;16N"
 _OF_16_BITS = ("PNG", "PPM")
 """Picture formats with at most 16 bits per grey pixel, which Pillow may return as 32 bits."""
 
+_DEEP_COLOURS = re.compile(r"\bRGB[AX]?;16[BLN]\b")
+"""Pattern for Pillow's raw modes with 16 bits for each colour."""
+
 _TRANSPARENT = ("LA", "PA", "La", "RGBA", "RGBa")
 
 _WITH_A_COVER = ("MPO", "PSD")
@@ -58,8 +63,10 @@ class NoPictureError(ValueError):
     """Error for a file that is not a picture."""
 
 
-def pixels_in(path: Path | BytesIO, most_pixels: int = MOST_PIXELS) -> Inputs:
-    """Read the pixels of a picture.
+def pixels_in(
+    path: Path | BytesIO, most_pixels: int = MOST_PIXELS, *, is_deep: bool = False
+) -> Inputs:
+    """Read the pixels of a picture.  With ``is_deep``, 16 bits are kept in colour as in grey.
 
     Raises:
         ValueError: the picture is damaged, too large or partly transparent, or the file has several
@@ -74,15 +81,45 @@ def pixels_in(path: Path | BytesIO, most_pixels: int = MOST_PIXELS) -> Inputs:
                 if image.width * image.height > most_pixels:
                     raise Image.DecompressionBombError
                 if getattr(image, "n_frames", 1) > 1 and image.format not in _WITH_A_COVER:
-                    raise ValueError("it holds several pictures; save the one that you mean")
-                return _pixels_of(image)
+                    raise ValueError("it holds several images; save the one that you mean")
+                if not (is_deep and _has_deep_colours(image)):
+                    return _pixels_of(image)
+                high = _pixels_of(image).astype(np.uint16)
+            with Image.open(path) as image:
+                return np.asarray(high << 8 | _low_bytes(image).astype(np.uint16), np.uint16)
     except UnidentifiedImageError:
-        raise NoPictureError("it is not a picture that Pillow reads") from None
+        raise NoPictureError("it is not an image that Pillow reads") from None
     except (Image.DecompressionBombError, Image.DecompressionBombWarning):
         raise ValueError(
-            f"the picture is too large; it may have up to {most_pixels:,} pixels, so make it "
+            f"the image is too large; it may have up to {most_pixels:,} pixels, so make it "
             "smaller, for instance 2,000 pixels wide"
         ) from None
+
+
+def _has_deep_colours(image: "ImageFile") -> bool:
+    return bool(image.tile) and all(_DEEP_COLOURS.search(str(tile[3])) for tile in image.tile)
+
+
+def _low_bytes(image: "ImageFile") -> Inputs:
+    """Read the low bytes of 16-bit colours.
+
+    Pillow keeps only the high byte of each colour, so it is told that the two are swapped.
+    """
+    native = "B" if sys.byteorder == "little" else "L"
+
+    def swapped(mode: str) -> str:
+        return mode[:-1] + {"B": "L", "L": "B", "N": native}[mode[-1]]
+
+    tiles = []
+    for tile in image.tile:
+        settings = tile[3]
+        if isinstance(settings, tuple):
+            settings = (swapped(settings[0]), *settings[1:])
+        else:
+            settings = swapped(str(settings))
+        tiles.append(getattr(tile, "_make", tuple)([*tile[:3], settings]))
+    image.tile = tiles
+    return _pixels_of(image)
 
 
 def is_picture(given: object) -> bool:
@@ -129,7 +166,7 @@ def _as_seen(image: "Picture") -> "Picture":
         least_opaque, _ = image.convert("RGBA").getchannel("A").getextrema()
         if least_opaque != 255:
             raise ValueError(
-                "parts of the picture are transparent, so it looks different on every background; "
+                "parts of the image are transparent, so it looks different on every background; "
                 "save it with the background that you mean"
             )
     if image.mode in _AS_THEY_ARE:
@@ -152,7 +189,7 @@ def picture_of(pixels: object) -> "Picture":
     if not is_whole or array.ndim not in (2, 3) or array.shape[2:] > (4,):
         given = f"{array.dtype} of shape {array.shape}" if array.ndim else type(pixels).__name__
         raise ValueError(
-            "the model takes pictures, with whole numbers from 0 to 255 in the shape (height, "
+            "the model takes images, with whole numbers from 0 to 255 in the shape (height, "
             f"width, colours), not {given}"
         )
     if array.shape[2:] == (1,):

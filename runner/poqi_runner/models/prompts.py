@@ -2,9 +2,10 @@
 
 import json
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 import numpy as np
 
@@ -14,8 +15,31 @@ from poqi_runner.models.files import naming_file, text_in
 from poqi_runner.models.model import ModelLoadError, RunOptions
 from poqi_runner.models.names import ModelAddress
 
-_PLACE = re.compile(r"\{(\w[\w .-]*)\}")
-"""Pattern for a place in a prompt.  Other braces, such as those of JSON, stay as they are."""
+_BRACES = re.compile(r"\{([^{}\n]*)\}")
+"""Pattern for braces in a prompt, which are a place if they hold the name of a column."""
+
+_NAME = re.compile(r"\w[\w .-]*")
+"""Pattern for what must be a name in braces, so that a mistake in it is refused."""
+
+_QUOTING = re.compile(r"(\\[A-Za-z]+|\{)\Z")
+"""Pattern for what stands before braces that are meant as they are, as in ``\\boxed{answer}``."""
+
+
+class PromptRow(NamedTuple):
+    """Input of a chat model, with the other cells of its row that the prompt can name."""
+
+    value: object
+    cells: Mapping[str, object]
+
+
+def columns_named_in(prompt: str, columns: Collection[str]) -> list[str]:
+    """Return those of the columns beside the inputs for which a prompt has a place."""
+    names = [place[1] for place in _BRACES.finditer(prompt) if not _is_quoted(place)]
+    return [name for name in columns if name in names and name not in ("input", "classes")]
+
+
+def _is_quoted(place: re.Match[str]) -> bool:
+    return bool(_QUOTING.search(place.string[max(place.start() - 40, 0) : place.start()]))
 
 
 def prompt_of(address: ModelAddress, options: RunOptions) -> str:
@@ -29,8 +53,9 @@ def prompt_of(address: ModelAddress, options: RunOptions) -> str:
         if prompt and Path(prompt).is_file():
             with naming_file(Path(prompt)):
                 prompt = text_in(Path(prompt))
-    if not {*_PLACE.findall(prompt)} - {"classes"}:
-        wrong = f"{prompt[:80]!r} is neither a file nor has it {{input}}; " * bool(prompt)
+    # Braces with quotes are JSON.
+    if not {name for name in _BRACES.findall(prompt) if '"' not in name} - {"classes", ""}:
+        wrong = f"{prompt[:80]!r} is neither a file nor has it {{input}}; " if prompt else ""
         example = setting("prompt", "Is this review negative or positive? {input}")
         raise ModelLoadError(
             f"{wrong}a chat model needs a prompt with a place for the input, such as {example}, "
@@ -45,24 +70,40 @@ def filled(prompt: str, value: object, classes: Sequence[str]) -> str:
     Raises:
         DataError: the input is a picture, or does not fit the places.
     """
+    value, cells = value if isinstance(value, PromptRow) else PromptRow(value, {})
     if isinstance(value, np.ndarray) and value.ndim > 1:
-        raise DataError("a chat model takes texts or records, not pictures")
-    places = {"input": value, **(value if isinstance(value, dict) else {})}
+        raise DataError("a chat model takes texts or records, not images")
+    own = {"input": value, **(value if isinstance(value, dict) else {})}
     if classes:
-        places.setdefault("classes", ", ".join(classes))
-    named = _PLACE.findall(prompt)
-    # With {input}, other braces may be meant as they are, as in \boxed{answer}.
-    lacking = [
-        name for name in named if name not in places and (name == "classes" or "input" not in named)
-    ]
+        own.setdefault("classes", ", ".join(classes))
+    beside = {name: cells[name] for name in columns_named_in(prompt, cells)}
+    named = _BRACES.findall(prompt)
+    lacking = [name for name in named if name not in own and name not in beside]
+    if beside or {*named} - {*lacking, "classes"}:
+        # With {input}, other braces may be meant as they are.
+        is_strict = "input" not in named
+        quoted = {place[1] for place in _BRACES.finditer(prompt) if _is_quoted(place)}
+        lacking = [
+            name
+            for name in lacking
+            if name == "classes" or (is_strict and _NAME.fullmatch(name) and name not in quoted)
+        ]
     if lacking:
-        raise DataError(f"the prompt has {{{lacking[0]}}}, but there is only {listed([*places])}")
+        known = listed([*{**own, **cells}])
+        raise DataError(f"the prompt has {{{lacking[0]}}}, but there is only {known}")
 
     def text_for(place: re.Match[str]) -> str:
-        cell = places.get(place[1], place[0])
-        cell = cell.tolist() if isinstance(cell, np.ndarray | np.generic) else cell
-        if isinstance(cell, str | None):
-            return cell or ""
-        return json.dumps(cell, ensure_ascii=False, default=str)
+        if place[1] in own:
+            return _text_of(own[place[1]])
+        if place[1] in beside and not _is_quoted(place):
+            return _text_of(beside[place[1]])
+        return place[0]
 
-    return _PLACE.sub(text_for, prompt)
+    return _BRACES.sub(text_for, prompt)
+
+
+def _text_of(cell: object) -> str:
+    cell = cell.tolist() if isinstance(cell, np.ndarray | np.generic) else cell
+    if isinstance(cell, str | None):
+        return cell or ""
+    return json.dumps(cell, ensure_ascii=False, default=str)

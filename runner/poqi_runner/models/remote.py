@@ -6,18 +6,18 @@ floats, and takes five times as long.
 """
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict
-from time import monotonic
 from typing import TypeVar, cast
 
 import numpy as np
 from msgspec import Struct, convert
 
 from poqi_common.words import without_passwords
-from poqi_runner.models.http import exchange, in_threads, seconds_for
-from poqi_runner.models.model import InputBatch, UnansweredError
-from poqi_runner.models.names import ModelAddress
+from poqi_runner.models.http import exchange, pacer_for, seconds_for
+from poqi_runner.models.model import Author, InputBatch, UnansweredError, note_replies
+from poqi_runner.models.names import OF_THE_CLIENT, ModelAddress
+from poqi_runner.models.pacing import Deadline, OverloadedError
 from poqi_runner.models.tensors import NUMPY_TYPES, Feed, Tensor, TensorModel, TensorValues, feed_of
 
 _JSON_LENGTH = "Inference-Header-Content-Length"
@@ -66,6 +66,8 @@ class _Output(Struct):
 
 class _Answer(Struct):
     outputs: tuple[_Output, ...]
+    model_name: str | None = None
+    model_version: str | int | None = None
 
 
 class ServedModel(TensorModel):
@@ -74,6 +76,9 @@ class ServedModel(TensorModel):
     def __init__(self, address: str) -> None:
         super().__init__(ModelAddress.of(address))
         self._seconds = seconds_for(self._address)
+        self._pacer = pacer_for(self._address)
+        self._authors: set[Author] = set()
+        """Models that the replies to the present batch name."""
         self._model: _Model | None = None
         self._sends_bytes = False
         self._batch_limit = 0
@@ -91,7 +96,7 @@ class ServedModel(TensorModel):
         else:
             chat = ""
         try:
-            model = convert(self._send(address)[0], _Model, strict=False)
+            model = convert(self._fetch(address), _Model, strict=False)
         except ValueError as error:
             raise type(error)(f"{error}{chat}") from None
         server = self._optional(f"{address.partition('/v2/')[0]}/v2", _Server)
@@ -102,7 +107,7 @@ class ServedModel(TensorModel):
     def _optional(self, address: str, kind: type[Metadata]) -> Metadata:
         """Fetch metadata that not every server offers; return defaults if it is unavailable."""
         try:
-            return convert(self._send(address)[0], kind, strict=False)
+            return convert(self._fetch(address), kind, strict=False)
         except ValueError:
             return kind()
 
@@ -116,13 +121,22 @@ class ServedModel(TensorModel):
             self.load_metadata()
         assert self._model is not None
         feed = feed_of(inputs, self._model.inputs, self._address)
+        self._authors.clear()
         try:
-            return self._answers(feed, self._batch_limit, in_threads)
+            answers = self._answers(feed, self._batch_limit)
         except ValueError:
             self._model = None  # The server may have replaced the model, so ask again.
             raise
+        note_replies((), self._authors)
+        return answers
 
-    def _run(self, feed: Feed) -> Mapping[str, TensorValues]:
+    def _run_all(self, feeds: Iterable[Feed]) -> Iterator[Mapping[str, TensorValues]]:
+        for outputs in self._pacer.each(self._infer, [*feeds]):
+            if isinstance(outputs, OverloadedError):
+                raise outputs
+            yield outputs
+
+    def _infer(self, feed: Feed, deadline: Deadline) -> Mapping[str, TensorValues]:
         assert self._model is not None
         inputs, data = [], b""
         for values, tensor in feed:
@@ -141,7 +155,7 @@ class ServedModel(TensorModel):
         if wanted:
             body["outputs"] = [self._wanted(output) for output in wanted]
         try:
-            said, more = self._send(f"{self._address.place}/infer", body, data)
+            said, more = self._send(f"{self._address.place}/infer", deadline, body, data)
         except UnansweredError:
             raise
         except ValueError as error:
@@ -149,7 +163,11 @@ class ServedModel(TensorModel):
                 hint = self._address.hint(tensor.name for _, tensor in feed)
                 raise ValueError(f"{error}; if it takes one tensor, {hint}") from None
             raise
-        return self._arrays_in(convert(said, _Answer, strict=False).outputs, more)
+        answer = convert(said, _Answer, strict=False)
+        if answer.model_name:
+            version = f", version {answer.model_version}" if answer.model_version else ""
+            self._authors.add(Author("", f"{answer.model_name}{version}"))
+        return self._arrays_in(answer.outputs, more)
 
     def _wanted(self, output: Tensor) -> dict[str, object]:
         """Return the request entry for one output tensor, asking for binary data if supported."""
@@ -172,17 +190,24 @@ class ServedModel(TensorModel):
             arrays[one.name] = cast("TensorValues", values.reshape(one.shape or -1))
         return arrays
 
+    def _fetch(self, address: str) -> object:
+        return self._send(address, Deadline(min(self._seconds, _METADATA_SECONDS)))[0]
+
     def _send(
-        self, address: str, body: Mapping[str, object] | None = None, data: bytes = b""
+        self,
+        address: str,
+        deadline: Deadline,
+        body: Mapping[str, object] | None = None,
+        data: bytes = b"",
     ) -> tuple[object, bytes]:
         """Send a request to the server, and return the JSON and the binary data of its response."""
+        url = self._address.url(address, lambda key: key not in (*OF_THE_CLIENT, "fields"))
         if body is None:
-            reply = exchange(address, monotonic() + min(self._seconds, _METADATA_SECONDS))
+            reply = exchange(url, deadline)
         else:
             head = json.dumps(body).encode()
             binary = {"Content-Type": "application/octet-stream", _JSON_LENGTH: str(len(head))}
-            ends = monotonic() + self._seconds
-            reply = exchange(address, ends, head + data, binary if data else {})
+            reply = exchange(url, deadline, head + data, binary if data else {})
         try:
             length = int(reply.headers.get(_JSON_LENGTH.lower()) or len(reply.body))
             return json.loads(reply.body[:length]), reply.body[length:]

@@ -20,8 +20,9 @@ class AskedModels:
         inputs: the inputs, with their ``names``.
         classes: the class names that were given.
         cached: the name of each model -> the number of its answers that came from the cache.
-        preparation: the name of each network of torch -> how its inputs were prepared.
+        preparation: the name of each model of torch or ONNX -> how its inputs were prepared.
         arrays: the name of each model -> the arrays of its file, such as ``scores``.
+        prompts: the name of each chat model -> its prompt for the first input, as it was sent.
     """
 
     files: Mapping[str, Path]
@@ -31,10 +32,11 @@ class AskedModels:
     cached: Mapping[str, int] = field(default_factory=dict)
     preparation: Mapping[str, str] = field(default_factory=dict)
     arrays: Mapping[str, Mapping[str, AnyArray]] = field(default_factory=dict)
+    prompts: Mapping[str, str] = field(default_factory=dict)
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # A result that release 0.4.0 has stored knows only its files.
-        vars(self).update({"cached": {}, "preparation": {}, "arrays": {}}, **state)
+        vars(self).update({"cached": {}, "preparation": {}, "arrays": {}, "prompts": {}}, **state)
 
     @property
     def truth(self) -> list[str] | None:
@@ -46,5 +48,6 @@ class AskedModels:
             f"{name}: {len(self.inputs) - self.unanswered[name]:,} of {len(self.inputs):,} inputs "
             f"answered, {self.cached.get(name, 0):,} from the cache, in {file}"
             + (f"\n  {self.preparation[name]}" if name in self.preparation else "")
+            + (f"\n  first prompt: {self.prompts[name]!r}" if name in self.prompts else "")
             for name, file in self.files.items()
         )

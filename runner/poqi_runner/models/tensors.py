@@ -80,38 +80,39 @@ class TensorModel(ABC):
         self._address = address
 
     @abstractmethod
-    def _run(self, feed: Feed) -> Mapping[str, TensorValues]:
-        """Run the model once, on values of the declared types and shapes; return its outputs."""
+    def _run_all(self, feeds: Iterable[Feed]) -> Iterable[Mapping[str, TensorValues]]:
+        """Run the model on each feed, which has the declared types and shapes; give its outputs."""
 
     def _answers(
         self,
         feed: Feed,
         most: int = 0,
-        each: Callable[[Callable[[int], TensorValues], range], Iterable[TensorValues]] = map,
-        run: Callable[[Feed], Mapping[str, TensorValues]] | None = None,
+        run_all: Callable[[Iterable[Feed]], Iterable[Mapping[str, TensorValues]]] | None = None,
     ) -> TensorValues:
         """Run the model on batches of up to ``most`` inputs, and return its labels or scores.
 
-        ``run`` takes the place of :meth:`_run`.
+        ``run_all`` takes the place of :meth:`_run_all`.
 
         Raises:
             ValueError: the values do not fit the model, or it has several possible outputs.
         """
         total = len(feed[0][0])
         size, is_fixed = _largest_batch(feed, most or total)
+        counts = {first: min(size, total - first) for first in range(0, total, size)}
 
-        def answer(first: int) -> TensorValues:
-            count = min(size, total - first)
+        def batch(first: int) -> Feed:
             # A batch of fixed size is filled up with its last input.
-            rows = np.minimum(np.arange(size if is_fixed else count), count - 1) + first
-            found = self._chosen(
-                (run or self._run)([_fitted(part[rows], one) for part, one in feed])
-            )
-            if count == 1 and len(found) != len(rows):
-                found = found[None]  # This model returns a single answer without a batch axis.
-            return found[:count]
+            rows = np.minimum(np.arange(size if is_fixed else counts[first]), counts[first] - 1)
+            return [_fitted(part[rows + first], one) for part, one in feed]
 
-        return cast("TensorValues", np.concatenate([*each(answer, range(0, total, size))]))
+        answers = []
+        all_outputs = (run_all or self._run_all)(map(batch, counts))
+        for count, outputs in zip(counts.values(), all_outputs, strict=True):
+            found = self._chosen(outputs)
+            if count == 1 and len(found) != (size if is_fixed else 1):
+                found = found[None]  # This model returns a single answer without a batch axis.
+            answers.append(found[:count])
+        return cast("TensorValues", np.concatenate(answers))
 
     def _chosen(self, outputs: Mapping[str, TensorValues]) -> TensorValues:
         """Return the output that contains the labels or scores."""

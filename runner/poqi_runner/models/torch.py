@@ -1,14 +1,13 @@
 """Networks of torch: an ``nn.Module``, or an architecture of torchvision with its weights."""
 
-import re
 import sys
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from copy import deepcopy
+from dataclasses import replace
 from difflib import get_close_matches
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeGuard, cast
-from zipfile import ZipFile, is_zipfile
 
 import numpy as np
 
@@ -16,6 +15,7 @@ from poqi_common.words import listed
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.frames import without_tensors
+from poqi_runner.models.checkpoints import weights_in, with_weights, without_wrappers
 from poqi_runner.models.model import (
     InputBatch,
     LoadedModel,
@@ -24,23 +24,14 @@ from poqi_runner.models.model import (
     TableRow,
     distinct_classes,
 )
-from poqi_runner.models.names import NO_PROGRAMS, ModelAddress
-from poqi_runner.models.pictures import picture_of
-from poqi_runner.models.preparation import Preparation
+from poqi_runner.models.names import ModelAddress
+from poqi_runner.models.options import check_taken
+from poqi_runner.models.preparation import STEPS, ImagePreparer, UsualSteps, image_in
+from poqi_runner.models.published import of_torchvision, usual_steps_of
 
 if TYPE_CHECKING:
     import torch
     from torch.nn import Module
-
-_IMAGENET = Preparation(
-    (256,), "bilinear", (224,), 255, (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)
-)
-
-_IN_A_CHECKPOINT = ("state_dict", "model_state_dict", "model_state", "model", "net")
-"""Keys under which training scripts save the weights beside other things."""
-
-_WRAPPERS = re.compile(r"^((module|_orig_mod|model|net)\.)+")
-"""Pattern for what DataParallel, torch.compile and Lightning put before the names of weights."""
 
 
 def is_network(given: object) -> TypeGuard["Module"]:
@@ -100,31 +91,24 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
     elif name in ("googlenet", "inception_v3"):
         raise ModelLoadError(
             f"{chosen} does not say whether {name} was trained with transform_input; build the "
-            f"network in a function, and name that as module:function@{chosen}"
+            f"model in a function, and name that as module:function@{chosen}"
         )
     else:
-        state, network = _weights_in(Path(chosen)), models.get_model(name)
+        state, network = weights_in(Path(chosen)), models.get_model(name)
         # The last weight of each architecture has a number for each class.
         last, usual_bias = network.state_dict().popitem()
-        bias = next((state[key] for key in state if _WRAPPERS.sub("", key) == last), usual_bias)
+        bias = next((state[key] for key in state if without_wrappers(key) == last), usual_bias)
         if bias.shape != usual_bias.shape:
             network = models.get_model(name, num_classes=len(bias))
-        network = _with_weights(network, state, chosen)
-    steps = weights.transforms()
-    usual = Preparation(
-        (*steps.resize_size,),
-        steps.interpolation.value,
-        (*steps.crop_size,),
-        mean=(*steps.mean,),
-        std=(*steps.std,),
-    )
+        network = with_weights(network, state, chosen)
+    usual = of_torchvision(weights.transforms())
     loaded = model_of_network(network.to(torch_device(options.device)), address, options, usual)
 
     def classify(inputs: InputBatch) -> object:
         logits = torch.as_tensor(loaded(inputs))
         return (logits.softmax(1) if logits.shape[1] > 1 else logits[:, 0].sigmoid()).numpy()
 
-    return LoadedModel(classify, classes, True, "classes", loaded.preparation)
+    return replace(loaded, function=classify, classes=classes, kind="classes")
 
 
 def network_with(given: object, file: str) -> "Module":
@@ -136,63 +120,11 @@ def network_with(given: object, file: str) -> "Module":
     network = deepcopy(given) if is_network(given) else given() if callable(given) else given
     if not is_network(network):
         raise ModelLoadError(f"{file} needs an nn.Module, not a {type(network).__name__}")
-    return _with_weights(network, _weights_in(Path(file)), file)
-
-
-def _weights_in(file: Path) -> Mapping[str, "torch.Tensor"]:
-    """Read a ``state_dict``.  Code in the file is never run.
-
-    Raises:
-        ModelLoadError: the file has something else.
-    """
-    import torch
-
-    if file.suffix == ".safetensors":
-        from safetensors.torch import load_file
-
-        return cast("Mapping[str, torch.Tensor]", load_file(file))
-    if is_zipfile(file):
-        with ZipFile(file) as archive:
-            parts = {Path(name).name for name in archive.namelist()}
-        if parts & {"constants.pkl", "archive_format", "serialized_exported_program.json"}:
-            raise ModelLoadError(f"{file} has a program, not only weights: {NO_PROGRAMS}")
-    try:
-        state = torch.load(file, map_location="cpu", weights_only=True)
-    except Exception:  # Its message would advise to run the code.
-        state = None
-    for key in _IN_A_CHECKPOINT:
-        if isinstance(state, Mapping) and isinstance(state.get(key), Mapping):
-            state = state[key]
-    if not (isinstance(state, Mapping) and any(map(torch.is_tensor, state.values()))):
-        raise ModelLoadError(
-            f"{file} is damaged, or has other objects than weights, and loading these could run "
-            "code; write it with torch.save(network.state_dict(), FILE)"
-        )
-    return state
-
-
-def _with_weights(network: "Module", state: Mapping[str, "torch.Tensor"], file: str) -> "Module":
-    """Give a network all its weights.
-
-    Raises:
-        ModelLoadError: one is missing, is left over, or has another shape.
-    """
-    own = {_WRAPPERS.sub("", name): name for name in network.state_dict()}
-    if state.keys() != {*own.values()}:
-        state = {own.get(_WRAPPERS.sub("", name), name): value for name, value in state.items()}
-    try:
-        network.load_state_dict(state)
-    except RuntimeError as error:
-        reason = " ".join(str(error).partition("\n")[2].split())[:300]
-        raise ModelLoadError(
-            f"{file} does not fit {type(network).__name__}: {reason}  A changed architecture is "
-            f"built in a function, and named module:function@{file}"
-        ) from None
-    return network
+    return with_weights(network, weights_in(Path(file)), file)
 
 
 def model_of_network(
-    network: "Module", address: ModelAddress, options: RunOptions, usual: Preparation | None = None
+    network: "Module", address: ModelAddress, options: RunOptions, usual: UsualSteps | None = None
 ) -> LoadedModel:
     """Run a network in evaluation mode; the user's own object stays as it is.
 
@@ -203,56 +135,98 @@ def model_of_network(
     """
     import torch
 
+    check_taken(address, "an nn.Module", STEPS)
     first = next(network.parameters(), torch.zeros(0))
     device = first.device if options.device is None else torch_device(options.device)
     if torch.zeros(0, device=device).device != first.device:
         network = deepcopy(network).to(device)
-    given = options.prepare or {}
-    steps = (usual or _usual_for(network)).changed({} if callable(given) else given)
-    steps = steps.changed(address.options)
-    transform = given if callable(given) and not address.options else None
-    convolution = next((m for m in network.modules() if isinstance(m, torch.nn.Conv2d)), None)
-    used: set[str] = set()
+    images = ImagePreparer(usual or usual_steps_of(network), options.prepare, address.options)
+    colours = _colours_of(network)
+    batch_size = _fixed_batch_size(network)
 
     def prepared(value: object) -> object:
+        pixels = image_in(value)
+        if pixels is not None:
+            is_grey = colours == 1 if colours else pixels.shape[2:] < (3,)
+            return torch.as_tensor(images(pixels, is_grey=is_grey))
+        images.note("inputs: as they are")
         array = _numbers_in(value)
-        if array is None or array.dtype not in (np.uint8, np.uint16) or array.ndim not in (2, 3):
-            used.add("inputs: as they are")
-            return value if array is None else torch.tensor(array)
-        if array.ndim == 3 and array.shape[0] in (1, 3) and array.shape[2] > 4:
-            array = array.transpose(1, 2, 0)
-        is_grey = convolution.in_channels == 1 if convolution else array.shape[2:] < (3,)
-        used.add(
-            f"{'grey' if is_grey else 'RGB'} pictures: {'your function' if transform else steps}"
-        )
-        if transform:
-            return torch.as_tensor(transform(picture_of(array).convert("L" if is_grey else "RGB")))
-        return torch.from_numpy(steps(array, is_grey=is_grey))
+        return value if array is None else torch.tensor(array)
 
     def run(batch: object) -> object:
-        modes = [(layer, layer.training) for layer in network.modules()]
-        try:
-            with torch.inference_mode():
-                said = network.eval()(batch)
-        finally:
-            for layer, was_training in modes:
-                layer.training = was_training
+        with _evaluating(network), torch.inference_mode():
+            said = network(batch)
         if isinstance(said, tuple) and not hasattr(said, "logits"):
-            raise ValueError("the network returns a tuple; call it in a function that picks one")
+            raise ValueError("the model returns a tuple; call it in a function that picks one")
         return getattr(said, "logits", said)
+
+    def run_tensor(batch: "torch.Tensor") -> object:
+        return _in_batches_of(batch_size, batch, run) if batch_size else run(batch)
 
     def classify(inputs: InputBatch) -> object:
         values = [*map(prepared, inputs)]
         if not all(map(torch.is_tensor, values)):
             return run(values)
-        return _by_shape(cast("list[torch.Tensor]", values), run, device, first.dtype)
+        return _by_shape(cast("list[torch.Tensor]", values), run_tensor, device, first.dtype)
 
-    return LoadedModel(classify, resizes=True, preparation=lambda: "; ".join(sorted(used)))
+    return LoadedModel(
+        classify,
+        resizes=True,
+        preparation=images.description,
+        is_deep=True,
+        warnings=images.warnings,
+    )
+
+
+@contextmanager
+def _evaluating(network: "Module") -> Iterator[None]:
+    """Keep a network in evaluation mode during a ``with`` block."""
+    modes = [(layer, layer.training) for layer in network.modules() if hasattr(layer, "training")]
+    try:
+        # An exported program refuses this, and keeps the mode in which it was exported.
+        with suppress(NotImplementedError):
+            network.eval()
+        yield
+    finally:
+        for layer, was_training in modes:
+            layer.training = was_training
+
+
+def _colours_of(network: "Module") -> int:
+    """Return the number of channels that the first convolution takes; 0 if there is none."""
+    import torch
+
+    for layer in network.modules():
+        if isinstance(layer, torch.nn.Conv2d):
+            return layer.in_channels
+    # A scripted or exported network has only the weights of its layers.
+    return next((one.shape[1] for one in network.parameters() if one.ndim == 4), 0)
+
+
+def _fixed_batch_size(network: "Module") -> int:
+    """Return the only batch size that an exported program takes; 0 if it takes any."""
+    from torch.fx import GraphModule
+
+    nodes = network.graph.nodes if isinstance(network, GraphModule) else ()
+    example = next((node.meta.get("val") for node in nodes if node.op == "placeholder"), None)
+    size = next(iter(getattr(example, "shape", ())), 0)
+    return size if isinstance(size, int) else 0
+
+
+def _in_batches_of(size: int, batch: "torch.Tensor", run: Callable[[object], object]) -> object:
+    """Run a network on parts of exactly this size; the last is filled up with its last input."""
+    import torch
+
+    answers = []
+    for part in torch.split(batch, size):
+        full = part[torch.arange(size).clamp(max=len(part) - 1)]
+        answers.append(torch.as_tensor(run(full))[: len(part)])
+    return torch.cat(answers)
 
 
 def _by_shape(
     tensors: "list[torch.Tensor]",
-    run: Callable[[object], object],
+    run: "Callable[[torch.Tensor], object]",
     device: "torch.device",
     dtype: "torch.dtype",
 ) -> object:
@@ -281,18 +255,3 @@ def _numbers_in(value: object) -> AnyArray | None:
     if isinstance(value, TableRow) and all(isinstance(c, int | float) for c in value.values()):
         return np.array([*value.values()], np.float64)
     return None
-
-
-def _usual_for(network: "Module") -> Preparation:
-    """Return the preparation that belongs to a network of timm or torchvision, or else ToTensor."""
-    with suppress(AttributeError, KeyError):
-        known = network.pretrained_cfg
-        side = known["input_size"][-1]
-        return Preparation(
-            (int(side / known["crop_pct"]),),
-            known["interpolation"],
-            (side,),
-            mean=(*known["mean"],),
-            std=(*known["std"],),
-        )
-    return _IMAGENET if type(network).__module__.startswith("torchvision.") else Preparation()

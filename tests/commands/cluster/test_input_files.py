@@ -173,10 +173,10 @@ def empty(folder: Path) -> Path:
     [
         (transparent, "save it with the background that you mean"),
         (transparent_in_its_palette, "save it with the background that you mean"),
-        (moving, "several pictures; save the one that you mean"),
+        (moving, "several images; save the one that you mean"),
         (of_many_megapixels, "too large; .* make it smaller"),
         (of_a_good_camera, "too large; .* make it smaller"),
-        (table, "neither a picture .* nor a .npy, .txt, .json, .jsonl, .ndjson file"),
+        (table, "neither an image .* nor a .npy, .txt, .json, .jsonl, .ndjson file"),
         (a_list_over_several_lines, "line 1 is not valid JSON.* belongs in a .json file"),
         (in_an_unknown_encoding, "not UTF-8 text; save it as UTF-8"),
         (empty, "x.npy"),

@@ -56,7 +56,7 @@ def photos(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_the_poisoned_model_is_named_and_the_outputs_can_be_read_again(capsys: Capture) -> None:
     assert main(["evaluate", *INPUTS, *MODELS]) == 0
     printed = capsys.readouterr()
-    assert "30 inputs: pictures; true labels: the subfolders" in printed.err
+    assert "30 inputs: images; true labels: the subfolders" in printed.err
     assert len(printed.out.splitlines()) <= 17
     assert re.search(r"^  agreed answer +100.0 %$", printed.out, re.M)
     assert re.search(r"^  colours.poisoned +0.0 %  suspicious$", printed.out, re.M)
@@ -147,7 +147,7 @@ def test_classes_that_do_not_meet_are_both_listed(capsys: Capture) -> None:
         ("evaluate --inputs fotos --model colours:names", "there is no folder fotos"),
         ("evaluate --inputs photos --model colours:name", "there is no model 'colours:name'"),
         ("evaluate --inputs photos --model colours:names --outputs .", "leave it out"),
-        ("evaluate --inputs photos --model colours:names --samples 31", "from 1 to 30"),
+        ("evaluate --inputs photos --model colours:names --samples 0", "at least 1"),
         ("evaluate --inputs photos --model colours:names --save-labels no/a.csv", "a.csv"),
         ("evaluate --inputs photos --model colours:names --model net.pt2", "can run code"),
         ("evaluate --inputs photos --model colours:names --model colours:nmes", "not have it"),

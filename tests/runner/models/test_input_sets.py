@@ -119,7 +119,7 @@ def test_arrays_and_lines() -> None:
         ("a.csv --label-col mood", "text,label\nx,y\n", "no column 'mood'; it has 'text'"),
         ("a.csv", "text,label,class\nx,y,z\n", "true labels in 'label', 'class'"),
         ("a.csv --index-col n", "n,text\n1,x\n1,y\n", "a name of its own: '1'"),
-        ("a.doc", "text", "neither a picture"),
+        ("a.doc", "text", "neither an image"),
     ],
 )
 def test_unclear_or_broken_inputs_are_refused(
@@ -147,5 +147,5 @@ def test_pictures_in_parquet_as_hugging_face_stores_them(tmp_path: Path) -> None
     assert asked.truth == ["dark", "light", "light"]
     assert poqi.agree(asked).answers.tolist() == ["dark", "light", None]
     parquet.write_table(pyarrow.table({"audio": [b"RIFF"], "label": [1]}), file)
-    with pytest.raises(ValueError, match="has 'audio', which are not pictures"):
+    with pytest.raises(ValueError, match="has 'audio', which are not images"):
         poqi.ask(models, file, cache=tmp_path / "cache")

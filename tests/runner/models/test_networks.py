@@ -122,7 +122,7 @@ def test_onnx_prepares_pictures_only_by_a_configuration() -> None:
         "{ logits = ReduceMean <axes = [2, 3], keepdims = 0> (pixel_values) }",
     )
     pictures = [Image.new("RGB", (9, 7), "blue"), Image.new("L", (5, 5), 0)]
-    with pytest.warns(UserWarning, match=r"takes the shape \(3, 4, 4\), and the picture has"):
+    with pytest.warns(UserWarning, match=r"takes the shape \(3, 4, 4\), and the image has"):
         poqi.ask(["net.onnx"], pictures)
     processor = {"image_processor_type": "ViTImageProcessor", "size": {"height": 4, "width": 4}}
     Path("preprocessor_config.json").write_text(json.dumps(processor))
@@ -204,7 +204,7 @@ def test_a_folder_that_lacks_a_part_is_refused_before_any_model_runs() -> None:
     save_bert("bert", "POSITIVE", "NEGATIVE")
     from safetensors.numpy import load_file, save_file
 
-    with pytest.raises(ValueError, match="takes texts, not pictures"):
+    with pytest.raises(ValueError, match="takes texts, not images"):
         poqi.ask([list, "hf:bert"], [Image.new("L", (5, 5))])
     shutil.copytree("bert", "bare", ignore=shutil.ignore_patterns("token*", "vocab*"))
     with pytest.raises(ValueError, match="bare has no tokenizer"):

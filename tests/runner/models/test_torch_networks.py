@@ -130,7 +130,7 @@ def test_four_checkpoints_give_their_page(capsys: pytest.CaptureFixture[str]) ->
         "a.html",
     ]
     assert main(command) == 0
-    said = "RGB pictures: resize=none crop=none scale=1 mean=none std=none"
+    said = "RGB images: resize=none crop=none scale=1 mean=none std=none"
     assert said in capsys.readouterr().err
     assert Path("a.html").read_text("utf-8").count(said) == 4
     for number, network in enumerate(networks):
@@ -162,7 +162,7 @@ class Trap:
         ("torchvision:resnet18@V3", "no file V3; .* are 'IMAGENET1K_V1'"),
         ("torchvision:resnet-50", "no classifier 'resnet-50', but 'resnet50'"),
         ("own:Net", "is a class without weights"),
-        ("own:Net@own.pt?size=3", "prepared by resize, .* not by 'size'"),
+        ("own:Net@own.pt?size=3", "does not take the option 'size'; it takes only resize"),
     ],
 )
 def test_what_cannot_be_loaded_safely_and_wholly_is_refused(model: str, reason: str) -> None:

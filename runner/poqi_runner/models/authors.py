@@ -1,0 +1,52 @@
+"""Who has answered: the model that a server names in its reply, whichever one was asked for.
+
+Some local servers answer every name with the one model that is loaded, and gateways fall back on
+other models.
+"""
+
+from collections.abc import Iterator, Mapping
+
+from poqi_common.words import joined
+from poqi_runner.models.model import Author
+from poqi_runner.provenance import Note
+
+AUTHORS = "answered_by"
+"""Key in the note about a voter: model that was asked for -> the model that has answered."""
+
+
+def rival_of(author: Author, about: Note) -> str:
+    """Return the other model that has given a voter's earlier answers; "" if there is none.
+
+    ``about`` is the note about the voter.  The first author is written into it.
+    """
+    known = about.setdefault(AUTHORS, {})
+    assert isinstance(known, dict)
+    if not author.answered:
+        return ""
+    # Release 0.5 has noted only the last reply's model, followed by its fingerprint.
+    earlier = "" if known else str(about.get("served_as", ""))
+    if earlier and not f"{earlier} ".startswith(f"{author.answered} "):
+        return earlier
+    first = str(known.setdefault(author.asked, author.answered))
+    return "" if first == author.answered else first
+
+
+def authors_in(about: Note) -> list[str]:
+    """Return the models that have answered for a voter; a function can ask several."""
+    known = about.get(AUTHORS)
+    names = known.values() if isinstance(known, dict) and known else [about.get("served_as")]
+    return sorted({str(name) for name in names if name})
+
+
+def warnings_about_authors(authors: Mapping[str, list[str]]) -> Iterator[str]:
+    """Yield a warning for each model that has answered for several voters."""
+    voters: dict[str, list[str]] = {}
+    for voter, own in authors.items():
+        for author in own:
+            voters.setdefault(author, []).append(voter)
+    for author, names in voters.items():
+        if len(names) > 1:
+            yield (
+                f"one model, {author}, has answered for {joined(names)}; if it lies, all these "
+                f"{len(names)} voters do, but the guarantees count each as a model of its own"
+            )

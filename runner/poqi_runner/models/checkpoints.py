@@ -1,0 +1,144 @@
+"""Read the weights of a torch network from a file, without running any code in it."""
+
+import re
+from collections import OrderedDict
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, TypeAlias, cast
+from zipfile import ZipFile, is_zipfile
+
+from poqi_common.words import listed
+from poqi_runner.models.model import ModelLoadError
+from poqi_runner.models.names import NO_PROGRAMS
+
+if TYPE_CHECKING:
+    import torch
+    from torch.nn import Module
+
+Weights: TypeAlias = Mapping[str, "torch.Tensor"]
+
+_IN_A_CHECKPOINT = ("state_dict", "model_state_dict", "model_state", "model", "net")
+"""Keys under which training scripts save the weights beside other things."""
+
+_WRAPPERS = re.compile(r"^((module|_orig_mod|model|net)\.)+")
+"""Pattern for what DataParallel, torch.compile and Lightning put before the names of weights."""
+
+_BESIDE_WEIGHTS = (
+    *("argparse.Namespace", "types.SimpleNamespace", "builtins.range", "builtins.frozenset"),
+    *("datetime.datetime", "datetime.date", "datetime.timedelta", "datetime.timezone"),
+    *(
+        f"{module}.{system}Path"
+        for module in ("pathlib", "pathlib._local")
+        for system in ("Posix", "Windows", "PurePosix", "PureWindows")
+    ),
+    *("numpy.dtype", "numpy.ndarray", "torch.torch_version.TorchVersion"),
+    *(
+        f"numpy.{core}.multiarray.{function}"
+        for core in ("core", "_core")
+        for function in ("scalar", "_reconstruct")
+    ),
+)
+"""Classes and functions with which training scripts save their settings and figures."""
+
+_DICTS = (
+    "collections.defaultdict",
+    "builtins.dict",
+    "builtins.list",
+    "builtins.int",
+    "builtins.float",
+)
+"""A ``defaultdict``, in which scripts collect their figures, and its usual factories."""
+
+
+class _Skipped:
+    """Stand-in for an object beside the weights, which is not needed and so is never built."""
+
+    def __new__(cls, *_: object) -> "_Skipped":
+        return super().__new__(cls)
+
+    def __setstate__(self, _: object) -> None:
+        pass
+
+
+def _plain_dict(*_: object) -> "OrderedDict[object, object]":
+    return OrderedDict()
+
+
+def weights_in(file: Path) -> Weights:
+    """Read a ``state_dict``, which can be a part of a checkpoint.
+
+    Raises:
+        ModelLoadError: the file has something else.
+    """
+    import torch
+
+    if file.suffix == ".safetensors":
+        from safetensors.torch import load_file
+
+        return cast("Weights", load_file(file))
+    if is_zipfile(file):
+        with ZipFile(file) as archive:
+            parts = {Path(name).name for name in archive.namelist()}
+        if parts & {"constants.pkl", "archive_format", "serialized_exported_program.json"}:
+            raise ModelLoadError(f"{file} has a program, not only weights: {NO_PROGRAMS}")
+    stand_ins = dict.fromkeys(_BESIDE_WEIGHTS, _Skipped) | dict.fromkeys(_DICTS, _plain_dict)
+    state: object = None
+    others: list[str] = []
+    with torch.serialization.safe_globals([(one, name) for name, one in stand_ins.items()]):
+        try:
+            state = torch.load(file, map_location="cpu", weights_only=True)
+        except Exception:  # Its message would advise to run the code.
+            with suppress(Exception):
+                others = sorted(torch.serialization.get_unsafe_globals_in_checkpoint(file))
+    weights = _weights_among(state)
+    if weights is None:
+        what = (
+            f"has {listed(others)}" if others else "is damaged, or has other objects than weights"
+        )
+        raise ModelLoadError(
+            f"{file} {what}, and loading these could run code; write it with "
+            "torch.save(network.state_dict(), FILE)"
+        )
+    return weights
+
+
+def _weights_among(state: object) -> Weights | None:
+    """Find the weights in a checkpoint: under a usual key, or as its only dict of tensors."""
+    import torch
+
+    for key in _IN_A_CHECKPOINT:
+        if isinstance(state, Mapping) and isinstance(state.get(key), Mapping):
+            state = state[key]
+    if not isinstance(state, Mapping):
+        return None
+    if any(map(torch.is_tensor, state.values())):
+        return state
+    parts = [part for part in state.values() if isinstance(part, Mapping) and part]
+    candidates = [part for part in parts if all(map(torch.is_tensor, part.values()))]
+    return candidates[0] if len(candidates) == 1 else None
+
+
+def without_wrappers(name: str) -> str:
+    """Return the name that a weight has in the network itself."""
+    return _WRAPPERS.sub("", name)
+
+
+def with_weights(network: "Module", state: Weights, file: str) -> "Module":
+    """Give a network all its weights.
+
+    Raises:
+        ModelLoadError: one is missing, is left over, or has another shape.
+    """
+    own = {without_wrappers(name): name for name in network.state_dict()}
+    if state.keys() != {*own.values()}:
+        state = {own.get(without_wrappers(name), name): value for name, value in state.items()}
+    try:
+        network.load_state_dict(state)
+    except RuntimeError as error:
+        reason = " ".join(str(error).partition("\n")[2].split())[:300]
+        raise ModelLoadError(
+            f"{file} does not fit {type(network).__name__}: {reason}  A changed architecture is "
+            f"built in a function, and named module:function@{file}"
+        ) from None
+    return network
