@@ -24,7 +24,7 @@ from poqi_core.properties import PROPERTIES
 
 COMMANDS = (
     "--help",
-    "check --profile paper --nodes 5 --faulty 1 --property agreement",
+    "check --profile paper -n 5 -f 1 --property agreement",
     "check -n 4 -f 1",
     "check -n 4 -f 1 --samples 2",
     "check -n 4 -f 1 --samples 2 --labels 3",

@@ -1,6 +1,7 @@
 """Text of ``poqi --help``, and suggestions for misspelled commands and options."""
 
 import argparse
+import copy
 import re
 from collections.abc import Callable, Iterable, Sequence
 from difflib import get_close_matches
@@ -10,14 +11,14 @@ from typing import NoReturn, cast
 
 from poqi import commands
 from poqi.commands import COMMANDS, FAMILIES, module_of
-from poqi.old_names import command_today, options_today
+from poqi.old_names import OLD_SPELLINGS, command_today, options_today
 from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import columns
 
 _GROUPS = {
     "check the protocol": ("check", "compare", "simulate", "prove"),
     "look at a counterexample": ("show", "explore", "blame", "trace"),
-    "run it on neural networks": ("robustness", "evaluate", "certify", "cluster", "paper"),
+    "run it on models": ("robustness", "evaluate", "certify", "cluster", "paper"),
 }
 """Headings of ``poqi --help`` with their commands.  Other commands are listed last."""
 
@@ -27,12 +28,12 @@ usage: poqi COMMAND [OPTION ...]     poqi COMMAND --help     poqi --version
 {commands}
 Examples:
   poqi compare --paper
-  poqi check --profile paper --nodes 5 --faulty 1 --property agreement
+  poqi check --profile paper -n 5 -f 1 --property agreement
   poqi evaluate --outputs DIR --labels FILE --faulty-nodes 3,5
 
 For completion by Tab, run: eval "$(poqi --completion bash)"   (or zsh, or fish)
-The file - is standard input or output.  Exit status: 0 holds or done, 1 violated, 2 wrong use,
-3 not found out, 4 PoQI or the machine failed, 130 interrupted.
+The file - is standard input or output.  Exit status: 0 holds or done, 1 violated, 2 misuse,
+3 undetermined, 4 PoQI or the machine failed, 130 interrupted.
 """
 """Template of ``poqi --help``; ``{commands}`` is replaced by the list of commands."""
 
@@ -122,6 +123,15 @@ class _WholeHelp(argparse.Action):
         parser.exit()
 
 
+class _Formatter(argparse.RawDescriptionHelpFormatter):
+    """Help that shows only today's spelling of each option."""
+
+    def add_argument(self, action: argparse.Action) -> None:
+        shown = copy.copy(action)
+        shown.option_strings = [one for one in action.option_strings if one not in OLD_SPELLINGS]
+        super().add_argument(shown)
+
+
 class Parser(argparse.ArgumentParser):
     """Argument parser that raises :class:`CommandError` instead of exiting on an error."""
 
@@ -130,7 +140,7 @@ class Parser(argparse.ArgumentParser):
         super().__init__(
             program,
             description=purpose.strip(),
-            formatter_class=lambda prog: argparse.RawDescriptionHelpFormatter(prog, 2, 30, width),
+            formatter_class=lambda prog: _Formatter(prog, 2, 30, width),
             allow_abbrev=False,
             add_help=False,
         )
@@ -158,7 +168,7 @@ class Parser(argparse.ArgumentParser):
         usual, *groups = rest.split("\n\n")
         lines = ["more options, which --help-all explains:"]
         for group in groups:
-            named = " ".join(re.findall(r"^  (?:-\w.*?, )?(--[\w-]+)", group, re.M))
+            named = " ".join(re.findall(r"^  (?:-\w[^,\n]{0,9}, )?(--?[\w-]+)", group, re.M))
             lines += wrap(
                 f"{group.partition(':')[0]}: {named}",
                 self._width,
@@ -171,7 +181,8 @@ class Parser(argparse.ArgumentParser):
     def error(self, message: str) -> NoReturn:
         """Raise an error, with a suggestion if an option is misspelled."""
         unknown = next((word for word in message.split() if word.startswith("--")), "")
-        close = get_close_matches(unknown.partition("=")[0], self._option_string_actions, 1)
+        options = [option for option in self._option_string_actions if option not in OLD_SPELLINGS]
+        close = get_close_matches(unknown.partition("=")[0], options, 1)
         hint = f"did you mean {close[0]}?" if "unrecognized" in message and close else ""
         file = message.removeprefix("unrecognized arguments: ")
         if "--outputs" in self._option_string_actions and Path(file).exists():

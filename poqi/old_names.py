@@ -64,6 +64,9 @@ OLD_NAMES: Mapping[str, str] = {
 """Old command or option -> its current name, or :class:`Gone` if it was removed.
 An empty string marks an option that is accepted but ignored."""
 
+OLD_SPELLINGS = ("--faulty", "--assumed-faults", "--byzantine")
+"""Aliases of ``-f`` and ``--faulty-nodes`` that commands accept, but that their help leaves out."""
+
 
 def command_today(name: str) -> list[str]:
     """Return the current name of a command, as a list of words.

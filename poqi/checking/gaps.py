@@ -74,5 +74,5 @@ def _predictions(question: Question, samples: int) -> list[str]:
         return ["--predictions", ",".join(map(pattern_text, patterns))]
     words = ["--samples", str(samples)] * (samples > 1)
     if question.byzantine is not None:
-        words += ["--byzantine", ",".join(map(str, question.byzantine)) or "none"]
+        words += ["--faulty-nodes", ",".join(map(str, question.byzantine)) or "none"]
     return words

@@ -12,6 +12,9 @@ from poqi_common.words import counted
 from poqi_core.config import ConfigError
 from poqi_core.runs.faults_and_networks import FAULTS, NETWORKS, Partition, parse_partition
 
+_SPELLINGS = {"faulty": "-f", "byzantine": "--faulty-nodes"}
+"""Name of an argument -> its option, where that is spelled differently."""
+
 
 def add_question_options(parser: argparse.ArgumentParser) -> None:
     """Declare the options that select the runs to search and the properties to check."""
@@ -20,14 +23,14 @@ def add_question_options(parser: argparse.ArgumentParser) -> None:
         "--property",
         action="append",
         metavar="NAME",
-        help="property to check, such as agreement; repeatable (all usual ones)",
+        help="property to check, such as agreement; repeatable (default: the usual)",
     )
     add_instance_options(parser, NETWORKS)
     parser.add_argument(
         "--labels",
         type=int,
         metavar="K",
-        help=f"number of labels, without --predictions ({Question.labels})",
+        help=f"number of labels, without --predictions (default: {Question.labels})",
     )
     faults = parser.add_argument_group("faults")
     faults.add_argument(
@@ -35,7 +38,7 @@ def add_question_options(parser: argparse.ArgumentParser) -> None:
         choices=list(FAULTS),
         default=Question.fault.name,
         metavar="NAME",
-        help=f"what faulty nodes do: {', '.join(FAULTS)} ({Question.fault.name})",
+        help=f"what faulty nodes do: {', '.join(FAULTS)} (default: {Question.fault.name})",
     )
     faults.add_argument(
         "--losses",
@@ -72,24 +75,26 @@ def add_instance_options(parser: argparse.ArgumentParser, networks: Collection[s
         help="label for each node, ? if it is faulty: '?AAB'; commas between samples",
     )
     parser.add_argument(
+        "--faulty-nodes",
         "--byzantine",
-        metavar="NODES",
-        help="which nodes are faulty: such as 0,2, or none (all choices)",
+        dest="byzantine",
+        metavar="LIST",
+        help="which nodes are faulty: such as 0,2, or none (default: all choices)",
     )
     parser.add_argument(
         "--network",
         choices=list(networks),
         default=Question.network,
         metavar="NAME",
-        help=f"how messages arrive: {', '.join(networks)} ({Question.network})",
+        help=f"how messages arrive: {', '.join(networks)} (default: {Question.network})",
     )
     bounds = parser.add_argument_group("limits")
     for name, what in (
-        ("samples", f"number of samples ({Question.samples})"),
-        ("views", "views (rounds of voting) per sample (until nodes give up)"),
-        ("ballots", "ballots per sample, with --profile hardened (F+1)"),
+        ("samples", f"number of samples (default: {Question.samples})"),
+        ("views", "maximum number of views per sample (default: until a conflict)"),
+        ("ballots", "ballots per sample, with --profile hardened (default: F+1)"),
         ("adversary-labels", "number of labels that faulty nodes send"),
-        ("adversary-evidence", "sets of predictions that faulty nodes propose (all)"),
+        ("adversary-evidence", "sets of predictions that faulty nodes propose (default: all)"),
     ):
         bounds.add_argument(f"--{name}", type=int, metavar="K", help=what)
 
@@ -153,7 +158,7 @@ def _partition(text: str | None) -> Partition | None:
 
 
 def _byzantine(text: str | None) -> tuple[int, ...] | None:
-    """Parse ``--byzantine`` into the numbers of the faulty nodes; None if it was omitted."""
+    """Parse ``--faulty-nodes`` into the numbers of the faulty nodes; None if it was omitted."""
     if text is None:
         return None
     if text == "none":
@@ -162,12 +167,12 @@ def _byzantine(text: str | None) -> tuple[int, ...] | None:
         return tuple(int(part) for part in text.split(","))
     except ValueError:
         raise CommandError(
-            f"--byzantine {text!r} is not a list of nodes; write numbers such as 0 or 0,2, or none"
+            f"--faulty-nodes {text!r} is not a list of nodes; write numbers such as 0,2, or none"
         ) from None
 
 
 def require_nodes(arguments: argparse.Namespace, command: str) -> None:
-    """Check that ``--nodes`` and ``--faulty`` were given, as the PoQI protocol requires.
+    """Check that ``--nodes`` and ``-f`` were given, as the PoQI protocol requires.
 
     Raises:
         CommandError: one of them is missing.
@@ -239,4 +244,4 @@ def other_options(
     configure(alone)
     for option, usual in vars(alone.parse_args([])).items():
         if option not in known and getattr(arguments, option) != usual:
-            yield f"--{option.replace('_', '-')}"
+            yield _SPELLINGS.get(option, f"--{option.replace('_', '-')}")

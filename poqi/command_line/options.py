@@ -14,7 +14,7 @@ def add_readings_options(parser: argparse._ActionsContainer, default: str | None
         choices=tuple(PROFILES),
         default=default,
         metavar="NAME",
-        help=f"the protocol: {', '.join(PROFILES)} ({default or 'see above'})",
+        help=f"the protocol: {', '.join(PROFILES)} (default: {default or 'see above'})",
     )
     add_reading_option(parser)
 
@@ -82,13 +82,13 @@ def _gone(reading: str) -> str | None:
 
 
 def add_tolerance_option(parser: argparse.ArgumentParser) -> None:
-    """Declare ``--faulty``, for commands that set the members of a cluster."""
+    """Declare ``-f``, for commands that set the members of a cluster."""
     parser.add_argument(
         "-f",
         "--faulty",
         type=int,
         metavar="F",
-        help="number of lying nodes to tolerate ((N-1)/3, rounded down)",
+        help="number of lying nodes to tolerate (default: (N-1)/3, rounded down)",
     )
 
 

@@ -1,7 +1,7 @@
 """Search all runs of the protocol, within limits, for one that breaks a property.
 
 Examples:
-  poqi check --profile paper --nodes 5 --faulty 1 --property agreement --trace out.itf.json
+  poqi check --profile paper -n 5 -f 1 --property agreement --trace out.itf.json
   poqi check -n 4 -f 1 --samples 2 --network rounds --profile synchronous
 
 Exit status: 0 holds, 1 violated, 2 wrong options, 3 a limit was reached.
@@ -59,20 +59,20 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "--max-memory",
         type=whole_number_from(1),
         metavar="MIB",
-        help="memory limit of the search (3/4 of the free memory)",
+        help="memory limit of the search (default: 3/4 of the free memory)",
     )
     search.add_argument(
         "--workers",
         type=whole_number_from(1),
         metavar="K",
-        help="number of processes (one for each core)",
+        help="number of processes (default: one for each core)",
     )
     search.add_argument(
         "--engine",
         choices=ENGINES,
         default=Question.engine,
         metavar="NAME",
-        help=f"search algorithm: {', '.join(ENGINES)} ({Question.engine})",
+        help=f"search algorithm: {', '.join(ENGINES)} (default: {Question.engine})",
     )
     search.add_argument(
         "--save",

@@ -53,7 +53,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=seconds,
         default=LOADING,
         metavar="S",
-        help=f"seconds to wait while nodes load their models ({LOADING:g})",
+        help=f"seconds to wait while nodes load their models (default: {LOADING:g})",
     )
     parser.add_argument(
         "--json", action="store_true", help="print one JSON object for each file or text"

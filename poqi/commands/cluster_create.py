@@ -33,7 +33,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "--nodes",
         type=whole_number_from(1),
         metavar="N",
-        help=f"number of nodes on this machine ({NODES})",
+        help=f"number of nodes on this machine (default: {NODES})",
     )
     parser.add_argument(
         "--model",
@@ -50,14 +50,14 @@ def configure(parser: argparse.ArgumentParser) -> None:
         choices=("classes", "numbers"),
         default="classes",
         metavar="KIND",
-        help="what models answer: classes, to vote on, or numbers, to take the median (classes)",
+        help="answers: classes for a vote, or numbers for a median (default: classes)",
     )
     parser.add_argument(
         "--decimals",
         type=int,
         choices=range(MOST_DECIMALS + 1),
         metavar="D",
-        help=f"number of decimals of these numbers ({DECIMALS})",
+        help=f"number of decimals of these numbers (default: {DECIMALS})",
     )
     parser.add_argument(
         "--hosts", metavar="A,B,...", help="machine of each node, by name or address"
@@ -76,7 +76,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=whole_number_from(1),
         default=FIRST_PORT,
         metavar="P",
-        help=f"first port that the nodes use ({FIRST_PORT})",
+        help=f"first port that the nodes use (default: {FIRST_PORT})",
     )
     parser.add_argument(
         "--listen",

@@ -35,7 +35,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=whole_number_from(1),
         default=FIRST_PORT,
         metavar="P",
-        help=f"port for nodes; the port for clients is one higher ({FIRST_PORT})",
+        help=f"port for nodes; the port for clients is one higher (default: {FIRST_PORT})",
     )
 
 

@@ -34,7 +34,10 @@ def configure(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--cluster", type=Path, required=True, metavar="CLUSTER", help=CLUSTER_HELP)
     parser.add_argument(
-        "--out", type=Path, metavar="FILE", help="file for the proof (CERTIFICATE.tlog-proof)"
+        "--out",
+        type=Path,
+        metavar="FILE",
+        help="file for the proof (default: CERTIFICATE.tlog-proof)",
     )
     add_file_option(parser)
 

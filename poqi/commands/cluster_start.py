@@ -29,7 +29,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=float,
         default=SECONDS,
         metavar="S",
-        help=f"seconds that a model may take for a batch; otherwise it has no vote ({SECONDS:g})",
+        help=f"time limit of a model for a batch, after which it abstains (default: {SECONDS:g})",
     )
     parser.add_argument(
         "--listen",
@@ -39,7 +39,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "container (0.0.0.0 for all addresses); the port for clients is one higher",
     )
     parser.add_argument(
-        "--log", choices=("text", "json"), default="text", help="format of the log (text)"
+        "--log", choices=("text", "json"), default="text", help="format of the log (default: text)"
     )
 
 

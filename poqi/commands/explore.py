@@ -52,7 +52,11 @@ def configure(parser: argparse.ArgumentParser) -> None:
     add_protocol_options(parser)
     add_instance_options(parser, ("asynchronous", "rounds"))
     parser.add_argument(
-        "--port", type=int, default=PORT, metavar="P", help="port of the page (any free one)"
+        "--port",
+        type=int,
+        default=PORT,
+        metavar="P",
+        help="port of the page (default: any free one)",
     )
     parser.set_defaults(engine="auto", property=None, drawn=False, labels=None)
     parser.set_defaults(fault="byzantine", losses=0, partition=None)

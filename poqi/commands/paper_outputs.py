@@ -1,4 +1,4 @@
-"""Run trained networks on a test set, and write their softmax outputs to one file.
+"""Run trained models on a test set, and write their softmax outputs to one file.
 
 Examples:
   poqi paper outputs --weights resnet20.safetensors --output resnet20.npz
@@ -31,21 +31,21 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=Path,
         nargs="+",
         required=True,
-        help="files that poqi paper train wrote, one for each network",
+        help="files that poqi paper train wrote, one for each model",
     )
     parser.add_argument(
         "--output",
         metavar="FILE",
         type=Path,
         required=True,
-        help="file to write, with the ending .npz",
+        help="file to write, with the extension .npz",
     )
     add_data_options(parser)
     parser.add_argument("--json", action="store_true", help="print the origin of the file as JSON")
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Compute and write the outputs, and print the accuracy of each network."""
+    """Compute and write the outputs, and print the accuracy of each model."""
     with TaskProgress("loading torch"):
         from poqi_runner.paper.inference import run_networks
         from poqi_runner.paper.training import device_named

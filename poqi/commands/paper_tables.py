@@ -48,33 +48,35 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=Path,
         nargs="+",
         default=[shipped_outputs(name) for name in SHIPPED],
-        help="files that poqi paper outputs wrote, one for each data set (those of PoQI)",
+        help="files of poqi paper outputs, one per data set (default: the bundled ones)",
     )
     parser.add_argument(
         "--all", action="store_true", help="every attack, profile and aggregation; takes an hour"
     )
     add_readings_options(parser, default=None)
-    parser.add_argument("--samples", metavar="K", type=int, help="only the first K samples (all)")
+    parser.add_argument(
+        "--samples", metavar="K", type=int, help="only the first K samples (default: all)"
+    )
     parser.add_argument(
         "--seeds",
         metavar="S",
         type=whole_number_from(1),
         default=SEEDS,
-        help=f"number of random seeds for each experiment ({SEEDS})",
+        help=f"number of random seeds for each experiment (default: {SEEDS})",
     )
     parser.add_argument(
         "--workers",
         metavar="K",
         type=whole_number_from(1),
         default=cores(),
-        help="number of processes (one for each core)",
+        help="number of processes (default: one for each core)",
     )
     parser.add_argument(
         "--output",
         metavar="DIR",
         type=Path,
         default=Path("poqi-tables"),
-        help="folder for finished runs (poqi-tables)",
+        help="folder for finished runs (default: poqi-tables)",
     )
 
 

@@ -37,20 +37,20 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "--epochs",
         metavar="N",
         type=whole_number_from(1),
-        help="number of epochs (100, as in the paper)",
+        help="number of epochs (default: 100, as in the paper)",
     )
     parser.add_argument(
         "--seed",
         metavar="S",
         type=whole_number_from(0),
         default=0,
-        help="seed of all random choices (0)",
+        help="seed of all random choices (default: 0)",
     )
     parser.add_argument(
         "--save-every",
         metavar="SECONDS",
         type=whole_number_from(0),
-        help="seconds between checkpoints of the training (60)",
+        help="seconds between checkpoints of the training (default: 60)",
     )
     parser.add_argument(
         "--json", action="store_true", help="print the origin of the weights as JSON"
@@ -65,20 +65,20 @@ def add_data_options(parser: argparse.ArgumentParser) -> None:
         choices=names,
         default="cifar10",
         metavar="NAME",
-        help=f"{' or '.join(names)} (cifar10)",
+        help=f"{' or '.join(names)} (default: cifar10)",
     )
     parser.add_argument(
         "--data",
         metavar="DIR",
         type=Path,
         default=data_folder(),
-        help="folder with the data set (that in POQI_DATA, or torchvision downloads it)",
+        help="folder with the data set (default: POQI_DATA, or a download by torchvision)",
     )
     parser.add_argument(
         "--device",
         choices=["cpu", "cuda"],
         metavar="NAME",
-        help="where to compute: cpu or cuda (cuda if there is a GPU)",
+        help="where to compute: cpu or cuda (default: cuda if there is a GPU)",
     )
 
 

@@ -48,7 +48,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=seconds,
         default=SECONDS_FOR_A_LEMMA,
         metavar="S",
-        help=f"timeout in seconds for each step of a proof ({SECONDS_FOR_A_LEMMA:g})",
+        help=f"timeout in seconds for each step of a proof (default: {SECONDS_FOR_A_LEMMA:g})",
     )
     parser.add_argument("--json", action="store_true", help="print one JSON object")
 

@@ -36,14 +36,14 @@ def configure(parser: argparse.ArgumentParser) -> None:
         metavar="OUT",
         help="write a web page on which you can go through the run",
     )
-    parser.add_argument("--svg", type=Path, metavar="OUT", help="write a picture for a slide")
-    parser.add_argument("--png", type=Path, metavar="OUT", help="write the same picture as PNG")
+    parser.add_argument("--svg", type=Path, metavar="OUT", help="write an image for a slide")
+    parser.add_argument("--png", type=Path, metavar="OUT", help="write the same image as PNG")
     parser.add_argument("--json", action="store_true", help="print one JSON object with every step")
     parser.add_argument(
         "--all",
         action="store_true",
         dest="everything",
-        help="also show steps that do not matter; a picture then has the text of each",
+        help="also show steps that do not matter; an image then has the text of each",
     )
 
 
@@ -71,13 +71,13 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _drawn(way: str, recorded: RecordedRun, *, everything: bool) -> str | bytes:
-    """Draw the run as a web page, or as a picture in SVG or PNG."""
+    """Draw the run as a web page, or as an image in SVG or PNG."""
     drawing = recorded.drawing(as_page=way == "html", everything=everything)
     if way != "png":
         return drawing
     from poqi_common.parallel import in_processes
     from poqi_common.png import png
 
-    # Another process converts the picture, since the progress line would freeze otherwise.
+    # Another process converts the image, since the progress line would freeze otherwise.
     ((_, drawn),) = in_processes(png, [drawing], 2)
     return drawn

@@ -50,27 +50,27 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "--runs",
         type=whole_number_from(1),
         metavar="R",
-        help=f"number of runs ({USUAL_RUNS:,}, or as many as fit into --max-seconds)",
+        help=f"number of runs (default: {USUAL_RUNS:,}, or as many as fit into --max-seconds)",
     )
     runs.add_argument("--max-seconds", type=seconds, metavar="S", help="stop after S seconds")
     runs.add_argument(
         "--seed",
         type=int,
         metavar="S",
-        help="seed of the random runs; the same seed repeats them (a new one)",
+        help="seed of the random runs; the same seed repeats them (default: a new one)",
     )
     runs.add_argument(
         "--first-run",
         type=whole_number_from(0),
         default=0,
         metavar="K",
-        help="number of the first run (0)",
+        help="number of the first run (default: 0)",
     )
     runs.add_argument(
         "--workers",
         type=whole_number_from(1),
         metavar="K",
-        help="number of processes (one for each core)",
+        help="number of processes (default: one for each core)",
     )
 
 

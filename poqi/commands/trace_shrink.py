@@ -33,7 +33,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=Path,
         default=STANDARD_STREAM,
         metavar="OUT",
-        help="file for the shorter run (standard output)",
+        help="file for the shorter run (default: standard output)",
     )
     add_protocol_file_option(parser)
 

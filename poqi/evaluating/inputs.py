@@ -35,21 +35,23 @@ def add_outputs_options(parser: argparse.ArgumentParser) -> None:
         metavar="PATH",
         nargs="+",
         type=Path,
-        help="folder or files with what the models answer (those of --data-set)",
+        help="folder or files of model outputs (default: the bundled ones)",
     )
     parser.add_argument(
         "--labels",
         metavar="FILE",
         type=Path,
-        help="file with the true labels (found beside the outputs)",
+        help="file with the true labels (default: found beside the outputs)",
     )
-    parser.add_argument("--samples", metavar="K", type=int, help="only the first K samples (all)")
+    parser.add_argument(
+        "--samples", metavar="K", type=int, help="only the first K samples (default: all)"
+    )
     data = parser.add_argument_group("data")
     data.add_argument(
         "--data-set",
         choices=SHIPPED,
         metavar="NAME",
-        help=f"outputs that come with PoQI: {', '.join(SHIPPED)} ({SHIPPED[0]})",
+        help=f"outputs that come with PoQI: {', '.join(SHIPPED)} (default: {SHIPPED[0]})",
     )
     data.add_argument(
         "--nodes",
@@ -59,7 +61,7 @@ def add_outputs_options(parser: argparse.ArgumentParser) -> None:
     data.add_argument(
         "--exclude",
         metavar="NAMES",
-        help=f"models to leave out: names or patterns ({','.join(EXCLUDED_BY_DEFAULT)})",
+        help=f"models to leave out: names or patterns (default: {','.join(EXCLUDED_BY_DEFAULT)})",
     )
     data.add_argument(
         "--classes",
@@ -82,7 +84,7 @@ def add_outputs_options(parser: argparse.ArgumentParser) -> None:
         "--text-type",
         choices=TEXT_TYPES,
         metavar="TYPE",
-        help=f"what texts state: {'/'.join(TEXT_TYPES)} (by their form)",
+        help=f"what texts state: {'/'.join(TEXT_TYPES)} (default: by their form)",
     )
     tables = parser.add_argument_group("what your files mean, if PoQI asks or guesses wrong")
     tables.add_argument(

@@ -52,7 +52,7 @@ def _for_classes(rules: Rules, arguments: argparse.Namespace, reading: LoadedAns
     readings = readings_for_classes(argparse.Namespace(profile=profile, reading=arguments.reading))
     faults = rules.faults
     if faults is not None and not 0 <= faults < nodes:
-        raise CommandError(f"--assumed-faults {faults}: f must be from 0 to {nodes - 1}")
+        raise CommandError(f"-f {faults}: f must be from 0 to {nodes - 1}")
     if faults is None and profile == "experiments":
         faults = (nodes - 1) // 2  # The paper's experiments decide by a simple majority.
     rules = rules._replace(

@@ -10,7 +10,7 @@ from shlex import quote
 from poqi_common.errors import IN_COMMAND
 
 _OPTIONS = {
-    "faults": "--assumed-faults",
+    "faults": "-f",
     "options": "--classes",
     "samples": "--sample-names",
     "sample": "--index-col",

@@ -150,7 +150,7 @@ def test_an_invalid_character_is_reported_with_its_place(text: str, place: int) 
         ("--views 0", "views must be at least 1, not 0"),
         ("--byzantine 4", "Byzantine node 4 does not exist; the nodes are 0 to 3"),
         ("--byzantine=-1", "Byzantine node -1 does not exist; the nodes are 0 to 3"),
-        ("--byzantine 1,1", "--byzantine names a node twice"),
+        ("--byzantine 1,1", "--faulty-nodes names a node twice"),
         ("--byzantine 0,1,2,3", "every node is Byzantine, so there is nothing to check"),
         ("--predictions ?AA", "pattern ?AA has 3 letters for 4 nodes"),
         ("--predictions ????", "pattern ???? has no honest node"),
@@ -158,7 +158,7 @@ def test_an_invalid_character_is_reported_with_its_place(text: str, place: int) 
         ("--predictions ?AAB,A?AB", "patterns ?AAB and A?AB have ? for different nodes"),
         (
             "--predictions ?AAB --byzantine 1",
-            "pattern ?AAB marks [0] as faulty, but --byzantine names [1]",
+            "pattern ?AAB marks [0] as faulty, but --faulty-nodes names [1]",
         ),
         ("--labels 3 --samples 20", "more than 100,000 combinations of predictions"),
         ("--fault crash", "--fault crash finds the same violations as --fault none"),

@@ -12,6 +12,7 @@ import pytest
 import poqi
 from poqi import commands
 from poqi.commands import COMMANDS, FAMILIES
+from poqi.help import arguments_of
 from poqi.main import main
 
 TRACE = Path(__file__).parents[3] / "docs/ablations/lock-none.itf.json"
@@ -140,3 +141,15 @@ def test_a_long_help_names_every_option_and_can_explain_them_all(
     assert {*re.findall(r"--[\w-]+", short)} == {*re.findall(r"--[\w-]+", whole), "--help-all"}
     assert "character before decimals" in whole
     assert "character before decimals" not in short
+
+
+@pytest.mark.parametrize(
+    "command", ["check", "simulate", "compare", "explore", "certify", "evaluate"]
+)
+def test_f_and_the_faulty_nodes_have_one_spelling_in_every_command(command: str, capsys) -> None:
+    old_f = "--assumed-faults" if command == "evaluate" else "--faulty"
+    old_nodes = "--faulty-nodes" if command in ("certify", "evaluate") else "--byzantine"
+    today = arguments_of(command, ["-f", "1", "--faulty-nodes", "0"])
+    assert today == arguments_of(command, [old_f, "1", old_nodes, "0"])
+    assert main([command, "--help-all"]) == 0
+    assert not re.search(r"--faulty\b[^-]|--assumed-faults|--byzantine", capsys.readouterr().out)

@@ -17,7 +17,7 @@ trace shrnk                               | 'shrnk'; did you mean poqi trace shr
 trace zzz                                 | no command 'zzz'; poqi trace --help lists the commands
 out.itf.json                              | 'out.itf.json'; poqi --help lists the commands
 
-check -n 4                                | the following arguments are required: -f/--faulty
+check -n 4                                | the following arguments are required: -f
 check -n 4 -f 4                           | f must be from 0 to 3, not 4
 check -n 4 -f 1 --predictions ?AA         | pattern ?AA has 3 letters for 4 nodes
 check -n 4 -f 1 --predictions ?AAx        | 'x' at place 4 of pattern '?AAx' is not a label
