@@ -39,5 +39,17 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
     return Files([*theme, *(File(name, str(ROOT), config.site_dir, False) for name in names)])
 
 
+def on_post_page(output: str, **_: object) -> str:
+    """Let long names in tables break after a dot or an underscore, and nowhere else."""
+
+    def breakable(name: re.Match[str]) -> str:
+        return re.sub(r"(?<=\w[._])(?=[A-Za-z]{3})", "<wbr>", name[0])
+
+    def table(found: re.Match[str]) -> str:
+        return re.sub(r"<code>[^<]{20,}</code>", breakable, found[0])
+
+    return re.sub(r"<table>.*?</table>", table, output, flags=re.S)
+
+
 def _anchor(heading: str, separator: str) -> str:
     return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", separator)

@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator
 from functools import cache
 from importlib import import_module
+from itertools import pairwise
 from pathlib import Path
 
 from poqi.commands import COMMANDS, module_of
@@ -31,12 +32,25 @@ def commands() -> str:
         "# Commands",
         "[Compatibility](compatibility.md#commands) has the exit statuses.",
     ]
+    first_with: dict[str, str] = {}
     for name in COMMANDS:
         module = module_of(name)
         parser = Parser(f"poqi {name}", module.__doc__ or "", 100)
         module.configure(parser)
-        parts += [f"## poqi {name}", f"```text\n{parser.format_whole_help()}```"]
+        shown = _without_repeats(parser.format_whole_help(), name, first_with)
+        parts += [f"## poqi {name}", f"```text\n{shown}\n```"]
     return "\n\n".join(parts) + "\n"
+
+
+def _without_repeats(help_text: str, command: str, first_with: dict[str, str]) -> str:
+    """Replace each group of options that an earlier command has, too, by that command's name."""
+    head, title, rest = help_text.rstrip("\n").partition("\noptions:\n")
+    usual, *groups = rest.split("\n\n")
+    for place, group in enumerate(groups):
+        first = first_with.setdefault(" ".join(group.split()), command)
+        if first != command:
+            groups[place] = f"{group.partition(':')[0]}: as for poqi {first}"
+    return "\n\n".join([head + title + usual, *groups])
 
 
 def python() -> str:
@@ -72,6 +86,8 @@ def _described(module: str, name: str) -> Iterator[str]:
     kind = getattr(import_module(module), name)
     bases = [base for base in kind.__bases__ if base.__module__.startswith("poqi")]
     inherited = [_definitions(base.__module__)[base.__name__] for base in bases]
+    if "Attributes:" not in _markdown(node):
+        yield from filter(None, map(_fields, (node, *inherited)))
     members = dict[str, ast.FunctionDef]()
     for member in (member for owner in (node, *inherited) for member in owner.body):
         if isinstance(member, ast.FunctionDef) and (
@@ -86,6 +102,22 @@ def _described(module: str, name: str) -> Iterator[str]:
             yield f"**`{shown}`**: {_markdown(member)}"
 
 
+def _fields(node: ast.ClassDef | ast.FunctionDef) -> str:
+    """List the fields that a class describes under ``Attributes``, or in their own docstrings."""
+    if listed := re.search(r"^Attributes:\n\n(?:- .*\n?)+", _markdown(node), re.M):
+        return listed[0].strip()
+    lines = []
+    for field, below in pairwise(node.body):
+        match field, below:
+            case ast.AnnAssign(ast.Name(name)), ast.Expr(ast.Constant(str(text))) if name[0] != "_":
+                lines.append(f"- `{name}`: {' '.join(_without_roles(text).split())}")
+    return "\n".join(["Attributes:\n", *lines]) if lines else ""
+
+
+def _without_roles(text: str) -> str:
+    return re.sub(r":\w+:`[~.]?(.+?)`", r"`\1`", text).replace("``", "`")
+
+
 def _signature(name: str, function: ast.FunctionDef) -> str:
     """Return how a function is called: its parameters and defaults, without types."""
     for parameter in ast.walk(function.args):
@@ -96,7 +128,7 @@ def _signature(name: str, function: ast.FunctionDef) -> str:
 
 def _markdown(node: ast.ClassDef | ast.FunctionDef) -> str:
     """Convert a docstring, which has Google's sections and reStructuredText's roles."""
-    text = re.sub(r":\w+:`[~.]?(.+?)`", r"`\1`", ast.get_docstring(node) or "").replace("``", "`")
+    text = _without_roles(ast.get_docstring(node) or "")
     text = _SECTION.sub(lambda found: _section(found[1], found[2]), text + "\n")
     text = re.sub(
         r"(?:^>>> .*\n(?:.+\n)*)", lambda found: f"```pycon\n{found[0]}```\n", text, flags=re.M

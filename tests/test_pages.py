@@ -6,11 +6,13 @@ import shlex
 import subprocess
 import sys
 from collections.abc import Iterator
+from dataclasses import fields
 from importlib import import_module
 from pathlib import Path
 
 import pytest
 
+from poqi import Agreement
 from poqi.commands import COMMANDS
 from poqi.main import main
 
@@ -168,3 +170,9 @@ def test_the_references_are_those_of_the_code(page: str) -> None:
     text_of = runpy.run_path(str(ROOT / "docs" / "reference.py"))["PAGES"][page]
     written = (ROOT / "docs" / "reference" / page).read_text(encoding="utf-8")
     assert written == text_of(), "write them anew: python docs/reference.py"
+
+
+def test_the_reference_has_every_field_of_an_agreement() -> None:
+    page = (ROOT / "docs" / "reference" / "python.md").read_text(encoding="utf-8")
+    section = page.partition("### poqi.Agreement\n")[2].partition("\n### ")[0]
+    assert [one.name for one in fields(Agreement) if f"`{one.name}`" not in section] == []

@@ -61,5 +61,6 @@ def test_each_value_of_each_reading_holds_somewhere_and_breaks_somewhere(entry: 
 def test_names_are_unique_and_as_many_as_the_page_says() -> None:
     rows = [*ALL_ROWS, *table(REAL_NODES)]
     assert len({row.name for row in rows}) == len(rows)
+    assert len({repr(row).replace(repr(row.name), "") for row in ROWS}) == len(ROWS)
     page = (SPEC / "README.md").read_text(encoding="utf-8")
     assert f"{len(ROWS)} small configurations" in page

@@ -117,7 +117,7 @@ GLOSSARY: Mapping[str, str] = {
     "view": "a turn, in which one node, the primary, proposes a label; numbered from 0",
     "primary": "the node whose turn it is to propose a label",
     "pre-prepare": "the primary's proposal of a label",
-    "prediction": "what a node's own network says",
+    "prediction": "what a node's own model says",
     "prepare": "a message that accepts the proposal",
     "commit": "a message by a node that is ready to decide, as enough others accept the proposal",
     "decision": "a message in which the primary tells what was decided",
