@@ -1,0 +1,181 @@
+"""Draw random runs of ``Process`` classes, one after the other, each learning from the earlier.
+
+A run begins in an initial state or continues a kept run (:mod:`.corpus`), and gets random steps
+(:mod:`.schedule`) and lies (:mod:`.liars`).  The runs depend on the seed alone.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Sequence
+from itertools import islice
+from random import Random
+from textwrap import shorten
+from typing import NamedTuple
+
+from poqi_checker.actors.explore import ProcessRunSetup, ProtocolSettings
+from poqi_checker.actors.faults import Faults
+from poqi_checker.actors.fuzzing.corpus import Corpus
+from poqi_checker.actors.fuzzing.counterexample import replayed, shrunk, without_idle_faults
+from poqi_checker.actors.fuzzing.handlers import Handlers
+from poqi_checker.actors.fuzzing.liars import Liars
+from poqi_checker.actors.fuzzing.messages import Origin, Stimulus
+from poqi_checker.actors.fuzzing.schedule import Schedule
+from poqi_checker.actors.fuzzing.world import Rules, Step, World
+from poqi_checker.actors.process import Packet, Process
+from poqi_checker.actors.properties.safety import Conditions
+from poqi_checker.actors.state import (
+    ProcessEvent,
+    counted_event_as_text,
+    event_as_text,
+    process_as_text,
+)
+from poqi_checker.budget import count_work
+from poqi_checker.system import LearnedError, ModelError
+from poqi_traces.custom.trace import ToldRun
+
+_FRESH_SHARE = 0.1
+"""The share of runs that begin in an initial state, once each choice of faults has had some."""
+_UNITS = 14
+"""How many units of a budget's work are ten of those that the modules here count."""
+_WORK_OF_RUN = 50
+"""The units of work for the beginning of a run."""
+
+
+class Target(NamedTuple):
+    """A protocol, as random runs need it.
+
+    Attributes:
+        choices: the choices of faulty processes.
+        assembles: False if liars only repeat whole messages.
+        setups: returns, for a choice, a function that prepares a run with the guards of a search.
+    """
+
+    prototypes: Sequence[Process]
+    conditions: Conditions[Process]
+    within: Callable[[Process], object] | None
+    settings: ProtocolSettings
+    choices: Sequence[Faults]
+    assembles: bool
+    setups: Callable[[Faults], Callable[[], ProcessRunSetup]]
+
+
+class Fuzzer:
+    """A series of random runs.
+
+    Attributes:
+        runs: the number of runs so far.
+        handlers: the states and steps that they have met.
+    """
+
+    def __init__(self, target: Target, seed: str, most_steps: int) -> None:
+        self._target = target
+        self._most_steps = most_steps
+        self.seed = seed
+        self._random = Random(seed)
+        records = bool(target.settings.histories.rules)
+        self.handlers = Handlers(
+            target.prototypes, target.within, records=records, is_fifo=target.settings.network.name == "fifo"
+        )
+        self._rules = Rules(self.handlers, target.conditions, target.settings)
+        self._liars = Liars(self.handlers, self._random, assembles=target.assembles)
+        self._corpus = Corpus(self._random)
+        self._happened: Counter[Step] = Counter()
+        self._errors: dict[str, None] = {}
+        self.runs = 0
+
+    @property
+    def size(self) -> int:
+        """A measure of the memory that the series occupies, in units of about 100 bytes."""
+        handlers = self.handlers
+        return handlers.calls + 2 * self._corpus.size + 30 * len(handlers.messages) + 8 * handlers.state_count
+
+    def run(self, settled: Collection[str] = ()) -> dict[str, ToldRun]:
+        """Draw a run, and return a shrunk counterexample for each property that it violates.
+
+        The properties in ``settled`` are not checked.
+
+        Raises:
+            ModelError: the protocol has a mistake.
+            ExhaustedError: the budget (:func:`.bounded_by`) has run out.
+        """
+        self._rules.settled = settled
+        while True:
+            work = self.handlers.work
+            try:
+                found = self._run()
+            except LearnedError:
+                self.handlers.renew_views()
+            else:
+                self.runs += 1
+                return found
+            finally:
+                count_work(_UNITS * (self.handlers.work - work) // 10)
+
+    def _run(self) -> dict[str, ToldRun]:
+        self.handlers.work += _WORK_OF_RUN
+        world = self._beginning()
+        known, said = len(world.steps), len(world.said)
+        world.on_fact = self._corpus.note
+        try:
+            Schedule(world, self._liars, self._random, self._most_steps).run()
+            names = world.broken or world.stuck_with()
+        except ModelError as error:
+            # A property need not be written for values that only an invented lie brings about.
+            if world.origin_of() is Origin.HONEST:
+                raise
+            self._errors[str(error)] = None
+            return {}
+        self._happened.update(world.steps[known:])
+        self._liars.learn(world.said[said:])
+        found = {name: self._counterexample(world, name) for name in names}
+        return {name: run for name, run in found.items() if run is not None}
+
+    def _beginning(self) -> World:
+        random, choices = self._random, self._target.choices
+        is_early = self.runs < min(2 * len(choices), 20)
+        if self._corpus.size and not is_early and random.random() > _FRESH_SHARE:
+            entry, steps = self._corpus.drawn()
+            world = World(self._rules, entry.faults, entry.initial)
+            world.take_all(steps)
+            return world
+        # The last choice has no liars, and teaches them what honest processes say.
+        faults = random.choice(choices) if self.runs else choices[-1]
+        honest = [one for one in range(len(self.handlers.kinds)) if one not in faults.lying]
+        initial = {one: random.choice(self.handlers.initial(one)) for one in honest}
+        return World(self._rules, faults, initial)
+
+    def _counterexample(self, world: World, name: str) -> ToldRun | None:
+        world = without_idle_faults(shrunk(world, name), name, self._target.choices)
+        return replayed(world, name, self._target.setups(world.faults))
+
+    def handled(self) -> Counter[str]:
+        """Return how often each timer and each kind of message had an effect; 0 if it never had."""
+        handlers, named = self.handlers, Counter[str]()
+        for process, timers in enumerate(handlers.timers):
+            named.update({self._handler(process, timer.event(process)): 0 for timer in timers})
+        for to, message in handlers.addressed:
+            if message.origin is Origin.HONEST:
+                event = ProcessEvent(packet=Packet(0, to, message.frozen))
+                receivers = [one for one in to if hasattr(handlers.kinds[one], "receive")]
+                named.update({self._handler(one, event): 0 for one in receivers})
+        for step, times in self._happened.items():
+            event = step.stimulus.event(step.process)._replace(lost=step.is_lost)
+            named[self._handler(step.process, event)] += times
+        return named
+
+    def _handler(self, process: int, event: ProcessEvent) -> str:
+        return counted_event_as_text(self.handlers.kinds[process], event)
+
+    def notes(self) -> Iterator[str]:
+        """Yield a note on the first error of each sort that only an unusual lie has led to."""
+
+        def name(process: int) -> str:
+            return process_as_text(self.handlers.kinds[process], process)
+
+        for error, step in islice(self._rules.doubts.items(), 1):
+            event = shorten(event_as_text(step.stimulus.event(step.process), name), 200)
+            yield (
+                f"in a random run {name(step.process)} {event}, which raises {error}; that is not "
+                "counted as a violation, since it takes a lie that no honest process would tell"
+            )
+        for error in islice(self._errors, 1):
+            yield f"after a lie that no honest process would tell, {error}; such runs were left out"
