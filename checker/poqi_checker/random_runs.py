@@ -46,6 +46,10 @@ class Series:
         return math.inf if self.seconds is None else self.started + self.seconds
 
 
+class Note(str):
+    """A remark for the user, which a batch passes on as a key of its statistics."""
+
+
 class RunSource(ABC, Generic[Violating]):
     """A way to draw random runs of a protocol."""
 

@@ -250,6 +250,7 @@ def simulate_protocol(arguments: argparse.Namespace, series: Series) -> CheckRep
     own = load_protocol(arguments.file)
     check_writable(arguments.trace)
     handled = Counter[str]()
+    notes: list[str] = []
     try:
         own = own.only(arguments.property) if arguments.property else own
         with StepProgress(series.runs, "runs") as progress, redirect_stdout(sys.stderr):
@@ -260,11 +261,12 @@ def simulate_protocol(arguments: argparse.Namespace, series: Series) -> CheckRep
                 progress=progress,
                 workers=series.workers,
                 handled=handled,
+                notes=notes,
             )
     except ModelError as error:
         raise CommandError(f"{arguments.file}: {error}") from None
     drawn = f"{counted(runs, 'random run')} of seed {series.seed}"
-    counts = list(counts_as_text(handled))
+    counts = [*counts_as_text(handled), *(f"note: {note}" for note in notes)]
     if violation is None or violation.run is None:
         scope = f"no violation in {drawn}, which proves nothing"
         return CheckReport(Verdict.UNDETERMINED, scope, remarks=counts)

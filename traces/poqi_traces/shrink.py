@@ -7,26 +7,43 @@ remaining steps are reordered to switch between nodes as rarely as possible.  Sh
 deterministic and idempotent.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from itertools import takewhile
 from operator import is_
-from typing import Generic, NamedTuple, TypeAlias
+from typing import Generic, NamedTuple, Protocol, Self, TypeAlias, TypeVar
 
 from poqi_core.properties import Property, property_named
 from poqi_core.runs.run import Delivery, Run
-from poqi_traces.ongoing import OngoingRun, Recorded, Step
+from poqi_traces.ongoing import Step
 from poqi_traces.poqi_run import PoqiRun
 from poqi_traces.recording import record, replay
 from poqi_traces.trace import Trace, TraceError
 
 Deliveries: TypeAlias = tuple[Delivery, ...]
+Taken = TypeVar("Taken", contravariant=True)
 
 MOST_ATTEMPTS = 20_000
 """The number of steps that :func:`with_fewest_switches` tries before it gives up reordering."""
 
 
-class Shrinker(Generic[Step, Recorded]):
+class Shrinkable(Protocol[Taken]):
+    """The part of an :class:`.OngoingRun` that shrinking needs."""
+
+    def fork(self) -> Self:
+        """Return a copy of the run."""
+
+    def take(self, step: Taken) -> bool:
+        """Take ``step``, and return whether it was possible."""
+
+    def violated(self) -> Collection[str]:
+        """Return the properties that the run violates now."""
+
+    def violates_in_the_end(self, name: str, cycle: Sequence[Taken] = ()) -> bool:
+        """Return whether the run violates ``name`` if it repeats ``cycle`` forever."""
+
+
+class Shrinker(Generic[Step]):
     """A search for fewer steps that violate the same property.
 
     Attributes:
@@ -35,7 +52,7 @@ class Shrinker(Generic[Step, Recorded]):
 
     def __init__(
         self,
-        start: OngoingRun[Step, Recorded],
+        start: Shrinkable[Step],
         steps: tuple[Step, ...],
         violated: str,
         cycle: Sequence[Step] = (),

@@ -7,7 +7,7 @@ from dataclasses import astuple, replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, Generic
+from typing import TYPE_CHECKING, Generic, cast
 
 from poqi_checker.actors.diagnostics.errors import NO_ERROR, method_timeout
 from poqi_checker.actors.diagnostics.lint import (
@@ -22,7 +22,15 @@ from poqi_checker.actors.diagnostics.lint import (
 )
 from poqi_checker.actors.diagnostics.purity import changed_globals, global_values
 from poqi_checker.actors.explore import ProcessRunSetup, ProtocolRuns, ProtocolSettings
-from poqi_checker.actors.faults import check_faults, check_lies, every_choice, possible_liars
+from poqi_checker.actors.faults import (
+    Faults,
+    check_faults,
+    check_lies,
+    every_choice,
+    possible_liars,
+)
+from poqi_checker.actors.fuzzing.fuzzer import Target
+from poqi_checker.actors.fuzzing.series import CheckRuns, SimulatedRuns
 from poqi_checker.actors.network.byzantine import Lies
 from poqi_checker.actors.network.channels import CAPACITY, chosen_network
 from poqi_checker.actors.process import Process
@@ -35,6 +43,7 @@ from poqi_checker.actors.run import repeat_while_learning
 from poqi_checker.actors.runnable import Runnable
 from poqi_checker.actors.turns import ONLY_WHOLE, Sweep, explore_every_choice
 from poqi_checker.budget import Budget
+from poqi_checker.random_runs import RunSource
 from poqi_checker.system import require_known
 from poqi_checker.verdict import Verdict
 from poqi_core.runs.possible_events import DepartureError
@@ -173,26 +182,49 @@ class Protocol(Runnable, Generic[Kind]):
         alone.settles = {name: it for name, it in self.settles.items() if name in names}
         return alone
 
+    def _choices(self) -> list[Faults]:
+        """Return the choices of the processes that crash or lie."""
+        count, mid_step = len(self._prototypes), self._mid_step
+        return list(
+            every_choice(count, self.crashes, self.liars, may_lie=self._may_lie, mid_step=mid_step)
+        )
+
+    def _conditions(self) -> Conditions[Kind]:
+        return Conditions(self.never, self.in_the_end, self.leads_to, self.settles)
+
+    def _settings(self, tested: set[str] | None = None) -> ProtocolSettings:
+        histories = Histories(self.history)
+        return ProtocolSettings(self._network, self._restarts, histories, self.refines, tested)
+
+    def _runs_with(
+        self, faults: Faults, lies: Lies, tested: set[str] | None = None
+    ) -> ProtocolRuns[Kind]:
+        settings = self._settings(tested)
+        return ProtocolRuns(
+            self._prototypes, self._conditions(), faults, self._within, settings, lies
+        )
+
+    def _target(self) -> Target:
+        """Return the protocol as random runs need it."""
+        return Target(
+            self._prototypes,
+            cast("Conditions[Process]", self._conditions()),
+            cast("Callable[[Process], object] | None", self._within),
+            self._settings(),
+            self._choices(),
+            self._lies.assembles,
+            lambda faults: self._runs_with(faults, Lies(assembles=False)).run_setup,
+        )
+
+    def _run_source(self, steps: int) -> RunSource[ToldRun]:
+        return SimulatedRuns(self._target(), steps)
+
     def _runs(
         self, tested: set[str] | None = None, lies: Lies | None = None
     ) -> list[ProtocolRuns[Kind]]:
         """Return a :class:`.ProtocolRuns` for each choice of the processes that crash or lie."""
         lies = self._lies if lies is None else lies
-        conditions = Conditions(self.never, self.in_the_end, self.leads_to, self.settles)
-        settings = ProtocolSettings(
-            self._network, self._restarts, Histories(self.history), self.refines, tested
-        )
-        choices = every_choice(
-            len(self._prototypes),
-            self.crashes,
-            self.liars,
-            may_lie=self._may_lie,
-            mid_step=self._mid_step,
-        )
-        several = [
-            ProtocolRuns(self._prototypes, conditions, faults, self._within, settings, lies)
-            for faults in choices
-        ]
+        several = [self._runs_with(faults, lies, tested) for faults in self._choices()]
         if self.liars and not lies:
             for runs in several:
                 if not runs.faults.lying:
@@ -221,10 +253,11 @@ class Protocol(Runnable, Generic[Kind]):
         def with_whole() -> Sweep[Kind]:
             return Sweep(self._runs(tested, Lies(assembles=False)), engine, budget)
 
+        random = CheckRuns(self._target(), budget.violated)
         with method_timeout(), self._saving(save) as folder:
             sweep = Sweep(self._runs(tested), engine, budget, folder)
             found = explore_every_choice(
-                sweep, with_whole if self._lies_asked == "auto" else None, budget
+                sweep, with_whole if self._lies_asked == "auto" else None, budget, random.pieces()
             )
         return replace(
             found,
@@ -234,6 +267,7 @@ class Protocol(Runnable, Generic[Kind]):
                 *changed_globals(before, global_values(kinds)),
                 *self._remarks(found.results),
                 *found.notes,
+                *random.notes(found.results),
             ),
             scope=scope_of_search(
                 len(self._prototypes),

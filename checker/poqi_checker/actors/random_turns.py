@@ -10,8 +10,8 @@ from poqi_traces.custom.trace import ToldRun
 RandomFind: TypeAlias = tuple[str, ToldRun]
 """The name of a property, and a random run that violates it."""
 
-_FIRST_TURN = 150_000
-"""The work of random runs before any search."""
+_FIRST_TURN, _FIRST_TURN_WITH_LIARS = 10_000, 100_000
+"""The work of random runs before any search.  Only with liars can they find what it cannot."""
 _SHARES = (1_000_000, 0.3), (19_000_000, 1.0)
 """For one stretch of the other work after another: its length, and what random runs get of it."""
 _LAST_SHARE = 0.15
@@ -21,7 +21,7 @@ _GRACE = 300_000
 
 def _due(others: int) -> float:
     """Return the work that is due to random runs when the others have done so much."""
-    due = float(_FIRST_TURN)
+    due = 0.0
     for length, share in _SHARES:
         due += share * min(others, length)
         others = max(0, others - length)
@@ -37,7 +37,12 @@ class RandomTurns:
     """
 
     def __init__(
-        self, pieces: Iterable[RandomFind | None], budget: Budget, properties: Sequence[str]
+        self,
+        pieces: Iterable[RandomFind | None],
+        budget: Budget,
+        properties: Sequence[str],
+        *,
+        has_liars: bool,
     ) -> None:
         """Prepare the turns.
 
@@ -45,11 +50,21 @@ class RandomTurns:
         (:func:`.count_work`).
         """
         self._pieces, self._budget, self._properties = iter(pieces), budget, properties
+        self._first_turn = _FIRST_TURN_WITH_LIARS if has_liars else _FIRST_TURN
         self._began = budget.work.done
         self.work = 0
         self.has_counterexample = False
         self._held: RandomFind | None = None
         self._held_until = 0
+
+    def take_first_turn(self) -> None:
+        """Make the runs that come before any search.
+
+        If they reach a limit, the search notices that by itself, and can say what it has seen.
+        """
+        exhausted = self._budget.exhausted
+        self.take_turn()
+        self._budget.exhausted = exhausted
 
     def take_turn(self) -> None:
         """Make the random runs that are due."""
@@ -83,7 +98,7 @@ class RandomTurns:
         budget = self._budget
         if self._held or budget.exhausted or budget.has_violated(self._properties):
             return False
-        return self.work < _due(budget.work.done - self._began - self.work)
+        return self.work < self._first_turn + _due(budget.work.done - self._began - self.work)
 
     def _store_held(self) -> None:
         if self._held is not None:

@@ -11,7 +11,7 @@ from poqi_checker.actors.replay import first_that_fits, replayed, shorten_told_r
 from poqi_checker.actors.result import ModelResult
 from poqi_checker.actors.run import RunSetup, repeat_while_learning
 from poqi_checker.actors.simulation import STEPS, CustomRunSource
-from poqi_checker.random_runs import Series, draw_runs
+from poqi_checker.random_runs import Note, RunSource, Series, draw_runs
 from poqi_checker.verdict import Verdict
 from poqi_traces.custom.trace import ToldRun
 
@@ -32,6 +32,10 @@ class Runnable(ABC):
         """Return the setups in which ``run``, which violates ``name``, may have been recorded."""
         return self.run_setups().values()
 
+    def _run_source(self, steps: int) -> RunSource[ToldRun]:
+        """Return the way to draw random runs of at most ``steps`` steps."""
+        return CustomRunSource(list(self.run_setups().values()), steps)
+
     def simulate(
         self,
         runs: int,
@@ -41,6 +45,7 @@ class Runnable(ABC):
         progress: Callable[[int], object] | None = None,
         workers: int = 1,
         handled: Counter[str] | None = None,
+        notes: list[str] | None = None,
     ) -> tuple[ModelResult | None, int]:
         """Simulate random runs, for a protocol that is too large for an exhaustive search.
 
@@ -55,16 +60,19 @@ class Runnable(ABC):
             progress: called periodically with the number of runs so far.
             workers: the number of worker processes.
             handled: updated with how often each timer and each kind of message had an effect.
+            notes: gets a note if an error was not counted, as it takes an unusual lie.
 
         Raises:
             ModelError: the protocol has a mistake.
         """
         series = Series(seed, runs, seconds, workers)
         with method_timeout():
-            source = CustomRunSource(list(self.run_setups().values()), steps)
+            source = self._run_source(steps)
         drawn = draw_runs(source, series, progress)
         if handled is not None:
-            handled.update(drawn.counts)
+            handled.update({it: n for it, n in drawn.counts.items() if not isinstance(it, Note)})
+        if notes is not None:
+            notes += [str(one) for one in drawn.counts if isinstance(one, Note)][:1]
         for name, (_, run) in drawn.first.items():
             return ModelResult(name, Verdict.VIOLATED, run), drawn.runs
         return None, drawn.runs

@@ -279,8 +279,10 @@ def explore_every_choice(
     ``random_runs`` get the first turn and the last (:class:`.RandomTurns`).
     """
     proof = _Proof(sweep, budget)
-    random = RandomTurns(iter(random_runs), budget, sweep.choices[0].properties)
-    random.take_turn()
+    random = RandomTurns(
+        iter(random_runs), budget, sweep.choices[0].properties, has_liars=sweep.has_liars
+    )
+    random.take_first_turn()
     whole: Sweep[Kind] | None = None
     while (sweep.left or sweep.lies.is_cut) and budget.exhausted is None:
         may_limit = with_whole is not None and sweep.lies.has_assembled

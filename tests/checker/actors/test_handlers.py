@@ -301,7 +301,7 @@ MOODS = count(1)
         (Strange, "make object a dataclass or a NamedTuple"),
         (Lost, "'hello' is sent to 7, but no process has that number"),
         (Misled, r"'hello' is sent to a class; write self.every\(Lost\)"),
-        (Moody, "moody 0 wakes, and this step is not deterministic: first mood = 1"),
+        (Moody, r"moody 0 wakes, and this step is not deterministic: first mood = \d"),
     ],
 )
 def test_a_mistake_is_named(kind: type[Process], message: str) -> None:

@@ -129,4 +129,4 @@ def test_the_time_limit_holds_while_the_orders_are_tried() -> None:
     protocol = Protocol([Impatient] * 14, network="once", history={"a queue": linearizable(Queue)})
     found = protocol.check(budget=Budget(seconds=0.3))
     assert (found.verdict.value, found.exhausted.value) == ("undetermined", "time")
-    assert protocol.simulate(1, seconds=0.3) == (None, 0)
+    assert protocol.simulate(2**63, seconds=0.3)[0] is None

@@ -324,7 +324,7 @@ NUMBERS = itertools.count()
 @pytest.mark.parametrize(
     ("kind", "message"),
     [
-        (Starting, "starts, and this step is not deterministic: first timeout = 0, then timeout"),
+        (Starting, "starts, and this step is not deterministic: first timeout = ., then timeout"),
         (Picking, "picks, and this step is not deterministic: .*the order of a set"),
         (Holding, r"make Thing a dataclass or a NamedTuple.* \(self.thing\)"),
     ],
@@ -662,7 +662,7 @@ def test_a_method_that_never_returns_is_ended_and_reported(monkeypatch: pytest.M
     with pytest.raises(ModelError, match=r"the property 'waits' raises TimeoutError: .*, line"):
         Protocol([Counter], never={"waits": waits_for_ever}).check()
     found = Protocol([Endless]).check(budget=Budget(seconds=0.01))
-    assert "it is not known whether any run reaches this call" in found.notes[-1]
+    assert found.verdict.value == "violated"  # A random run gets there before the search begins.
 
 
 class LateEndless(Process):

@@ -76,7 +76,7 @@ row.  So a stuck call is interrupted after one to two intervals.
 
 _CALLERS = tuple(
     f"poqi_checker.actors.{part}"
-    for part in ("network.", "proof.", "properties.", "step", "state", "freeze")
+    for part in ("fuzzing.", "network.", "proof.", "properties.", "step", "state", "freeze")
 )
 """Prefixes of the names of all modules that call a user's functions."""
 

@@ -186,7 +186,7 @@ class Forge:
         return self._with_part(message, spot.path, self._terms.made(certificate.head, elements))
 
     def _signatures_like(self, signature: Term) -> list[Term]:
-        """Return the signatures of the run under values of the same kind as that of ``signature``."""
+        """Return the run's signatures under values of the same kind as ``signature`` has."""
         kind = signature.parts[0].kind
         return [one for one in self._signed if one.parts[0].kind == kind]
 
@@ -242,7 +242,9 @@ class Forge:
         inner = self._with_part(term.parts[path[0]], path[1:], part)
         return self._terms.replaced(term, path[0], inner)
 
-    def _substituted(self, term: Term, changes: Mapping[Term, Term], *, under_signatures: bool) -> Term:
+    def _substituted(
+        self, term: Term, changes: Mapping[Term, Term], *, under_signatures: bool
+    ) -> Term:
         """Return ``term`` with ``changes`` made everywhere, or outside honest signatures."""
         if term in changes:
             return changes[term]
@@ -256,7 +258,7 @@ class Forge:
         return self._terms.made(term.head, parts)
 
     def signed(self, term: Term) -> Term:
-        """Return ``term`` with what the liars can have in place of each signature that they lack."""
+        """Return ``term`` with a substitute for each signature that the liars lack."""
         if self._is_available(term):
             return term
         parts = term.parts

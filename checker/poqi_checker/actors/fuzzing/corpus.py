@@ -77,7 +77,7 @@ class Corpus:
         self.size = 0
 
     def note(self, world: World, fact: Fact) -> None:
-        """Keep the run ``world`` for each pair with its new ``fact``, unless a better one is kept."""
+        """Keep the run ``world`` for each pair with its new ``fact``, unless a better is kept."""
         entries = self._entries.setdefault(world.faults, {})
         own_past, number = world.facts[fact], fact.number
         has_invented = world.origin_of() is Origin.INVENTED
@@ -124,7 +124,9 @@ class Corpus:
         groups = self._watched if self._watched and random.random() < _WATCHED_SHARE else self._all
         drawn = random.choices(groups, k=random.choice(_GROUPS))
         rivals = [entry for group in drawn for entry in random.choices(group, k=_RIVALS)]
-        entry = min(rivals, key=attrgetter("uses") if random.random() < _PLAIN_SHARE else Entry.wear)
+        entry = min(
+            rivals, key=attrgetter("uses") if random.random() < _PLAIN_SHARE else Entry.wear
+        )
         entry.uses += 1
         past = entry.past
         steps = entry.steps[: past.bit_length()]

@@ -17,7 +17,7 @@ from poqi_checker.actors.fuzzing.corpus import Corpus
 from poqi_checker.actors.fuzzing.counterexample import replayed, shrunk, without_idle_faults
 from poqi_checker.actors.fuzzing.handlers import Handlers
 from poqi_checker.actors.fuzzing.liars import Liars
-from poqi_checker.actors.fuzzing.messages import Origin, Stimulus
+from poqi_checker.actors.fuzzing.messages import Origin
 from poqi_checker.actors.fuzzing.schedule import Schedule
 from poqi_checker.actors.fuzzing.world import Rules, Step, World
 from poqi_checker.actors.process import Packet, Process
@@ -73,7 +73,10 @@ class Fuzzer:
         self._random = Random(seed)
         records = bool(target.settings.histories.rules)
         self.handlers = Handlers(
-            target.prototypes, target.within, records=records, is_fifo=target.settings.network.name == "fifo"
+            target.prototypes,
+            target.within,
+            records=records,
+            is_fifo=target.settings.network.name == "fifo",
         )
         self._rules = Rules(self.handlers, target.conditions, target.settings)
         self._liars = Liars(self.handlers, self._random, assembles=target.assembles)
@@ -86,7 +89,12 @@ class Fuzzer:
     def size(self) -> int:
         """A measure of the memory that the series occupies, in units of about 100 bytes."""
         handlers = self.handlers
-        return handlers.calls + 2 * self._corpus.size + 30 * len(handlers.messages) + 8 * handlers.state_count
+        return (
+            handlers.calls
+            + 2 * self._corpus.size
+            + 30 * len(handlers.messages)
+            + 8 * handlers.state_count
+        )
 
     def run(self, settled: Collection[str] = ()) -> dict[str, ToldRun]:
         """Draw a run, and return a shrunk counterexample for each property that it violates.

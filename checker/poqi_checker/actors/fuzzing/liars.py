@@ -58,14 +58,16 @@ class Liars:
         return self._random.choice(self._random.choice(self._kinds))
 
     def echoes(self, world: World, arrivals: Iterable[Stimulus]) -> Iterator[Stimulus]:
-        """Yield the messages ``arrivals`` as each liar would send them in place of their senders."""
+        """Yield ``arrivals`` as each liar would send them in place of their senders."""
         for arrival in arrivals:
             for liar in world.faults.lying:
                 echo = self._echoes.get((arrival, liar))
                 if echo is None:
                     message = cast("Message", arrival.message)
                     term = self._renamed(message.term, arrival.sender, liar)
-                    echo = self._lie(liar, term, message.origin) or self._messages.arrival(liar, message)
+                    echo = self._lie(liar, term, message.origin) or self._messages.arrival(
+                        liar, message
+                    )
                     self._echoes[arrival, liar] = echo
                 yield echo
 

@@ -119,7 +119,7 @@ class Schedule:
         return random.choice(made).message if made else None
 
     def _phase(self) -> None:
-        """Let some processes take part in a wave, and in further ones about what these have sent."""
+        """Let some processes take part in a wave, and in further ones about what they send."""
         random = self._random
         check_budget()
         lie = self._make_lies() if random.random() < self._lie_rate else None
@@ -248,7 +248,9 @@ class Schedule:
             kind = step.stimulus.timer if message is None else message.fact.family
             if kind not in acceptance:
                 acceptance[kind] = random.choice((1, 1, 0.2, 0.03))
-            if random.random() < acceptance[kind] + idle / _MOST_IDLE / 2 and self._take(self._maybe_cut(step)):
+            if random.random() < acceptance[kind] + idle / _MOST_IDLE / 2 and self._take(
+                self._maybe_cut(step)
+            ):
                 idle = 0
                 check_budget()
 

@@ -2,16 +2,18 @@
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
-from poqi_checker.actors.diagnostics.errors import method_timeout
+from poqi_checker.actors.diagnostics.errors import NO_ERROR, method_timeout
 from poqi_checker.actors.fuzzing.fuzzer import Fuzzer, Target
 from poqi_checker.actors.fuzzing.variety import most_values
 from poqi_checker.actors.random_turns import RandomFind
+from poqi_checker.actors.result import ModelResult
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
-from poqi_checker.random_runs import NOTE, RunSource, Series
+from poqi_checker.random_runs import Note, RunSource, Series
 from poqi_checker.system import ModelError
+from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
 from poqi_traces.custom.trace import ToldRun
 
@@ -60,10 +62,11 @@ class CheckRuns:
             found.update(violations)
             yield from violations.items() if violations else [None]
 
-    def notes(self, *, is_undetermined: bool) -> Iterator[str]:
-        """Yield the notes on errors, and with ``is_undetermined`` on what the runs have seen."""
-        yield from self._notes or self._fuzzer.notes()
-        if is_undetermined and self.runs:
+    def notes(self, results: Sequence[ModelResult]) -> Iterator[str]:
+        """Yield the notes on errors, and for an undetermined result what the runs have seen."""
+        if not any(result.name == NO_ERROR for result in results):
+            yield from self._notes or self._fuzzer.notes()
+        if self.runs and any(result.verdict is Verdict.UNDETERMINED for result in results):
             variety = most_values(self._fuzzer.handlers)
             yield (
                 f"{counted(self.runs, 'random run')} found no violation of the undetermined "
@@ -94,7 +97,7 @@ class SimulatedRuns(RunSource[ToldRun]):
 
         def add_counts() -> None:
             counts.update(fuzzer.handled())
-            counts.update(f"{NOTE}{note}" for note in fuzzer.notes())
+            counts.update(map(Note, fuzzer.notes()))
 
         def draw_run() -> Mapping[str, ToldRun]:
             nonlocal fuzzer
