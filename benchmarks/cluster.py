@@ -2,6 +2,7 @@
 
     python benchmarks/cluster.py [--nodes 4] [--seconds 10]
     python benchmarks/cluster.py --beside OTHER/bin/python [--seconds 30]
+    python benchmarks/cluster.py --audit 1000000
 
 Every node is a local process with a small digit classifier.  The clients are threads, spread over
 one process per CPU, and verify each answer.  Nodes batch the requests of several clients.
@@ -9,11 +10,16 @@ one process per CPU, and verify each answer.  Nodes batch the requests of severa
 ``--beside`` measures what the history costs.  Three clusters of four nodes run at the same time, so
 that the machine's changing speed affects all alike: one of the release that the other Python has,
 and two of this release, without a history and with one.
+
+``--audit`` times ``poqi cluster audit --only-new`` on four nodes with so many old entries and a
+thousand new decisions.  Deciding the old ones would take hours, so they are copies of one real
+entry in a real tree.  A full audit would refuse them; this one reads only the last.
 """
 
 import argparse
 import os
 import random
+import shutil
 import signal
 import sqlite3
 import subprocess
@@ -36,7 +42,9 @@ from poqi_cluster.admin.create import FIRST_PORT
 from poqi_cluster.config import read_cluster, write_cluster
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.example_models import images
-from poqi_cluster.history.store import HISTORY_FILE
+from poqi_cluster.history.reader import HistoryReader
+from poqi_cluster.history.store import HISTORY_FILE, HistoryStore
+from poqi_cluster.history.tree import TILE, with_leaves
 from poqi_core.protocols.rules import most_faults
 
 _KILL_EVERY = 3.0
@@ -45,6 +53,8 @@ _PROGRAMS = os.cpu_count() or 1
 """Number of client processes."""
 _SAVING = 1.0
 """Seconds after the last answer within which nodes write their history."""
+_NEW = 1000
+"""Number of decisions that an audit of what is new has to check."""
 
 
 class Load(NamedTuple):
@@ -284,7 +294,7 @@ def compare(python: str, port: int, seconds: float) -> None:
             labs[name] = Lab(path, 4, first, its_python, has_history=has_history)
             running.callback(labs[name].stop)
             measure(labs[name], programs, LOADS[0], 1.0)  # The first request loads the model.
-        print(f"{'':<36}{'labels a second':>45}{'processor microseconds a label':>45}{'bytes':>10}")
+        print(f"{'':<36}{'labels a second':>45}{'CPU microseconds a label':>45}{'bytes':>10}")
         print(f"{'':<36}{''.join(f'{name:>15}' for name in labs) * 2}{'a label':>10}")
         for load in LOADS:
             before = labs["history"].history_bytes()
@@ -298,6 +308,54 @@ def compare(python: str, port: int, seconds: float) -> None:
             print(f"{load!s:<36}{rates}{costs}{stored:10,.1f}", flush=True)
 
 
+def _lengthen(file: Path, size: int) -> None:
+    """Repeat the last entry of a stopped node's history until it has ``size`` entries."""
+    with HistoryStore(file) as store:
+        (last,) = store.page(store.saved - 1, store.saved, 1).entries
+        while store.end.tree.size < size:
+            store.append(last, store.end._replace(tree=with_leaves(store.end.tree, [last.leaf])))
+            if store.end.tree.size % (64 * TILE) == 0:
+                store.save()
+        store.save()
+
+
+def time_audit(old: int, port: int) -> None:
+    """Print the seconds of an audit of what is new, three times."""
+    with TemporaryDirectory() as folder, ExitStack() as running:
+        lab = Lab(Path(folder, "lab"), 4, port)
+        running.callback(lab.stop)
+        client = running.enter_context(closing(Cluster(lab.folder)))
+        draw = np.random.default_rng(0)
+
+        def decide(batches: int) -> None:
+            for _ in range(batches):
+                client.classify(draw.integers(256, size=(1, 8, 8), dtype=np.uint8))
+
+        decide(3)  # The first entries are larger: they have the declarations of the models.
+        with closing(HistoryReader(lab.folder)):  # Nodes write their history when they are asked.
+            lab.stop()
+        first, *others = sorted(lab.folder.glob(f"node*/{HISTORY_FILE}"))
+        _lengthen(first, old)
+        for file in others:
+            for companion in file.parent.glob(f"{HISTORY_FILE}-*"):
+                companion.unlink()
+            shutil.copy(first, file)
+        for node in range(4):
+            lab.start_again(node)
+        lab.wait()
+        saved = Path(folder, "head")
+        with closing(HistoryReader(lab.folder)) as reader:
+            saved.write_text(str(reader.checkpoint), "utf-8")
+        decide(_NEW)
+        audit = [sys.executable, "-m", "poqi", "cluster", "audit", str(lab.folder)]
+        print(f"{lab.history_bytes() / 1e6:,.0f} MB at each node", flush=True)
+        for _ in range(3):
+            began, used = time.perf_counter(), lab.processor_time()
+            subprocess.run([*audit, f"--since={saved}", "--only-new"], check=True)
+            seconds, used = time.perf_counter() - began, lab.processor_time() - used
+            print(f"{seconds:.1f} s; CPU time of the audit and all nodes: {used:.1f} s", flush=True)
+
+
 def main() -> None:
     """Print a table of throughput and latency for each cluster size."""
     parser = argparse.ArgumentParser(description=__doc__)
@@ -305,7 +363,11 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=10.0, help="for each row (10)")
     parser.add_argument("--port", type=int, default=FIRST_PORT, help=f"first port ({FIRST_PORT})")
     parser.add_argument("--beside", metavar="PYTHON", help="Python with another release of PoQI")
+    parser.add_argument("--audit", type=int, metavar="ENTRIES", help="time a nightly audit instead")
     arguments = parser.parse_args()
+    if arguments.audit:
+        time_audit(arguments.audit, arguments.port)
+        return
     if arguments.beside:
         python = str(Path(arguments.beside).absolute())
         compare(python, arguments.port, arguments.seconds)
@@ -318,8 +380,8 @@ def main() -> None:
         "one killed every 3 s": _killed_often,
     }
     for nodes in arguments.nodes or [4, 7]:
-        print(f"\n{nodes} nodes, {most_faults(nodes)} may lie; {os.cpu_count()} processors")
-        print(f"{'':<55}requests  decisions    labels     p50     p99  processor")
+        print(f"\n{nodes} nodes, {most_faults(nodes)} may lie; {os.cpu_count()} CPUs")
+        print(f"{'':<55}requests  decisions    labels     p50     p99   CPU time")
         print(f"{'':<55}     a s        a s       a s      ms      ms ms/decision")
         with TemporaryDirectory() as folder:
             lab = Lab(Path(folder) / "lab", nodes, arguments.port)

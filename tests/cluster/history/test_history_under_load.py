@@ -32,6 +32,7 @@ pytestmark = pytest.mark.long
 
 SECONDS = float(os.environ.get("POQI_SOAK_SECONDS", 30))
 ROOT, WITHOUT_HISTORY, WITHOUT_TIMES = Path(__file__).parents[3], "7d2d6f3d", "2c0ba706"
+WITHOUT_NOTED_LIMITS = "d921bf19"
 
 
 class Processes:
@@ -172,8 +173,9 @@ def code_of(commit, folder):
     return folder
 
 
-def test_a_history_without_signed_times_is_continued_by_an_upgrade_under_load(nodes, tmp_path):
-    released = code_of(WITHOUT_TIMES, tmp_path / "released")
+@pytest.mark.parametrize("release", [WITHOUT_TIMES, WITHOUT_NOTED_LIMITS])
+def test_a_history_is_continued_by_an_upgrade_under_load(nodes, tmp_path, release):
+    released = code_of(release, tmp_path / "released")
     nodes.create(released)
     with Clients(nodes.lab, pause=0.3) as clients:
         nodes.run("audit", "lab", "--save", "early", "--wait", PATIENCE, code=released)
@@ -184,6 +186,9 @@ def test_a_history_without_signed_times_is_continued_by_an_upgrade_under_load(no
             answered, ends = len(clients.answers), time.monotonic() + PATIENCE
             while len(clients.answers) < answered + 30 and time.monotonic() < ends:
                 time.sleep(0.1)
+            if number == 1:
+                nightly = "--since", "early", "--only-new", "--save", "later"
+                nodes.run("audit", "lab", *nightly, "--wait", PATIENCE)
     assert not clients.problems
     for code in None, released:
         report = nodes.run("audit", "lab", "--since", "early", "--wait", PATIENCE, code=code)
@@ -194,7 +199,7 @@ def test_a_history_without_signed_times_is_continued_by_an_upgrade_under_load(no
         bodies = [entry.content.body for tile in tiles for entry in reader.tile(tile)][1:]
     is_signed = [signed_time(body.parts) is not None for body in bodies]
     print(f"{sum(is_signed)} of {len(is_signed)} decisions have a signed time")
-    assert (is_signed[0], is_signed[-1]) == (False, True)
+    assert (is_signed[0], is_signed[-1]) == (release != WITHOUT_TIMES, True)
 
 
 def test_a_cluster_without_a_history_is_upgraded_under_load_and_begins_one(nodes, tmp_path):
