@@ -1,11 +1,11 @@
-"""Let a cluster classify pictures, texts or records.
+"""Let a cluster classify images, texts or records.
 
 Examples:
   poqi cluster classify lab lab/images/7.png
   poqi cluster classify lab cat.png --save cat.cert
   poqi cluster classify lab --text "I would buy it again"
 
-FILE is a picture, or holds several inputs: along the first axis of an array (.npy), one text per
+FILE is an image, or holds several inputs: along the first axis of an array (.npy), one text per
 line (.txt), one JSON value per line (.jsonl), or in a JSON list (.json).  An answer is accepted
 only if so many nodes have signed it that at least one of them must be honest.
 

@@ -8,7 +8,7 @@ Examples:
   poqi cluster create lab --member a.toml --member b.toml --member c.toml --member d.toml
 
 Without --model, the nodes get small models that recognize handwritten digits, and the folder
-contains some pictures to try.
+contains some images to try.
 With --hosts, copy lab/node0 to the first machine, lab/node1 to the second one, and so on.
 With --member, each node has made its own keys (poqi cluster keygen), and lab has none.
 """
