@@ -172,7 +172,8 @@ class ProtocolRuns(Generic[Kind]):
         lying, told = self.faults.lying, self.lies.told_by(self.faults.lying)
         # A search that starts over keeps what the network has worked out about each lie.
         if self._network is None or not lying or self._network.lies is not told:
-            self._network = MessageNetwork(lying, told, self._settings.network)
+            unusual = self.lies.unusual(lying)
+            self._network = MessageNetwork(lying, told, self._settings.network, unusual)
         return self._system(self._network, self.faults)
 
     def learn_lies(self) -> None:

@@ -10,6 +10,7 @@ from poqi_checker.actors.diagnostics.errors import error_as_text, line_of_error
 from poqi_checker.actors.diagnostics.lint import (
     constant_attributes,
     container_choices,
+    errors_on_unusual_lies,
     idle_timers,
     ignored_messages,
     unused_disk,
@@ -166,6 +167,8 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         self._processes, self.network = processes, network
         self._crashing, self._restarts, self._within = crashing, restarts, within
         self._mid_step = mid_step
+        self._tolerated: dict[type[Process], str] = {}
+        """Class -> the first error that it has raised on an unusual lie."""
         self._records, self._has_unused_records = records, False
         self._known_results = method_facts.results
         self._last: tuple[int, ProcessState, ProcessEvent, list[_MethodResult]] | None = None
@@ -464,21 +467,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
                 method(one, shuffle)
                 after = self._tracker.remember(kind, vars(one), memory)
             except (Exception, SystemExit) as error:
-                if isinstance(error, ModelError):
-                    where = line_of_error(error) or f" ({self._tracker.obstacle(vars(one))})"
-                    words = f"a mistake: {error}{where}"
-                else:
-                    words = error_as_text(error)
-                if doing == STARTS:
-                    raise ModelError(
-                        f"the method start of {self.name(process)} raises {words}"
-                    ) from error
-                if not self.facts.failure:
-                    if isinstance(doing, Packet):
-                        doing = f"receives {message_as_text(doing.message)}"
-                    self.facts.failure = f"{self.name(process)} {doing}, which raises {words}"
-                    raise FailureError from None
-                after = ((FAILURE, words), *memory)
+                after = self._after_error(one, memory, doing, error)
                 turn.sent.clear()
                 turn.recorded.clear()
                 moments.clear()
@@ -500,6 +489,33 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             script = turn.next_script()
             if not script:
                 return results
+
+    def _after_error(
+        self, one: Process, memory: Memory, doing: str | Packet, error: BaseException
+    ) -> Memory:
+        """Return the attributes of a process whose method has raised ``error``.
+
+        Raises:
+            ModelError: the method is ``start``.
+            FailureError: it is the first error.
+        """
+        name = self.name(one.me)
+        if isinstance(error, ModelError):
+            where = line_of_error(error) or f" ({self._tracker.obstacle(vars(one))})"
+            words = f"a mistake: {error}{where}"
+        else:
+            words = error_as_text(error)
+        if doing == STARTS:
+            raise ModelError(f"the method start of {name} raises {words}") from error
+        if isinstance(doing, Packet):
+            if self.network.is_unusual(doing):
+                self._tolerated.setdefault(type(one), type(error).__name__ + line_of_error(error))
+                return memory
+            doing = f"receives {message_as_text(doing.message)}"
+        if not self.facts.failure:
+            self.facts.failure = f"{name} {doing}, which raises {words}"
+            raise FailureError from None
+        return ((FAILURE, words), *memory)
 
     def _note_moment(self, moments: list[Moment], one: Process) -> None:
         memory = self._tracker.remember(type(one), vars(one))
@@ -555,10 +571,11 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
     ) -> Iterable[str]:
         """Yield warnings about likely mistakes, such as timers and messages without effect.
 
-        Yield nothing if a process lies: a liar does not run its methods, so necessary parts of the
-        protocol could seem unused.
+        Yield only errors on unusual lies if a process lies: a liar does not run its methods, so
+        necessary parts of the protocol could seem unused.
         """
         if self.network.lying:
+            yield from errors_on_unusual_lies(self._tolerated)
             return
         kinds = list(dict.fromkeys(self._kinds))
         effective: Collection[Packet] = self._effective_messages

@@ -64,10 +64,11 @@ def arguments_of(environment: Environment | None) -> dict[str, object]:
 
         return Order
 
-    *others, forbidden, allowed = environment
+    *others, forbidden, allowed, mid_step = environment
     names = "network", "loses", "capacity", "restarts"
     history = {name: rule(pair) for name, pair in forbidden.items()}
     arguments = {**dict(zip(names, others, strict=True)), "history": history}
+    arguments["mid_step_crashes"] = mid_step
     if allowed is None:
         return arguments
 
@@ -159,8 +160,15 @@ def features(drawn: RandomProtocol, searches: list[PlainSearch]) -> Iterator[str
     if any(signatures(lie) for search in searches for lie in search.lies):
         yield "signatures and liars"
     sent = frozenset().union(*(search.messages_sent() for search in searches))
-    if any(it.lies > lies_from(sent, it.lying, assembles=False) for it in searches):
+    if any(it.lies.keys() > lies_from(sent, it.lying, assembles=False).keys() for it in searches):
         yield "assembled lies"
+    if any(any(it.lies.values()) for it in searches):
+        yield "built certificates"
+    if "may_lie" in drawn.faults and len(set(drawn.kinds)) > 1:
+        yield "may_lie"
+    events = (step[0] for it in searches for steps in it.steps.values() for step in steps)
+    if any(event[1][0] == "cut" for event in events):
+        yield "crashes while sending"
     for search in searches[-1:]:
         for one in (
             it for world in search.depths if not search.failed(world) for it in search.look(world)

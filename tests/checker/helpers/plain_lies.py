@@ -6,7 +6,7 @@ enough to one that was sent.
 """
 
 from collections.abc import Collection, Iterator
-from itertools import permutations, product
+from itertools import combinations, permutations, product
 from typing import Any
 
 from poqi import Signed
@@ -39,6 +39,7 @@ class PlainLies:
 
     def __init__(self, sent: Collection[Any], lying: Collection[int]) -> None:
         self.lying = lying
+        self.sizes = {len(it) for it in map(certificate_in, sent) if it}
         self.whole = [*sent, *(it for one in sent for liar in lying for it in _renamed(one, liar))]
         self.signatures = {repr(it): it for one in self.whole for it in signatures(one)}
         self.certificates = {repr(it) for it in map(certificate_in, self.whole) if it}
@@ -57,6 +58,29 @@ class PlainLies:
             alike = [one for one in alike if type(one) is not tuple or one[0] == lie[0]]
             if any(self._is_close(lie, one, alike) for one in alike):
                 yield lie
+
+    def built(self) -> Iterator[Any]:
+        """Yield the messages with an empty certificate, or with one made of single signatures."""
+        numbers = {one[1] for one in self.whole if type(one) is tuple and one[0] == "proof"}
+        for whole in filter(certificate_in, self.whole):
+            old, is_proof = certificate_in(whole), type(whole) is tuple
+            yield from [("proof", number, []) for number in numbers] if is_proof else [[]]
+            if len({repr(one.value) for one in old}) > 1 or len(old) not in self.sizes:
+                continue
+            for value, certificate in self._bundles(old):
+                if not is_proof:
+                    yield certificate
+                else:
+                    fitting = [value] if whole[1] == old[0].value else numbers
+                    yield from (("proof", number, certificate) for number in fitting)
+
+    def _bundles(self, old: list[Signed]) -> Iterator[tuple[Any, list[Signed]]]:
+        """Yield each signed value with each certificate for it, as long as ``old`` if possible."""
+        for _, value in self.signatures.values():
+            signers = {by for by, it in self.signatures.values() if repr(it) == repr(value)}
+            signers.update(self.lying)
+            for some in combinations(sorted(signers), min(len(old), len(signers))):
+                yield value, [Signed(by, value) for by in some]
 
     def _is_close(self, lie: Any, whole: Any, alike: list[Any]) -> bool:
         if type(lie) is Signed:

@@ -6,8 +6,8 @@ without a restart.  It also checks history properties: rules about the events th
 """
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator
-from itertools import product
+from collections.abc import Callable, Collection, Iterator, Mapping
+from itertools import combinations, product
 from typing import Any, NamedTuple
 
 from plain_protocol import ERROR, MOST, Local, Packet, PlainSearch, TooManyStatesError, World
@@ -26,6 +26,7 @@ class Environment(NamedTuple):
             dictionary is to record its keys, one after the other.
         allowed: the steps of the abstract protocol (``refines``), each as ``(before, after)``; None
             if refinement is not checked.
+        mid_step_crashes: the argument of :class:`poqi.Protocol`.
     """
 
     network: str = "repeats"
@@ -34,6 +35,7 @@ class Environment(NamedTuple):
     restarts: bool = True
     forbidden: dict[str, tuple[int, int]] = {}  # noqa: RUF012
     allowed: frozenset[tuple[int, int]] | None = None
+    mid_step_crashes: bool = False
 
     @property
     def is_joint(self) -> bool:
@@ -84,7 +86,7 @@ class PlainNetworkSearch(PlainSearch):
         kinds: list[type],
         crashing: Collection[int],
         lying: Collection[int],
-        lies: Collection[str],
+        lies: Mapping[str, bool],
         within: Callable[[Any], object],
         environment: Environment,
     ) -> None:
@@ -131,6 +133,9 @@ class PlainNetworkSearch(PlainSearch):
                     True,
                     after(Local(local.memory), self.sent(shared, one, local.log)),
                 )
+                for now in self.cut(one, local, None):
+                    event = one, ("cut", "starts")
+                    yield event, False, after(Local(now.memory), self.sent(shared, one, now.log))
                 continue
             arriving = self.arriving(shared, one)
             for copy in arriving if self.environment.loses else ():
@@ -155,14 +160,68 @@ class PlainNetworkSearch(PlainSearch):
                 for copy in arriving
             ]
             for event, fair, method, copy in events:
+                uses_up = copy is not None and self.environment.network != "repeats"
+                rest = self.without(shared, copy) if uses_up else shared
                 for now in self.after(one, local.memory, event, method):
-                    uses_up = copy is not None and self.environment.network != "repeats"
-                    rest = self.without(shared, copy) if uses_up else shared
                     yield (
                         (one, event),
                         fair,
                         after(Local(now.memory), self.sent(rest, one, now.log)),
                     )
+                if self.environment.mid_step_crashes and one in self.crashing:
+                    for now in self.cuts(one, local.memory, event, method):
+                        sent = self.sent(rest, one, now.log)
+                        yield (one, ("cut", event)), False, after(Local(now.memory), sent)
+
+    def cuts(self, one: int, memory: str, event: Any, method: Any) -> Iterator[Local]:
+        """Yield the results of crashing while the ``method`` for an event sends."""
+        for whole in list(self.run(one, memory, method, tolerates=True)):
+            for moments in self.moments.pop(
+                (one, memory, method, whole.memory, repr(whole.log)), ()
+            ):
+                yield from self.cut(one, whole, None if event == "restarts" else moments)
+
+    def cut(self, one: int, whole: Local, moments: Any) -> Iterator[Local]:
+        """Yield the results of crashing in the step that leads to ``whole``.
+
+        ``moments`` is one of :attr:`moments`; None if all messages leave at the end of the step.
+        """
+        if not (self.environment.mid_step_crashes and one in self.crashing):
+            return
+        log, bursts = whole.log, dict[tuple[int, str, int], list[Packet]]()
+        packets = [it for it in log if isinstance(it, Packet)]
+        if moments is None:
+            log = tuple(it for it in log if not isinstance(it, Packet))
+            bursts[len(log), whole.memory, 0] = packets
+        last = None
+        for index, memory, choices in moments or ():
+            if last != (index - 1, memory, choices):
+                burst = bursts[index, memory, choices] = []
+            burst.append(log[index])
+            last = index, memory, choices
+        for (first, memory, _), burst in bursts.items():
+            for out in self.parts(burst):
+                if self.environment.restarts:
+                    crashed = self.after(one, memory, "restarts", self.restart(one, memory))
+                else:
+                    crashed = [Local(self.stored(self.attributes[memory] | {"crashed": True}))]
+                yield from (Local(it.memory, log=(*log[:first], *out, *it.log)) for it in crashed)
+
+    def parts(self, burst: list[Packet]) -> Iterator[list[Packet]]:
+        """Yield what can get out of some messages that are sent in a row."""
+        if not any(packet.to for packet in burst):
+            return
+        subsets = [
+            [some for size in range(len(it.to) + 1) for some in combinations(it.to, size)]
+            for it in burst
+        ]
+        for reached in product(*subsets):
+            missed, has_gap = set[int](), False
+            for packet, to in zip(burst, reached, strict=True):
+                has_gap |= not missed.isdisjoint(to)
+                missed |= set(packet.to) - set(to)
+            if not (has_gap and self.environment.network == "fifo"):
+                yield [it._replace(to=to) for it, to in zip(burst, reached, strict=True) if to]
 
     def messages_sent(self) -> set[str]:
         """Return the text of every message that some process sends in some run."""

@@ -17,10 +17,11 @@ follows these rules:
 
 from array import array
 from collections import deque
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from copy import deepcopy
 from functools import lru_cache
 from itertools import product
+from types import MappingProxyType
 from typing import Any, ClassVar, NamedTuple, TypeAlias
 
 import networkx as nx
@@ -70,9 +71,11 @@ class Actor:
         me: the number of the process.
         options: the indices of the options that the next calls of :meth:`choose` return.
         effects: the messages sent and the values recorded by the method, in order.
+        before: the index of a message in ``effects`` -> the attributes and the number of choices
+            when it was sent.
     """
 
-    __slots__ = ("__dict__", "effects", "kinds", "me", "options")
+    __slots__ = ("__dict__", "before", "chosen", "effects", "kinds", "me", "options")
     messages: ClassVar[dict[str, Any]] = {}
     """Text (``repr``) -> message, for every message sent so far.
 
@@ -82,6 +85,7 @@ class Actor:
 
     def __init__(self, kinds, me, attributes, options=()):
         self.kinds, self.me, self.options, self.effects = kinds, me, list(options), []
+        self.before, self.chosen = {}, 0
         vars(self).update(deepcopy(attributes))
 
     def __getattr__(self, name):
@@ -93,6 +97,7 @@ class Actor:
 
     def send(self, to, message):
         to = (to,) if isinstance(to, int) else tuple(sorted(to))
+        self.before[len(self.effects)] = deepcopy(vars(self)), self.chosen
         self.effects.append(Packet(self.me, to, repr(message)))
         self.messages[repr(message)] = message
 
@@ -105,6 +110,7 @@ class Actor:
     def choose(self, *options):
         if not self.options:
             raise UndecidedError(len(options))
+        self.chosen += 1
         return options[self.options.pop(0)]
 
 
@@ -173,17 +179,21 @@ def signatures(words: str) -> list[Signed]:
 
 
 @lru_cache
-def lies_from(sent: frozenset[str], lying: tuple[int, ...], *, assembles: bool) -> frozenset[str]:
-    """Return, as text, what liars can make of the messages that are ``sent`` in some run."""
+def lies_from(sent: frozenset[str], lying: tuple[int, ...], *, assembles: bool) -> dict[str, bool]:
+    """Return, as text, what liars can make of the messages that are ``sent`` in some run.
+
+    Each is mapped to whether it is *unusual*, so that an error on it counts as ignoring it.
+    """
     lies = plain_lies.PlainLies([Actor.messages[words] for words in sent if lying], lying)
     told = {repr(lie): lie for lie in (*lies.whole, *(lies.assembled() if assembles else ()))}
-    Actor.messages.update(told)
-    return frozenset(told)
+    built = {repr(lie): lie for lie in (lies.built() if assembles else ())}
+    Actor.messages.update(built | told)
+    return dict.fromkeys(built, True) | dict.fromkeys(told, False)
 
 
 def happens_finitely_often(event: tuple[int, Any]) -> bool:
     """Return whether ``event`` is a crash, restart or loss, which no run repeats forever."""
-    return event[1] in ("restarts", "crashes") or event[1][0] == "lost"
+    return event[1] in ("restarts", "crashes") or event[1][0] in ("lost", "cut")
 
 
 class PlainSearch:
@@ -199,7 +209,7 @@ class PlainSearch:
         kinds: list[type],
         crashing: Collection[int] = (),
         lying: Collection[int] = (),
-        lies: Collection[str] = (),
+        lies: Mapping[str, bool] = MappingProxyType({}),
         within: Callable[[Any], object] = lambda one: True,
     ) -> None:
         self.prepare(kinds, crashing, lying, lies, within)
@@ -225,7 +235,7 @@ class PlainSearch:
         kinds: list[type],
         crashing: Collection[int],
         lying: Collection[int],
-        lies: Collection[str],
+        lies: Mapping[str, bool],
         within: Callable[[Any], object],
     ) -> None:
         """Store the arguments of the search.
@@ -234,13 +244,15 @@ class PlainSearch:
             kinds: the class of each process.
             crashing: the processes that can crash.
             lying: the processes that lie.
-            lies: the messages that liars can send, as text.
+            lies: the messages that liars can send, as :func:`lies_from` returns them.
             within: returns whether a process is within the bounds of the search.
         """
         self.kinds, self.crashing, self.lying, self.within = kinds, crashing, lying, within
         self.attributes: dict[str, dict[str, Any]] = {"": {}}
         self.lies = lies
         self.results: dict[Any, list[Local]] = {}
+        self.moments: dict[Any, list[tuple[tuple[int, str, int], ...]]] = {}
+        """A call and its result -> for each way there: ``(index, memory, choices)`` of sends."""
         self.possible: dict[frozenset[str], list[str]] = {}
         self.honest = [one for one in range(len(kinds)) if one not in lying]
 
@@ -249,11 +261,14 @@ class PlainSearch:
         signed = (one for words in messages for one in signatures(words))
         return frozenset(repr(one) for one in signed if self.lying and one.signer not in self.lying)
 
-    def run(self, me: int, memory: str, method: Callable[[Any], object]) -> Iterator[Local]:
+    def run(
+        self, me: int, memory: str, method: Callable[[Any], object], *, tolerates: bool = False
+    ) -> Iterator[Local]:
         """Call ``method`` for the process ``me``, and yield the state after it.
 
         If the method calls ``choose``, there is a state for each option.  ``memory`` holds the
-        serialised attributes of the process before the call.
+        serialised attributes of the process before the call.  With ``tolerates``, an error leaves
+        the process as it was.
         """
         undecided: list[tuple[int, ...]] = [()]
         while undecided:
@@ -264,19 +279,33 @@ class PlainSearch:
             except UndecidedError as error:
                 undecided += [(*options, option) for option in range(error.args[0])]
             except AssertionError:
-                yield Local(ERROR)
+                yield Local(memory if tolerates else ERROR)
             else:
-                after = written(dict(sorted(vars(one).items())), {})
-                self.attributes.setdefault(after, vars(one))
                 sent = frozenset(packet for packet in one.effects if isinstance(packet, Packet))
-                yield Local(after, sent, log=tuple(one.effects))
+                moments = tuple(
+                    (index, self.stored(attributes), chosen)
+                    for index, (attributes, chosen) in one.before.items()
+                )
+                local = Local(self.stored(vars(one)), sent, log=tuple(one.effects))
+                self.moments.setdefault(
+                    (me, memory, method, local.memory, repr(local.log)), []
+                ).append(moments)
+                yield local
+
+    def stored(self, attributes: dict[str, Any]) -> str:
+        """Return the text under which the attributes of a process are stored."""
+        memory = written(dict(sorted(attributes.items())), {})
+        self.attributes.setdefault(memory, attributes)
+        return memory
 
     def after(
         self, me: int, memory: str, event: Any, method: Callable[[Any], object]
     ) -> list[Local]:
         """Return the results of :meth:`run` for the ``method`` that handles ``event``."""
         if (me, memory, event) not in self.results:
-            self.results[me, memory, event] = list(self.run(me, memory, method))
+            is_unusual = event[0] in self.lying and self.lies[event[1]]
+            results = self.run(me, memory, method, tolerates=is_unusual)
+            self.results[me, memory, event] = list(results)
         return self.results[me, memory, event]
 
     def begins(self, one: int) -> list[Local]:

@@ -13,6 +13,7 @@ def plain_searches(drawn: RandomProtocol) -> list[PlainSearch]:
     kinds, everybody = drawn.kinds, range(len(drawn.kinds))
     crashes, liars = drawn.faults["crashes"], drawn.faults["liars"]
     within, environment = drawn.within or (lambda one: True), drawn.environment
+    may_lie = [one for one in everybody if drawn.faults.get("may_lie") in (None, kinds[one])]
     lies, tried = set[str](), None
     # Iterate to a fixed point: a liar can send every message that an earlier search has found.
     while lies != tried:
@@ -23,7 +24,7 @@ def plain_searches(drawn: RandomProtocol) -> list[PlainSearch]:
             if environment is None
             else PlainNetworkSearch(kinds, crashing, lying, told(lying), within, environment)
             for number in range(liars + 1)
-            for lying in combinations(everybody, number)
+            for lying in combinations(may_lie, number)
             for crashing in combinations([one for one in everybody if one not in lying], crashes)
         ]
         lies = set[str]().union(*(search.messages_sent() for search in searches))

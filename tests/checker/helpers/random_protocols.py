@@ -303,7 +303,8 @@ def draw_for_proof(seed: int) -> RandomProtocol:
     return drawn._replace(
         faults={**drawn.faults, "crashes": 0},
         promises={**{key: {} for key in drawn.promises}, "never": never},
-        environment=environment and environment._replace(restarts=True, forbidden={}, allowed=None),
+        environment=environment
+        and environment._replace(restarts=True, forbidden={}, allowed=None, mid_step_crashes=False),
     )
 
 
@@ -360,10 +361,10 @@ def draw(seed: int) -> RandomProtocol:
             {"order": pair} if random.random() < 0.4 else {},
             allowed if random.random() < 0.4 else None,
         )
-    return RandomProtocol(
-        [random.choice(several) for _ in range(processes)],
-        {"crashes": crashes, "liars": liars, "lies": random.choice(("auto", "auto", "whole"))},
-        promises,
-        within,
-        environment,
-    )
+    chosen = [random.choice(several) for _ in range(processes)]
+    options = {"crashes": crashes, "liars": liars, "lies": random.choice(("auto", "auto", "whole"))}
+    if 0 < liars <= chosen.count(chosen[-1]) and random.random() < 0.3:
+        options["may_lie"] = chosen[-1]
+    if crashes and random.random() < 0.4:
+        environment = (environment or Environment())._replace(mid_step_crashes=True)
+    return RandomProtocol(chosen, options, promises, within, environment)

@@ -239,6 +239,15 @@ def unused_disk(kinds: Collection[type[Process]]) -> Iterator[str]:
             )
 
 
+def errors_on_unusual_lies(errors: Mapping[type[Process], str]) -> Iterator[str]:
+    """Yield a warning for each class that raises an error on a certificate that a liar made up."""
+    for kind, error in errors.items():
+        yield (
+            f"{kind.__name__}.receive can raise {error} on an empty certificate, or one that a "
+            "liar has built; that counts as ignoring the message"
+        )
+
+
 def unused_records() -> Iterator[str]:
     """Yield a warning about recorded events that no property reads."""
     yield "processes record events, but no property is about them; add one to history={...}"

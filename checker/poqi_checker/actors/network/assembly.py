@@ -8,22 +8,29 @@ wherever it occurs.  A part *can have* each value that some message has
 - in the same field of the same kind of record, if the two values have the same shape, or
 - anywhere, if the two values have signatures and the same shape.
 
-A certificate has further alternatives (:meth:`Assembly._certificates`).  No lie has a signature of
-an honest process that is in none of the messages.  More messages never take a lie away.
+A certificate has further alternatives (:meth:`Assembly._certificates`), and can be built from
+single signatures (:mod:`.certificates`).  No lie has a signature of an honest process that is in
+none of the messages.  More messages take a lie away only if they tell more about :mod:`.kinds`, or
+about the fields that name signers.
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Hashable, Iterator
+from collections.abc import Collection, Hashable, Iterator, Sequence
 from itertools import chain, combinations
 from typing import TypeAlias
 
+from poqi_checker.actors.network.certificates import CertificateBuilder, SignerFields, Slot
+from poqi_checker.actors.network.kinds import Kinds
 from poqi_checker.actors.network.terms import Form, Term, Terms
+from poqi_checker.actors.process import Signed
 from poqi_checker.budget import check_budget
 
 _Place: TypeAlias = tuple[Hashable, ...]
-"""The way from a message to one of its parts: the kind of each record, and the part's index."""
+"""The way from a message to one of its parts: the kind of each record, and the part's name."""
 
 _ANYWHERE = "anywhere"
+_SIGNED: _Place = (Signed, None), None
+"""The place of the content of a message that is signed as a whole."""
 _MOST_CHANGES = 1_000_000
 """The number of replacements, repeated ones included, at which an assembly gives up."""
 
@@ -43,25 +50,33 @@ class Assembly:
         self._terms, self._lying = terms, frozenset(lying)
         self._signatures = frozenset[Term]().union(*(one.signatures for one in messages))
         self._unforged: dict[Term, bool] = {}
+        self._said = messages
+        self._signer_fields = SignerFields(terms, messages)
         renamed = (it for message in messages for it in self._with_own_name(message))
         self.whole = list(dict.fromkeys(chain(messages, filter(self._is_unforged, renamed))))
         self._values: dict[Hashable, dict[Term, None]] = defaultdict(dict)
         """A place, a field or a shape -> the values that messages have there."""
         self._known: dict[tuple[Term, _Place], list[Term]] = {}
+        self._tags: dict[tuple[Hashable, _Place], tuple[Hashable, dict[Term, Hashable]]] = {}
+        """The class and fields of records, and their place -> what :meth:`.Kinds.tags` returns."""
         self._changes = 0
 
     def _with_own_name(self, message: Term) -> Iterator[Term]:
-        def renamed(term: Term, signers: Collection[Hashable], liar: int) -> Term:
+        def renamed(term: Term, signers: Collection[Hashable], liar: int, *, admits: bool) -> Term:
             if not term.signatures:
                 return term
             is_replaced = term.form is Form.SIGNATURE and term.head.label in signers
             head = term.head._replace(label=liar) if is_replaced else term.head
-            return self._terms.made(head, [renamed(part, signers, liar) for part in term.parts])
+            parts = [renamed(part, signers, liar, admits=admits) for part in term.parts]
+            changed = self._terms.made(head, parts)
+            return self._signer_fields.matched(term, changed) if admits else changed
 
         signers = sorted({one.head.label for one in message.signatures}, key=repr)
         for replaced in [*([one] for one in signers), signers] if signers else ():
             for liar in sorted(self._lying):
-                yield renamed(message, replaced, liar)
+                yield renamed(message, replaced, liar, admits=False)
+                if self._signer_fields:
+                    yield renamed(message, replaced, liar, admits=True)
 
     def _is_unforged(self, term: Term) -> bool:
         known = self._unforged.get(term)
@@ -90,48 +105,103 @@ class Assembly:
         Raises:
             TooManyLiesError: there are too many.
         """
-        kinds_by_rest = defaultdict[tuple[Term, ...], dict[Hashable, None]](dict)
+        self._note(self.whole, (), Kinds(map(_unsigned, self.whole)))
         for message in self.whole:
-            self._note(message, ())
             if message.signatures:
                 self._values[_ANYWHERE, message.shape][message] = None
-            if message.form is Form.RECORD and isinstance(message.head.label, str):
-                kinds_by_rest[message.parts][message.head.label] = None
-        # A first text is a value, and not only a kind, if messages differ in nothing else.
-        others = defaultdict[Hashable, dict[Hashable, None]](dict)
-        for parts, kinds in kinds_by_rest.items():
-            for kind in kinds:
-                others[kind, len(parts)].update(kinds)
         for shape in dict.fromkeys(message.shape for message in self.whole):
             yield from self._values[_ANYWHERE, shape]
         for message in self.whole:
             yield from self._changed(message, ())
             yield from self._changed_everywhere(message)
-            for kind in others.get((message.head.label, len(message.parts)), ()):
-                yield self._terms.made(message.head._replace(label=kind), message.parts)
+        yield from self._with_other_tags()
 
-    @staticmethod
-    def _parts(term: Term, place: _Place) -> Iterator[tuple[Term, _Place, list[Hashable]]]:
+    def built(self) -> Iterator[Term]:
+        """Yield the lies with a certificate that is built or empty; call :meth:`assembled` first.
+
+        Raises:
+            TooManyLiesError: there are too many.
+        """
+        builder = CertificateBuilder(self._terms, self._said, self._lying, self._signer_fields)
+        for message in self.whole:
+            slots = list(self._slots(message, (), ()))
+            fields = [slot for slot in slots if not slot.term.signatures]
+            for slot in slots:
+                if slot.term.signatures:
+                    yield from filter(self._counted, builder.lies(message, slot, fields))
+
+    def _slots(self, term: Term, place: _Place, path: tuple[int, ...]) -> Iterator[Slot]:
+        """Yield the certificates in a term that liars can replace, and the fields beside them."""
+        if term.is_certificate:
+            yield Slot(path, term)
+        elif term.signatures and (
+            term.form is Form.RECORD or (term.form is Form.SIGNATURE and self._is_own(term))
+        ):
+            names_signers = self._signer_fields.of(term)
+            for index, (part, its_place, keys) in enumerate(self._parts(term, place)):
+                if part.signatures:
+                    yield from self._slots(part, its_place, (*path, index))
+                elif index not in names_signers:
+                    values = [it for key in keys for it in self._values[key] if not it.signatures]
+                    yield Slot((*path, index), part, values)
+
+    def _with_other_tags(self) -> Iterator[Term]:
+        """Yield messages with another tag, which is a value too if some differ in nothing else."""
+        tagged = [
+            (message, name, message.fields[name])
+            for message in self.whole
+            if (name := self._tags.get((message.kind, ()), (None, {}))[0]) is not None
+        ]
+        by_rest = defaultdict[tuple[Hashable, Hashable], dict[Term, None]](dict)
+        for message, name, tag in tagged:
+            rest = frozenset(pair for pair in message.fields.items() if pair[0] != name)
+            by_rest[message.kind, rest][tag] = None
+        others = defaultdict[Hashable, dict[Term, None]](dict)
+        for (kind, _), tags in by_rest.items():
+            for tag in tags:
+                others[kind, tag].update(tags)
+        for message, name, tag in tagged:
+            index = message.head.names.index(name)
+            yield from (
+                self._terms.replaced(message, index, it) for it in others[message.kind, tag]
+            )
+
+    def _parts(self, term: Term, place: _Place) -> Iterator[tuple[Term, _Place, list[Hashable]]]:
         """Yield each part of a term with its place, and with its keys in :attr:`_values`."""
-        is_named = term.head.kind is not tuple or term.head.label is not None
+        tag, kinds = self._tags.get((term.kind, place), (None, {}))
+        kind = term.kind, kinds[term.fields[tag]] if kinds else None
+        # Tuples in different places have to do with each other only if something names them.
+        marks: Sequence[Hashable] = [None]
+        if not (kinds or term.signatures) and term.head.names[:1] == (0,):
+            marks = [pair for pair in term.fields.items() if pair[1].is_text]
         for index, part in enumerate(term.parts):
-            its_place = (*place, term.kind, index if term.form is Form.RECORD else None)
+            name = term.head.names[index] if term.form is Form.RECORD else None
+            its_place = (*place, kind, name)
             keys: list[Hashable] = [its_place]
             if term.form is Form.SIGNATURE:
                 keys.append((Form.SIGNATURE, part.shape))
-            elif term.form is Form.RECORD and (is_named or term.signatures):
-                keys.append((term.kind if is_named else term.shape, index, part.shape))
+            elif term.form is Form.RECORD:
+                keys += [(kind, mark, name, part.shape) for mark in marks]
             if part.signatures:
                 keys.append((_ANYWHERE, part.shape))
             yield part, its_place, keys
 
-    def _note(self, term: Term, place: _Place) -> None:
-        for part, its_place, keys in self._parts(term, place):
-            is_new = part not in self._values[its_place]
-            for key in keys:
-                self._values[key][part] = None
-            if is_new:
-                self._note(part, its_place)
+    def _note(self, terms: Collection[Term], place: _Place, kinds: Kinds) -> None:
+        """Note the values in ``terms``, which are all that messages have in one place."""
+        records = defaultdict[Hashable, list[Term]](list)
+        for term in terms:
+            if term.form is Form.RECORD:
+                records[term.kind].append(term)
+        for kind, several in records.items():
+            self._tags[kind, place] = kinds.tags(several, are_messages=place in ((), _SIGNED))
+        places = dict[_Place, None]()
+        for term in terms:
+            for part, its_place, keys in self._parts(term, place):
+                places[its_place] = None
+                for key in keys:
+                    self._values[key][part] = None
+        for its_place in places:
+            self._note(list(self._values[its_place]), its_place, kinds)
 
     def _changed(self, term: Term, place: _Place) -> list[Term]:
         """Return the terms that differ from ``term`` in one part."""
@@ -148,6 +218,9 @@ class Assembly:
             )
             if term.is_certificate:
                 changed = self._certificates(term, options)
+            elif self._signer_fields.of(term):
+                matched = self._signer_fields.matched
+                changed = (it for lie in list(changed) for it in (lie, matched(term, lie)))
             known = list(dict.fromkeys(filter(self._counted, changed)))
             self._known[term, place] = known
         return known
@@ -206,6 +279,10 @@ class Assembly:
         visit(message, ())
         lies = (changed(message, old, new) for old in shared for new in shared[old])
         return filter(self._counted, lies)
+
+
+def _unsigned(message: Term) -> Term:
+    return message.parts[0] if message.form is Form.SIGNATURE else message
 
 
 def _differences(term: Term, other: Term) -> int:

@@ -1,6 +1,5 @@
 """What liars can send: the messages of all runs, and what can be put together from them."""
 
-import time
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -11,18 +10,21 @@ from poqi_checker.actors.diagnostics.growth import size_of
 from poqi_checker.actors.freeze import Strict, StrictNumbering, freeze, thaw
 from poqi_checker.actors.network.assembly import Assembly, TooManyLiesError
 from poqi_checker.actors.network.channels import NetworkKind
+from poqi_checker.actors.network.constructors import UnmakeableError
 from poqi_checker.actors.network.signatures import Publication, signatures_in
-from poqi_checker.actors.network.terms import Terms
+from poqi_checker.actors.network.terms import Term, Terms
 from poqi_checker.actors.process import Packet, Process, Turn, initial_attributes, timer_methods
 from poqi_checker.actors.properties.observation import process_with
 from poqi_checker.actors.state import RESTART, names_on_disk
 
 _MOST_LIES = 50_000
 """The number of lies at which no more are put together."""
+_MOST_BUILT = 5_000
+"""The most lies with built certificates that a search tries; else it leaves them to random runs."""
 _FRUITLESS_RUNS, _MOST_RUNS, _MOST_MESSAGES, _STEPS = 30, 300, 300, 200
 """Limits of :func:`sent_at_random`: runs without a new message, all runs, messages, and steps."""
-_MOST_SECONDS = 3.0
-"""Processor seconds after which no more random runs begin, as methods can be slow or hang."""
+_MOST_PARTS = 200_000
+"""The number of parts in all messages at which the random runs end, as messages can grow."""
 _CHOICES, _REPEATS = 8, 0.1
 """How many calls of ``choose`` in a step are random, and how often a message arrives again."""
 
@@ -32,6 +34,7 @@ class Lies:
 
     Attributes:
         assembles: whether liars replace parts of messages (:mod:`.assembly`).
+        builds: whether they also build certificates, which ends if there are too many.
         is_cut: True if they can put together more messages than are tried.
         has_assembled: True if they have put together a message that is not among the whole ones.
         largest: the largest message after each lesson that has brought a larger one.
@@ -39,10 +42,11 @@ class Lies:
 
     def __init__(self, *, assembles: bool, terms: Terms | None = None) -> None:
         self.assembles, self.is_cut, self.has_assembled = assembles, False, False
-        self.terms = terms or Terms()
+        self.terms, self.builds = terms or Terms(), assembles
         self.largest: list[Hashable] = []
         self._said: StrictNumbering[Hashable] = StrictNumbering()
         self._told: dict[tuple[int, ...], list[Hashable]] = {}
+        self._unusual: dict[tuple[int, ...], frozenset[Strict]] = {}
 
     def __len__(self) -> int:
         return len(self._said)
@@ -76,10 +80,32 @@ class Lies:
                         raise TooManyLiesError
             except TooManyLiesError:
                 self.is_cut = True
-            self.has_assembled |= self.is_cut or len(told) > len(assembly.whole)
+            built = list(_values(self._built(assembly, told)))
+            self.has_assembled |= self.is_cut or bool(built) or len(told) > len(assembly.whole)
             known = set(said)
-            self._told[lying] = [*self.messages, *(lie.value for lie in told if lie not in known)]
+            replaced = _values(lie for lie in told if lie not in known)
+            self._told[lying] = [*self.messages, *replaced, *built]
+            self._unusual[lying] = frozenset(map(Strict, built))
         return self._told.get(lying, ())
+
+    def unusual(self, lying: tuple[int, ...]) -> frozenset[Strict]:
+        """Return the lies with a built or empty certificate; an error on them is no violation."""
+        self.told_by(lying)
+        return self._unusual.get(lying, frozenset())
+
+    def _built(self, assembly: Assembly, told: Collection[Term]) -> Collection[Term]:
+        """Return the lies with built certificates that are not ``told`` yet; none if too many."""
+        built = dict[Term, None]()
+        try:
+            for lie in assembly.built() if self.builds and not self.is_cut else ():
+                if lie not in told:
+                    built[lie] = None
+                if len(built) > _MOST_BUILT:
+                    raise TooManyLiesError
+        except TooManyLiesError:
+            self.builds = False
+            return ()
+        return built
 
     def remarks(self) -> Iterator[str]:
         """Yield a note on a counterexample with lies, if no message is signed."""
@@ -88,6 +114,13 @@ class Lies:
                 "a liar can forge all that a message says of other processes, such as their votes; "
                 "it cannot forge the signature that self.sign(value) returns"
             )
+
+
+def _values(lies: Iterable[Term]) -> Iterator[Hashable]:
+    """Yield the frozen value of each lie that the user's constructors accept."""
+    for lie in lies:
+        with suppress(UnmakeableError):
+            yield lie.value
 
 
 class _LiveRun:
@@ -108,6 +141,7 @@ class _LiveRun:
         self._transit: list[tuple[int, Packet]] = []
         self._processes: list[Process] = []
         self.sent: list[Hashable] = []
+        self.parts = 0
 
     def _turn(self, number: int) -> Turn:
         return Turn(number, self._kinds, self._random.randbytes(_CHOICES))
@@ -123,6 +157,7 @@ class _LiveRun:
 
     def _send(self, process: Process) -> None:
         for packet in process._turn.sent:
+            self.parts += _parts_in(packet.message)
             self.sent.append(packet.message)
             self._transit += [(recipient, packet) for recipient in packet.to]
         process._turn = self._turn(process.me)
@@ -137,6 +172,8 @@ class _LiveRun:
         for process in filter(self._is_within, self._processes):
             self._send(process)
         for _ in range(_STEPS):
+            if self.parts > _MOST_PARTS:
+                return
             if network.arrives_once:
                 loads = Counter((recipient, packet.sender) for recipient, packet in transit)
                 if max(loads.values(), default=0) > network.capacity:
@@ -174,6 +211,17 @@ class _LiveRun:
         self._send(process)
 
 
+def _parts_in(message: Hashable) -> int:
+    """Count the parts of a frozen message, but only up to the limit, as their number may double."""
+    parts: list[object] = [message]
+    for part in parts:
+        if len(parts) > _MOST_PARTS:
+            break
+        if isinstance(part, tuple | frozenset):
+            parts.extend(part)
+    return sum(1 + len(part) // 100 if isinstance(part, str | bytes) else 1 for part in parts)
+
+
 def sent_at_random(
     prototypes: Sequence[Process],
     network: NetworkKind,
@@ -184,15 +232,19 @@ def sent_at_random(
     random, fruitless, known = Random(0), 0, set[Strict]()
     timers = [(me, name) for me, one in enumerate(prototypes) for name in timer_methods(type(one))]
     timers += [(number, RESTART) for number in restarting]
-    ends = time.thread_time() + _MOST_SECONDS
+    parts = 0
     for _ in range(_MOST_RUNS):
         run, size = _LiveRun(prototypes, network, within, random), len(known)
-        # A search reports the error, with the run that leads to it.
-        with suppress(Exception, SystemExit):
+        try:
             # Timers that expire early keep a run from getting to the last phases of a protocol.
             run.run(timers, random.choice((0.0, 0.02, 0.1, 0.5)))
+        except TimeoutError:  # A method that hangs would cost seconds in each run.
+            run.parts += 10 * _MOST_PARTS
+        except (Exception, SystemExit):
+            pass  # A search reports the error, with the run that leads to it.
+        parts += run.parts
         known.update(map(Strict, run.sent))
         yield from run.sent
         fruitless = fruitless + 1 if len(known) == size else 0
-        if fruitless == _FRUITLESS_RUNS or len(known) > _MOST_MESSAGES or time.thread_time() > ends:
+        if fruitless == _FRUITLESS_RUNS or len(known) > _MOST_MESSAGES or parts > 10 * _MOST_PARTS:
             return

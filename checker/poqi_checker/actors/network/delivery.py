@@ -282,6 +282,7 @@ class MessageNetwork:
         lying: the numbers of the processes that lie.
         lies: the messages that each lying process can send, to any process.
         kind: how messages travel, such as whether they can be lost.
+        unusual: the lies that a process ignores if it raises an error on them.
         thawed: the cache of the processes' listeners.
     """
 
@@ -290,8 +291,10 @@ class MessageNetwork:
         lying: Collection[int] = (),
         lies: Collection[Hashable] = (),
         kind: NetworkKind | None = None,
+        unusual: Collection[Strict] = (),
     ) -> None:
         self.lying, self.lies = lying, lies
+        self.unusual = unusual
         self.kind = NetworkKind() if kind is None else kind
         self._needs = dict.fromkeys(map(id, lies), cast("tuple[Packet, ...] | None", None))
         """The ``id`` of each lie -> the packets that it needs, once they are known."""
@@ -329,6 +332,10 @@ class MessageNetwork:
             if id(lie) in self._needs:
                 self._needs[id(lie)] = needs
         return needs
+
+    def is_unusual(self, packet: Packet) -> bool:
+        """Return whether ``packet`` comes from a liar, with one of the :attr:`unusual` lies."""
+        return packet.sender in self.lying and Strict(packet.message) in self.unusual
 
     def with_publications(self, sent: Sequence[Packet]) -> tuple[Packet, ...]:
         """Return the packets ``sent``, and those that make their signatures known to liars."""

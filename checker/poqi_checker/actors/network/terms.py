@@ -1,15 +1,17 @@
 """Frozen values as trees of parts, which can be taken apart and put together again.
 
-Equal values with the same types are one :class:`Term`, so terms are compared by identity.
+Equal values with the same types are one :class:`Term`, so terms are compared by identity.  A
+record is the same tree whether it is a tuple, a list, a dictionary or an object.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import fields, is_dataclass
-from enum import IntEnum, auto
+from enum import Enum, IntEnum, auto
 from functools import cached_property
 from typing import NamedTuple, cast
 
-from poqi_checker.actors.freeze import Frozen, Shared, Strict, freeze, thaw
+from poqi_checker.actors.freeze import PLAIN, Frozen, Shared, Strict, freeze, thaw
+from poqi_checker.actors.network.constructors import arguments_of, constructed
 from poqi_checker.actors.process import Signed
 
 
@@ -20,10 +22,20 @@ class Form(IntEnum):
     SIGNATURE = auto()
     """A signature, whose one part is the signed value."""
     RECORD = auto()
-    """Each part has its own meaning, as in a named tuple."""
+    """Each part has its own meaning, as in a named tuple, or a dictionary with texts as keys."""
     SEQUENCE = auto()
-    """A list, a dictionary, or a tuple of signatures of one kind."""
+    """Another dictionary, a queue, or a list or tuple of signatures of one kind."""
     SET = auto()
+
+
+class Parts(IntEnum):
+    """What the parts of a term are to its value."""
+
+    ELEMENTS = auto()
+    ITEMS = auto()
+    ATTRIBUTES = auto()
+    ARGUMENTS = auto()
+    """The arguments of the constructor, which computes the rest (:mod:`.constructors`)."""
 
 
 class TermHead(NamedTuple):
@@ -31,8 +43,8 @@ class TermHead(NamedTuple):
 
     Attributes:
         kind: the class of the value.
-        label: a leaf's value, a signature's signer, the text with which a plain tuple begins, or
-            the :class:`.Frozen` object without its content.
+        label: a leaf's value, a signature's signer, or the :class:`.Frozen` object without its
+            content.
         names: the names of the parts of a record.
     """
 
@@ -40,6 +52,7 @@ class TermHead(NamedTuple):
     kind: type
     label: Hashable = None
     names: tuple[Hashable, ...] = ()
+    role: Parts = Parts.ELEMENTS
 
 
 class Term:
@@ -72,24 +85,34 @@ class Term:
 
     @cached_property
     def kind(self) -> Hashable:
-        """What tells the term from other kinds of values: its class, and a record's first text."""
-        form, kind, label, names = self.head
-        return (kind, label, names) if form is Form.RECORD else kind
+        """What tells the term from other kinds of values: its class, and a record's fields."""
+        head = self.head
+        return (head.kind, frozenset(head.names)) if self.form is Form.RECORD else head.kind
+
+    @cached_property
+    def fields(self) -> "dict[Hashable, Term]":
+        """The parts of a record by name; empty for any other term."""
+        return dict(zip(self.head.names, self.parts, strict=False))
+
+    @cached_property
+    def is_text(self) -> bool:
+        """Whether the term is a text or a member of an enum."""
+        return self.form is Form.LEAF and issubclass(self.head.kind, str | bytes | Enum)
 
     @cached_property
     def shape(self) -> Hashable:
         """What code needs to take the term apart: the names of fields, and the types of leaves."""
-        form, kind, label, names = self.head
-        parts = [part.shape for part in self.parts]
-        if form is Form.RECORD:
-            return names, isinstance(label, str), *parts
-        return kind, frozenset(parts)
+        if self.form is Form.RECORD:
+            return frozenset((name, part.shape) for name, part in self.fields.items())
+        return self.head.kind, frozenset(part.shape for part in self.parts)
 
     @cached_property
     def text(self) -> str:
         """A text by which terms are sorted, the same in every Python process."""
         label = self.head.label.value if isinstance(self.head.label, Strict) else self.head.label
-        return f"{self.head.kind.__name__} {label!r}({', '.join(it.text for it in self.parts)})"
+        parts = ", ".join(part.text for part in self.parts)
+        keys = self.head.names if self.head.role is Parts.ITEMS else ""
+        return f"{self.head.kind.__name__} {label!r}({parts}){keys}"
 
     @property
     def is_certificate(self) -> bool:
@@ -99,24 +122,30 @@ class Term:
 
     @cached_property
     def value(self) -> Hashable:
-        """The frozen value."""
-        form, kind, label, names = self.head
+        """The frozen value.
+
+        Raises:
+            UnmakeableError: the constructor of a user's class refuses its parts.
+        """
+        form, kind, label, names, role = self.head
         parts = [part.value for part in self.parts]
         if form is Form.LEAF:
             return cast("Strict", label).value
         if form is Form.SIGNATURE:
             return Signed(cast("int", label), parts[0])
+        held = cast("tuple[tuple[str, Hashable], ...]", tuple(zip(names, parts, strict=False)))
+        if role is Parts.ARGUMENTS:
+            return constructed(kind, dict(held))
         if isinstance(label, Frozen):
-            if form is Form.RECORD:
-                held = cast(
-                    "tuple[tuple[str, Hashable], ...]", tuple(zip(names, parts, strict=True))
-                )
+            if role is Parts.ATTRIBUTES:
                 return freeze(thaw(label._replace(attributes=held)))
+            if role is Parts.ITEMS:
+                return freeze(thaw(label._replace(content=held)))
             content = frozenset(parts) if form is Form.SET else tuple(parts)
             # Thawing drops the second of two equal keys of a dictionary.
             return freeze(thaw(label._replace(content=content)))
         make = cast("Callable[[list[Hashable]], Hashable]", getattr(kind, "_make", kind))
-        return make(parts if label is None else [label, *parts])
+        return make(parts)
 
     def walk(self) -> "Iterator[Term]":
         """Yield the term, its parts, their parts, and so on."""
@@ -153,10 +182,16 @@ class Terms:
         if isinstance(value, Signed) and type(value.signer) is int:
             head = TermHead(Form.SIGNATURE, Signed, value.signer)
             return self.made(head, [self.of(value.value)])
+        if kind in PLAIN:
+            return self._leaf(value)
+        made_by = value.kind if isinstance(value, Frozen) else kind
+        if arguments := arguments_of(made_by, value):
+            head = TermHead(Form.RECORD, made_by, None, tuple(arguments), Parts.ARGUMENTS)
+            return self.made(head, map(self.of, arguments.values()))
         if isinstance(value, Frozen):
             return self._of_object(value)
         if is_dataclass(value) and not isinstance(value, type):
-            names = getattr(value, "__dict__", None) or [field.name for field in fields(value)]
+            names = [field.name for field in fields(value) if hasattr(value, field.name)]
             held = tuple((name, getattr(value, name)) for name in names)
             return self._of_object(Frozen(kind, attributes=held)) if held else self._leaf(value)
         if isinstance(value, frozenset) and value:
@@ -166,31 +201,54 @@ class Terms:
         return self._leaf(value)
 
     def _leaf(self, value: Hashable) -> Term:
-        return self.made(TermHead(Form.LEAF, type(value), Strict(value)), ())
+        kind = value.kind if isinstance(value, Frozen) else type(value)
+        return self.made(TermHead(Form.LEAF, kind, Strict(value)), ())
 
     def _of_tuple(self, value: tuple[Hashable, ...]) -> Term:
         kind, names = type(value), getattr(value, "_fields", ())
-        label = value[0] if not names and isinstance(value[0], str) else None
-        parts = [self.of(part) for part in value[label is not None :]]
-        if not names and label is None and _are_alike_and_signed(parts):
+        parts = [self.of(part) for part in value]
+        if not names and _are_alike_and_signed(parts):
             return self.made(TermHead(Form.SEQUENCE, kind), parts)
         return self.made(
-            TermHead(Form.RECORD, kind, label, names or tuple(range(len(parts)))), parts
+            TermHead(Form.RECORD, kind, None, names or tuple(range(len(parts)))), parts
         )
 
     def _of_object(self, value: Frozen) -> Term:
         kind, content, _, attributes = value
         if attributes and not content:
             names = tuple(name for name, _ in attributes)
-            head = TermHead(Form.RECORD, kind, value._replace(attributes=()), names)
+            head = TermHead(
+                Form.RECORD, kind, value._replace(attributes=()), names, Parts.ATTRIBUTES
+            )
             return self.made(head, [self.of(part) for _, part in attributes])
         if not content or not hasattr(kind, "__len__"):
             return self._leaf(value)
-        form = Form.SET if isinstance(content, frozenset) else Form.SEQUENCE
-        return self.made(TermHead(form, kind, value._replace(content=())), map(self.of, content))
+        label, parts = value._replace(content=()), [self.of(part) for part in content]
+        if isinstance(content, frozenset):
+            return self.made(TermHead(Form.SET, kind, label), parts)
+        if issubclass(kind, dict) and _are_fields(parts):
+            keys = tuple(item.parts[0].value for item in parts)
+            head = TermHead(Form.RECORD, kind, label, keys, Parts.ITEMS)
+            return self.made(head, [item.parts[1] for item in parts])
+        is_certificate = len({it.kind for it in parts}) == 1 and all(it.outermost for it in parts)
+        if issubclass(kind, list) and not is_certificate:
+            return self.made(TermHead(Form.RECORD, kind, label, tuple(range(len(parts)))), parts)
+        return self.made(TermHead(Form.SEQUENCE, kind, label), parts)
+
+
+def _are_fields(items: Sequence[Term]) -> bool:
+    """Return whether the items of a dictionary are fields, and not votes by their voters' names."""
+    statements = {item.statement for item in items}
+    are_votes = len(statements) == 1 and len({item.signers for item in items}) == len(items) > 1
+    return all(item.parts[0].is_text for item in items) and not are_votes
 
 
 def _are_alike_and_signed(parts: Sequence[Term]) -> bool:
     """Return whether the parts of a plain tuple are the elements of a certificate."""
-    kinds = {(part.kind, *(value.kind for value in part.statement)) for part in parts}
+
+    def kind_of(term: Term) -> Hashable:
+        first = term.fields.get(0)
+        return term.kind, first if first is not None and first.is_text else None
+
+    kinds = {(kind_of(part), *map(kind_of, part.statement)) for part in parts}
     return len(kinds) == 1 and all(part.outermost for part in parts)

@@ -174,6 +174,8 @@ class LoneProcess:
                     context.waiting.setdefault(answer, []).append(call)
                 continue
             for effect in answer:
+                if effect.fails and self._network.is_unusual(call):
+                    continue
                 old = held | signed(call[1]) if call[1] >= 0 else held
                 context.rules.setdefault(self._rule(effect, old), {})[call] = None
 
@@ -215,6 +217,7 @@ class Automata:
 
     Attributes:
         sent: the numbers of all messages that the processes send.
+        unusual: the numbers of the lies that a process ignores if it raises an error on them.
     """
 
     def __init__(self, effects: Sequence[Effects], lying: tuple[int, ...], values: Values) -> None:
@@ -222,7 +225,7 @@ class Automata:
         self.facts: Numbering[Fact] = Numbering()
         self.sent: dict[int, None] = {}
         self._arriving: dict[tuple[int, Call], None] = {}
-        self._lies = set[int]()
+        self._lies, self.unusual = set[int](), set[int]()
         self._waiting: list[int] = []
         """The lies whose signatures are not all public yet."""
         self._public = set[int]()
@@ -268,6 +271,10 @@ class Automata:
         packets, signatures = self.values.signatures.values, self.values.signed(message)
         facts = ((packets[one].sender, -1, one) for one in self._honest(signatures))
         return tuple(sorted(map(self.facts.number, facts)))
+
+    def is_unusual(self, call: Call) -> bool:
+        """Return whether a call delivers one of the :attr:`unusual` lies."""
+        return call[0] in self.lying and call[1] in self.unusual
 
     def add_lies(self, lies: Iterable[int]) -> None:
         """Let the liars send these messages, too."""

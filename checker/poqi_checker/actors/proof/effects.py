@@ -5,7 +5,7 @@ from typing import NamedTuple, TypeAlias, cast
 
 from poqi_checker.actors.freeze import PLAIN, Shared, StrictNumbering, freeze_together, thaw
 from poqi_checker.actors.network.signatures import publications
-from poqi_checker.actors.network.terms import Form, Term, TermHead, Terms
+from poqi_checker.actors.network.terms import Form, Parts, Term, TermHead, Terms
 from poqi_checker.actors.order import Shuffle
 from poqi_checker.actors.process import Packet, Process, Turn, initial_attributes
 from poqi_checker.actors.state import START
@@ -99,7 +99,12 @@ class Values:
             head = TermHead(Form.SEQUENCE, term.head.kind, len(term.parts))
             return self._terms.made(head, map(self._blur, term.parts[0].statement))
         head = TermHead(Form.SET, term.head.kind) if issubclass(term.head.kind, dict) else term.head
-        return self._terms.made(head, map(self._blur, term.parts))
+        parts = list(map(self._blur, term.parts))
+        if term.head.role is Parts.ITEMS:
+            item = TermHead(Form.RECORD, tuple, None, (0, 1))
+            keys = map(self._terms.of, term.head.names)
+            parts = [self._terms.made(item, pair) for pair in zip(keys, parts, strict=True)]
+        return self._terms.made(head, parts)
 
 
 def size_of_quorum(term: Term) -> int:

@@ -1,0 +1,103 @@
+"""Tell the kinds of records apart that have the same class and the same fields.
+
+``("vote", 1)`` and ``("ask", 2)`` are two kinds of messages, and ``("old", 1)`` and ``("new", 2)``
+are two values of one kind.  The search mixes parts only within a kind.  A field is a *tag*, which
+names the kind, if
+
+- its value decides the type of another field, wherever it stands; or else
+- it is a text or an enum at the start of a message, or has the name ``kind`` or ``type``.
+
+In doubt a field is no tag, which gives liars more messages.  Random runs mix kinds, too.
+"""
+
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Iterable, Sequence
+from types import NoneType
+from typing import TypeAlias
+
+from poqi_checker.actors.network.terms import Form, Term
+
+_Types: TypeAlias = dict[Hashable, set[type]]
+"""The name of a field -> the types that it has in some records."""
+
+_NAMES_OF_TAGS = "kind", "type"
+
+
+class Kinds:
+    """The kinds of the records in some messages."""
+
+    def __init__(self, messages: Iterable[Term]) -> None:
+        self._fields = defaultdict[Term, set[Hashable]](set)
+        """A text -> the fields of messages in which it stands."""
+        for message in messages:
+            for name, part in message.fields.items():
+                if part.is_text:
+                    self._fields[part].add((message.kind, name))
+
+    def tags(
+        self, records: Sequence[Term], *, are_messages: bool
+    ) -> tuple[Hashable, dict[Term, Hashable]]:
+        """Return the name of the tag of records with the same fields, and the kind of each value.
+
+        The dictionary is empty if the records have no tag.
+        """
+        declared = _declared_tag(records)
+        found = []
+        for name in records[0].fields:
+            types = _types_by_value(records, name)
+            is_text = bool(types) and all(value.is_text for value in types)
+            # A text that also stands in another field is a value that messages carry around.
+            is_tag = are_messages and is_text and all(len(self._fields[it]) < 2 for it in types)
+            may_be_none = is_tag or (is_text and name in declared)
+            groups = _groups(types, may_be_none=may_be_none)
+            separates = len(set(groups.values())) > 1
+            if separates or (is_tag and name in declared):
+                mixtures = sum(len(it) - 1 for fields in types.values() for it in fields.values())
+                rank = not separates, not is_text, name not in declared, mixtures, len(types)
+                found.append((rank, name, {it: it for it in types} if is_tag else groups))
+        if not found:
+            return None, {}
+        _, name, kinds = min(found, key=lambda option: option[0])
+        return name, dict(kinds)
+
+
+def _declared_tag(records: Sequence[Term]) -> Collection[Hashable]:
+    """Return the names of the fields in which authors usually put the kind."""
+    return (0,) if records[0].head.names[0] == 0 else _NAMES_OF_TAGS
+
+
+def _types_by_value(records: Sequence[Term], name: Hashable) -> dict[Term, _Types]:
+    """Map each value of a field to the types of the other fields; empty unless all are plain."""
+    found = defaultdict[Term, _Types](lambda: defaultdict(set))
+    for record in records:
+        value = record.fields[name]
+        if value.form is not Form.LEAF or not (value.is_text or value.head.kind is int):
+            return {}
+        types = found[value]
+        for other, part in record.fields.items():
+            if other != name:
+                types[other].add(part.head.kind)
+    return found
+
+
+def _groups(types: dict[Term, _Types], *, may_be_none: bool) -> dict[Term, Hashable]:
+    """Map each value to the first of the values whose records have types that fit its own.
+
+    With ``may_be_none``, a field that is always None does not fit one that never is.
+    """
+
+    def differ(one: set[type], other: set[type]) -> bool:
+        return one.isdisjoint(other) and (may_be_none or {NoneType} not in (one, other))
+
+    groups: dict[Term, Hashable] = {}
+    members = defaultdict[Hashable, list[_Types]](list)
+    for value, fields in types.items():
+        fitting = (
+            first
+            for first, several in members.items()
+            if not any(differ(fields[name], it[name]) for it in several for name in fields)
+        )
+        groups[value] = next(fitting, value)
+        if fields not in members[groups[value]]:
+            members[groups[value]].append(fields)
+    return groups
