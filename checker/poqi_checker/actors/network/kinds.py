@@ -7,7 +7,7 @@ names the kind, if
 - its value decides the type of another field, wherever it stands; or else
 - it is a text or an enum at the start of a message, or has the name ``kind`` or ``type``.
 
-In doubt a field is no tag, which gives liars more messages.  Random runs mix kinds, too.
+In doubt a field is no tag, which gives liars more messages.
 """
 
 from collections import defaultdict
