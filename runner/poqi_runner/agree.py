@@ -207,7 +207,9 @@ def agree(
     )
     if known is not None and request.kind in ("boxes", "masks", "numbers"):
         raise ValueError(f"known= needs one class for each sample, not {request.kind}")
-    reading = read(answers, request._replace(faults=faults))
+    faulty = [faulty] if isinstance(faulty, str) else [*faulty]
+    has_voters = bool(faulty) or not isinstance(weights, str | None)
+    reading = read(answers, request._replace(faults=faults, has_voters=has_voters))
     if reading.kind == "boxes" and request.kind != "boxes":
         raise not_for_boxes(paths[0])
     for warning in reading.answers.warnings:
@@ -229,7 +231,7 @@ def _faulty_numbers(faulty: Iterable[int | str], names: Sequence[str]) -> tuple[
         ValueError: ``faulty`` names a model that does not exist.
     """
     numbers: set[int] = set()
-    for node in [faulty] if isinstance(faulty, str) else faulty:
+    for node in faulty:
         if isinstance(node, str):
             numbers |= {names.index(name) for name in matching(node, names)}
             continue

@@ -14,9 +14,11 @@ from typing import TypeAlias, cast
 
 from numpy.typing import ArrayLike
 
-from poqi_runner.errors import DataError
+from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.csv import lines_in
+from poqi_runner.formats.table import Table
 from poqi_runner.guessing.attempts import guessed
+from poqi_runner.guessing.entries import descriptions_among, table_of_entries
 from poqi_runner.guessing.parts import pattern_of, with_ignored
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.boxes.tables import has_boxes
@@ -91,8 +93,8 @@ def read(
         progress: called with ``(files read, total files)``.
 
     Raises:
-        DataError: the answers cannot be read.  If only the user can know how, the message has the
-            schemas among which she can choose.
+        DataError: the answers cannot be read.  If only the user can know how, the message lists the
+            fields, and has a schema to fill in.
     """
     request = request or ReadRequest()
     paths = paths_in(source)
@@ -146,16 +148,33 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
     options = options_for(request.parts)
     table = table_of_all(source, request.parts[0], options)
     if table is not None:
-        return _read_tables(
-            GivenFiles(models={str(table.path): [table._replace(place=str(table.path))]}), request
-        )
+        return _read_table(table, request)
     models, are_named = by_model(source)
     tables, failed = tables_of_models(
         models, options, has_batches=request.kind not in ("masks", "numbers")
     )
     files = GivenFiles(models={name: [table] for name, table in tables.items()}, failed=failed)
-    reading = _read_tables(files, request)
-    return reading if are_named else replace(reading, answers=reading.answers._replace(nodes=()))
+    if not are_named:
+        reading = _read_tables(files, request)
+        return replace(reading, answers=reading.answers._replace(nodes=()))
+    if request.parts[0].role:
+        return _read_tables(files, request)
+    if (table := table_of_entries(tables, request.parts[0])) is not None:
+        return _read_table(table, request)
+    is_open = request.kind in (None, "votes") and request.faults is None and not request.has_voters
+    if is_open and (silent := descriptions_among(tables)):
+        files.models = {name: own for name, own in files.models.items() if name not in silent}
+        files.warnings.append(
+            f"no vote for {', '.join(silent)}; if these are models, list all with "
+            f"{setting('answer')}"
+        )
+    return _read_tables(files, request)
+
+
+def _read_table(table: Table, request: ReadRequest) -> LoadedAnswers:
+    """Read one table from Python that has the answers of all models."""
+    place = str(table.path)
+    return _read_tables(GivenFiles(models={place: [table._replace(place=place)]}), request)
 
 
 def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedAnswers:

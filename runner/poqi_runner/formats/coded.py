@@ -83,6 +83,8 @@ class Coded(NamedTuple):
         """Concatenate columns."""
         if len(parts) == 1:
             return parts[0]
+        if all(part.values is parts[0].values for part in parts):
+            return cls(parts[0].values, np.concatenate([part.codes for part in parts]))
         values = cls.of(value for part in parts for value in part.values)
         begins = np.cumsum([0, *(len(part.values) for part in parts)])
         codes = np.concatenate([part.codes + at for part, at in zip(parts, begins, strict=False)])

@@ -67,7 +67,12 @@ def _called(given: object, *methods: str) -> object:
 
 
 def without_tensors(given: object) -> object:
-    """Convert a tensor to an array, and take the ``logits`` out of the output of a transformer."""
+    """Convert a tensor to an array, and take the ``logits`` out of the output of a transformer.
+
+    The masked cells of an array become missing values.
+    """
+    if isinstance(given, np.ndarray) and hasattr(given, "mask") and given.dtype.names is None:
+        return _without_mask(given)
     if isinstance(given, Mapping) and hasattr(given, "logits"):
         given = given["logits"]
     if not hasattr(type(given), "detach"):
@@ -75,6 +80,19 @@ def without_tensors(given: object) -> object:
     # NumPy cannot convert tensors that have gradients, are on a GPU, or hold bfloat16.
     is_whole = _called(given, "is_floating_point") is False
     return _called(given, "detach", "cpu", *([] if is_whole else ["double"]), "numpy")
+
+
+def _without_mask(array: AnyArray) -> object:
+    is_masked = np.ma.getmaskarray(array)
+    cells = np.asarray(array)
+    if not is_masked.any():
+        return cells
+    if not cells.ndim:
+        return None
+    is_float = cells.dtype.kind == "f"
+    cells = cells.astype(cells.dtype if is_float else np.object_)
+    cells[is_masked] = np.nan if is_float else None
+    return cells
 
 
 def table_of_frame(given: object, title: str, options: TableOptions) -> Table | None:
@@ -136,6 +154,7 @@ def _counts_rows(index: Sequence[object]) -> bool:
 
 def _column(name: str, cells: object, options: TableOptions) -> Column:
     array: AnyArray | None = None
+    cells = without_tensors(cells)
     if getattr(getattr(cells, "dtype", None), "kind", None) != "O":
         array = np.asarray(cells)
         if array.dtype.kind in "biuf":

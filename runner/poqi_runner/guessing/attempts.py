@@ -2,14 +2,14 @@
 
 from dataclasses import replace
 
-from poqi_runner.errors import DataError
+from poqi_runner.errors import AmbiguousKindError, DataError
 from poqi_runner.formats.coded import text_of
 from poqi_runner.guessing.evidence import checked
 from poqi_runner.guessing.guess import understood
 from poqi_runner.guessing.layout import Choice, Hints, LayoutError
 from poqi_runner.guessing.plain import plain_schemas
 from poqi_runner.guessing.proposal import propose
-from poqi_runner.guessing.questions import Attempt, asked, with_other_kinds
+from poqi_runner.guessing.questions import asked, asked_for_kind, with_way_forward
 from poqi_runner.guessing.truth import find_truth
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -26,33 +26,31 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
     Raises:
         DataError: no schema fits, or only the user can choose one.
     """
-
-    def attempt(choice: Choice | None, kind: str | None) -> LoadedAnswers:
-        if kind is not None and request.kind is not None:
-            raise DataError("the user has named the kind")
-        settings = request.settings._replace(kind=kind or request.settings.kind)
-        return _inferred(files, request._replace(settings=settings), unread, choice)
-
     try:
-        return _without_asking(files, attempt)
+        return _without_asking(files, request, unread)
     except LayoutError as question:
-        raise asked(question, files, attempt) from None
+        raise asked(str(question), question.table, files) from None
+    except AmbiguousKindError as question:
+        raise asked_for_kind(question, files) from None
     except DataError as error:
-        raise with_other_kinds(error, files, attempt) from None
+        raise error if request.kind else with_way_forward(error, files) from None
 
 
-def _without_asking(files: GivenFiles, attempt: Attempt) -> LoadedAnswers:
+def _without_asking(files: GivenFiles, request: ReadRequest, unread: int) -> LoadedAnswers:
     """Read by the likeliest layout; in a data frame, that is a model in each column."""
     try:
-        return attempt(None, None)
+        return _inferred(files, request, unread)
     except LayoutError as question:
         table, layouts = question.table, question.layouts
         is_frame = not table.is_file and len(files.models) == 1
         if not (is_frame and layouts and layouts[0].models_in == "columns"):
             raise
+        # The order of the columns must not choose between two groups of voters.
+        if any(0 < len(layouts[0].voters) <= len(other.voters) for other in layouts[1:]):
+            raise
     # By the convention of data frames each column is a variable, so the doubt is only a warning.
     others = " or ".join(layout.description for layout in layouts[1:])
-    return attempt(Choice(table, layouts[0]), None).with_warning(
+    return _inferred(files, request, unread, Choice(table, layouts[0])).with_warning(
         f"each column is a model, but the table could also have {others}; if so, give a schema"
     )
 

@@ -1,23 +1,30 @@
-"""The one check that every guess passes, and every schema that is offered to the user.
+"""The one check that every guess passes.
 
 A reading needs two models or more, samples that they share, answers that vary, evidence that its
 numbers are scores, and no likelier field left out.  Each test returns its doubt, or "".
 """
 
 import re
-from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import cast
 
 import numpy as np
 
+from poqi_common.words import first_of
 from poqi_runner.errors import AmbiguousKindError, DataError, setting
 from poqi_runner.formats.cells import are_integers, as_numbers, decimals
 from poqi_runner.formats.coded import Coded, Indices, objects_of, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Rows, Table, thinned
 from poqi_runner.guessing.layout import LayoutError
-from poqi_runner.guessing.statistics import argmax_of, compete, constant_sum, kind_of_cells
+from poqi_runner.guessing.samples import split_samples
+from poqi_runner.guessing.statistics import compete, constant_sum, kind_of_cells
+from poqi_runner.guessing.voters import (
+    follows,
+    has_lists,
+    several_voters_in_a_file,
+    voters_left_out,
+)
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.classes.scores import ONE_NUMBER, looked_at, sum_to
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -50,32 +57,34 @@ def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
 
     Raises:
         LayoutError: the reading is in doubt.
-        AmbiguousKindError: the answers may be free texts.
+        AmbiguousKindError: the answers may be of another kind, such as free texts.
     """
     table = next(table for table in found.files.tables if table.columns)
     models = [model for model in found.models if not model.fault]
     _check_texts(models, table, request.kind)
-    if doubt := _one_model(found, table) or _likelier_field(found, models):
-        raise LayoutError(doubt, table)
+    _ask(_one_model(found, table) or _likelier_field(found, models), table)
+    if not request.models_in:
+        _ask(voters_left_out(found, table) or several_voters_in_a_file(found), table)
+    if not (request.kind or request.models_in):
+        _ask(_votes_as_scores(found, table), table)
     reading = assembled(found, request)
-    if not (request.kind or request.models_in) and (doubt := _votes_as_scores(found, table)):
-        raise LayoutError(doubt, table)
-    if request.kind is None and not (request.classes or reading.truth):
+    if not (request.kind or request.classes or reading.truth):
         if doubt := _not_scores(found, models, table):
-            raise LayoutError(doubt, table, kinds=("numbers",))
-    if doubt := _computed_model(models) or _no_vote(found, reading, table, request.kind):
-        raise LayoutError(doubt, table)
+            raise AmbiguousKindError(doubt, ("probabilities", "logits", "numbers"))
+    _ask(_computed_model(models) or _no_vote(found, reading, table, request.kind), table)
     if len(found.models) == 1:
         return reading.with_warning(f"{table.path} has only one model, so nothing is voted on")
-    votes_of_files = Counter(model.path for model in found.models if model.path)
-    if len(votes_of_files) > 2 and most(votes == 1 for votes in votes_of_files.values()):
-        ((path, votes),) = votes_of_files.most_common(1)
-        if votes > 1:
-            return reading.with_warning(
-                f"{path} has {votes} of the {len(found.models)} models, and most files have one; "
-                "to give each file one vote, write a schema"
-            )
-    return reading
+    split = None if request.parts[0].sample else split_samples(found, reading.samples)
+    if split is None:
+        return reading
+    if split.is_sure:
+        raise LayoutError(split.doubt, table)
+    return reading.with_warning(f"{split.doubt}; if they are, give a schema without this key")
+
+
+def _ask(doubt: str, table: Table) -> None:
+    if doubt:
+        raise LayoutError(doubt, table)
 
 
 def _says(words: re.Pattern[str], paths: Iterable[str]) -> bool:
@@ -123,13 +132,19 @@ def _one_model(found: Found, table: Table) -> str:
         # Of two fields whose values repeat, one could name the models and one have their answers.
         columns = (table.scalars[name].coded for name in unused if name in table.scalars)
         has_place = sum(1 < len(column.values) < table.rows for column in columns) > 1
+        has_place |= any(has_lists(column) for column in table.columns if column.name in unused)
     return f"{table.path} seems to have only one model" if has_place else ""
 
 
 def _votes_as_scores(found: Found, table: Table) -> str:
     """Doubt a single model whose scores are whole numbers, as the votes of several would be."""
     model, *others = found.models
-    if others or model.role != "scores" or _says(_SCORES, found.schemas[0].scores):
+    if (
+        others
+        or model.role != "scores"
+        or not model.array.size
+        or _says(_SCORES, found.schemas[0].scores)
+    ):
         return ""
     rows = looked_at(model.array.reshape(model.rows, -1))
     if not are_integers(rows) or constant_sum(rows):
@@ -159,7 +174,7 @@ def _likelier_field(found: Found, models: Sequence[ModelAnswers]) -> str:
             for sample, cell in _by_sample(model, name).items()
         )
         is_apart = not own.keys() & _by_sample(others[0], name)
-        if (differs or is_apart or (is_wide and first.role == "scores")) and not _follows(
+        if (differs or is_apart or (is_wide and first.role == "scores")) and not follows(
             cells, first
         ):
             return f"the answers may be in {name}, and not in {', '.join(paths[:3])}"
@@ -171,15 +186,6 @@ def _by_sample(model: ModelAnswers, name: str) -> dict[object, str]:
     cells = model.field(name)
     samples = texts_of(model.samples, _COMPARED) if model.samples else range(model.rows)
     return dict(zip(samples, texts_of(cells, _COMPARED) if cells else (), strict=False))
-
-
-def _follows(cells: Coded, model: ModelAnswers) -> bool:
-    """Return whether a field nearly always has the same cell beside the same answer of a model."""
-    head = model.array[:_COMPARED]
-    answers = head if model.role == "answer" else argmax_of(head.reshape(len(head), -1))
-    pairs = Counter(zip(answers.ravel().tolist(), cells.codes.tolist(), strict=False))
-    usual = {answer: count for (answer, _), count in reversed(pairs.most_common())}
-    return sum(usual.values()) >= 0.95 * pairs.total()
 
 
 def _is_array(found: Found, table: Table) -> bool:
@@ -205,12 +211,11 @@ def _not_scores(found: Found, models: Sequence[ModelAnswers], table: Table) -> s
     is_long = any(schema.model for schema in found.schemas)
     if most(_look_like_scores(model, fields, is_long=is_long) for model in scored[:_MOST_MODELS]):
         return ""
-    shown = ", ".join((fields or paths)[:3]) + ", ..." * (len(fields) > 3)
+    shown = first_of(fields or paths, 3)
     is_single = scored[0].array.shape[1] == 1
     return (
         f"each model {ONE_NUMBER if is_single else 'has numbers'} in {shown}, but nothing shows "
-        f"that they score classes; if they do, use {setting('kind', 'probabilities')} or "
-        f"{setting('kind', 'logits')}, and for plain numbers {setting('kind', 'numbers')}"
+        "that they score classes"
     )
 
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import numpy as np
 
+from poqi_common.words import first_of
 from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import as_numbers, as_text
 from poqi_runner.formats.coded import Coded
@@ -104,8 +105,18 @@ def chosen_layout(shared: SharedColumns) -> TableLayout:
         layouts = sorted(
             outcomes.values(), key=lambda one: (-one.hints, one.models_in != "columns")
         )
-        raise LayoutError(f"{first.path} can be read in several ways", first, layouts[:4])
+        raise LayoutError(_several_ways(first, layouts), first, layouts[:4])
     return best
+
+
+def _several_ways(table: Table, layouts: Sequence[TableLayout]) -> str:
+    """Say that layouts are equally likely; if they differ only in their voters, say in which."""
+    doubt = f"{table.path} can be read in several ways"
+    if not all(one.voters for one in layouts):
+        return doubt
+    counts = Counter(name for one in layouts for name in one.voters)
+    disputed = [name for name, count in counts.items() if count < len(layouts)]
+    return f"{doubt}, with or without a vote for {first_of(disputed, 8)}"
 
 
 def _typical(tables: Sequence[Table]) -> Sequence[Table]:
@@ -312,6 +323,8 @@ def _with_groupings(shared: SharedColumns) -> SharedColumns:
         # A column of only 1.0 and 0.0 can still be scores, of a fully confident network.
         is_sure = cell_kind == "binary" and name in written and role_by_name(name) is None
         is_sure &= "fraction" in cell_kinds.values()
+        # pandas also writes the votes 0 and 1 so, if a column has gaps.
+        is_sure = is_sure and (shared.tables > 1 or "" not in tables[0][name].texts.values)
         if cell_kind == "fraction" or is_sure or (are_numbers and cell_kind in ("whole", "binary")):
             numbers.append(name)
             fractional.append(name)

@@ -105,14 +105,10 @@ def with_model_column(
     best = max(sure or again, key=lambda name: (agreed.get(name) or 0, -counts[name]))
     if best in sure and is_unnamed(best) and not texts_of(keys[best])[0].isdigit():
         return by(best)
-    options = [by(best)._replace(description=f"a model for each {best}")]
-    if not any(role_by_name(name) is ColumnRole.SAMPLE for name in keys):
-        options.append(layout._replace(description="a sample in each row", models_in="files"))
     raise LayoutError(
         f"{table.path} has several rows for one sample, one for each {best}; if these are not "
         "models, keep only the rows that you need",
         table,
-        options,
     )
 
 

@@ -66,7 +66,7 @@ class TableLayout(NamedTuple):
         facts: observations about the data that support this layout, such as ``rows sum up``.
         hints: the number of clues in the names that support this layout; used to break ties.
         models_in: ``columns`` if each model has its own columns, ``rows`` if each model has its own
-            row, ``files`` if no column may name the models, or else empty.
+            row, or else empty.
         width: the number of scores that a model has for a sample.
         is_one_sample: True if the whole table is about one sample, with a row for each class.
     """
@@ -94,6 +94,11 @@ class TableLayout(NamedTuple):
         return cls(what, (schema,), outcome, frozenset(facts), hints, width=scores[0].shape[1])
 
     @property
+    def voters(self) -> tuple[str, ...]:
+        """The columns that are each a model with votes or numbers; empty for other layouts."""
+        return self.outcome if isinstance(self.outcome, tuple) else ()
+
+    @property
     def key(self) -> tuple[str, tuple[Schema, ...]]:
         """Key that identifies this layout across tables."""
         return self.description, self.schemas
@@ -111,19 +116,13 @@ class LayoutError(DataError):
 
     Attributes:
         table: one of the tables.
-        layouts: the layouts among which the user can choose.
-        kinds: further kinds of answers that the tables may have.
+        layouts: the layouts that fit equally well, if that is the doubt.
     """
 
-    def __init__(
-        self,
-        message: str,
-        table: Table,
-        layouts: Sequence[TableLayout] = (),
-        kinds: Sequence[str] = (),
-    ) -> None:
+    def __init__(self, message: str, table: Table, layouts: Sequence[TableLayout] = ()) -> None:
         super().__init__(message)
-        self.table, self.layouts, self.kinds = table, layouts, kinds
+        self.table = table
+        self.layouts = layouts
 
 
 @dataclass(frozen=True, eq=False)

@@ -393,25 +393,20 @@ def _with_files(
             is_parts = tables[0].place in files.folders or hints.models_in == "folder"
             if is_parts or (len(tables) >= _MANY_FILES and hints.models_in is None):
                 own_inner = "{sample}"
-            elif len(tables) > 1 and hints.models_in is None and group.layout.models_in != "files":
+            elif len(tables) > 1 and hints.models_in is None:
                 raise LayoutError(
                     f"{tables[0].path} and the other files have a row for each class, but no "
                     f"samples; if each file is one sample, add {setting('models_in', 'folder')}",
                     tables[0],
-                    [group.layout._replace(description="a model in each file", models_in="files")],
                 )
             else:
                 keys = Schema(width=tables[0].rows)
         called = [joined.get(names[id(table)], names[id(table)]) for table in tables]
-        if group.has_models and (hints.models_in == "columns" or group.layout.hints < 0):
+        if group.has_models and hints.models_in == "columns":
             called = [""] * len(tables)
         elif group.has_models and len({table.place for table in tables} - files.folders) > 1:
             if len({tuple(one.name for one in _tried(group, table)) for table in tables[:3]}) == 1:
-                if (
-                    len(_tried(group, tables[0])) > 1
-                    and not hints.usecols
-                    and group.layout.models_in != "files"
-                ):
+                if len(_tried(group, tables[0])) > 1 and not hints.usecols:
                     raise _several_in_each(group)
         elif own_inner != "*" or "" in called:
             keys = keys._replace(name=None if tables[0].place in files.folders else folder)
@@ -430,23 +425,12 @@ def _with_files(
 
 def _several_in_each(group: _Group) -> LayoutError:
     """Return the question for files that all have several answers to each sample."""
-    table, (schema, *_) = group.tables[0], group.layout.schemas
+    table = group.tables[0]
     names = [one.name for one in _tried(group, table)]
-    layouts = [
-        TableLayout(f"the answers in {name}", (Schema(answer=(name,)),))
-        for name in names[:3]
-        if schema.role == "answer" and name in table.scalars
-    ]
-    if table.is_file:
-        layouts.append(
-            group.layout._replace(description="each file has models of its own", models_in="files")
-        )
-        layouts.append(group.layout._replace(description="each file has other samples", hints=-1))
     return LayoutError(
         f"{table.path} has several answers for each sample, called {', '.join(names[:5])}, and so "
         "have the other files",
         table,
-        layouts,
     )
 
 

@@ -237,7 +237,7 @@ def layouts_of_labels(
         layout = _in_columns(table, models)._replace(hints=hints)
         if len(models) > 1:
             if (
-                agreement_of_models(one_hot([_votes(columns[n]) for n in models[:40]]))
+                agreement_of_models(one_hot([votes_in(columns[n]) for n in models[:40]]))
                 > SIGNIFICANT
             ):
                 layout = layout._replace(facts=frozenset({"models agree"}))
@@ -270,7 +270,8 @@ def _are_often_equal(table: Table, names: Sequence[str]) -> bool:
     return len(equal) > max(len(leaders) / 4, _FEW_SAMPLES)
 
 
-def _votes(column: Column) -> Coded:
+def votes_in(column: Column) -> Coded:
+    """Return the texts of a column, with None for each that means no answer."""
     return column.texts.mapped(lambda text: None if is_missing(str(text)) else text)
 
 
@@ -301,17 +302,10 @@ def _ask_for_true_labels(
     """
     for name, pair in compared.items():
         if pair and marks_right_answers(name) and {*pair} <= {*group}:
-            layouts = []
-            for true in pair:
-                (schema,) = _in_columns(table, [one for one in group if one != true]).schemas
-                layouts.append(
-                    TableLayout(f"the true labels in {true}", (schema._replace(truth=true),))
-                )
             raise LayoutError(
                 f"the column {name} says whether {pair[0]} and {pair[1]} are equal, so one of them "
                 "has the true labels",
                 table,
-                layouts if table.is_file else [_in_columns(table, group), *layouts],
             )
 
 
@@ -325,7 +319,7 @@ def _models_in_columns(
     options, columns = shared.options, table.scalars
     are_free = options.kind == "texts" or bool(options.labels)
     texts = {name: shared.texts(name) for name in (candidates if options.kind else whole)}
-    groups = columns_that_vote(texts)
+    groups = [_without_ids(group, table) for group in columns_that_vote(texts)]
     if shared.tables == 1 and (are_free or not groups):
         alike = columns_that_vote(texts, are_free=True)
         groups = [group for group in alike if len(group) > 2] or groups
@@ -359,6 +353,18 @@ def _models_in_columns(
             if shared.cell_kinds[name] != "text" and not are_consecutive(_cells(columns[name]))
         }
     return [[name for name in candidates if name in agreeing or name not in chance]]
+
+
+def _without_ids(group: list[str], table: Table) -> list[str]:
+    """Drop the columns with another value in each row, if most columns repeat their answers.
+
+    The first of the row numbers 1, 2, 3, ... can happen to be the numbers of the classes.
+    """
+    columns = table.scalars
+    repeating = [name for name in group if 2 * len(columns[name].texts.values) <= table.rows]
+    if 2 * len(repeating) <= len(group):
+        return group
+    return [name for name in group if not columns[name].is_distinct]
 
 
 def _alternatives(
@@ -408,7 +414,7 @@ def _without_others(table: Table, names: Sequence[str]) -> list[list[str]]:
         rest = [name for name in names if name not in series[0]]
         return [series[0], rest] if len(rest) > 1 else series
     votes = (
-        one_hot([_votes(table.scalars[name]) for name in names])
+        one_hot([votes_in(table.scalars[name]) for name in names])
         if len(names) <= _MOST_COMPARED
         else []
     )

@@ -86,7 +86,7 @@ def layouts_with_row_for_each_sample(
                 own = {
                     name: one for name, one in others.items() if name not in shared.equal_columns
                 }
-                _check_own_answers(table, schema, rows, names, own)
+                _check_own_answers(table, rows, names, own)
             facts |= facts_about(rows, classes, others, shared)
         common = [word for word in words(names[0]) if all(word in words(one) for one in names)]
         called_so = " ".join(common) if classes and common else str(number)
@@ -129,7 +129,7 @@ def _as_one(
 
 
 def _check_own_answers(
-    table: Table, schema: Schema, rows: Rows, names: Sequence[str], others: Mapping[str, AnyArray]
+    table: Table, rows: Rows, names: Sequence[str], others: Mapping[str, AnyArray]
 ) -> None:
     """Check that a model's column of answers matches the argmax of its scores.
 
@@ -154,10 +154,6 @@ def _check_own_answers(
                 f"example with {labels[row]} where {names[rows[row].argmax()]} has the highest "
                 "score",
                 table,
-                [
-                    TableLayout(f"the answers in {name}", (Schema(answer=paths_of(name)),)),
-                    TableLayout("a column for each class", (schema,)),
-                ],
             )
 
 

@@ -140,55 +140,104 @@ def _by_name(models: Sequence[ModelAnswers], complaints: Complaints) -> SampleAx
     hashes = [hash(own.tobytes()) for own in numbers]
     counts = Counter(hashes)
     leader = max(range(len(models)), key=lambda index: (counts[hashes[index]], len(numbers[index])))
-    is_usual = [one == hashes[leader] for one in hashes]
-    if most(is_usual) and not are_distinct(numbers[leader]):
-        # A question can be asked twice, if most models have the same rows.
-        order = numbers[leader]
-        position = first_rows(order, len(names))
-        position[position == len(order)] = -1
-    else:
-        kept = _without_strays(models, numbers, names, complaints)
-        if not most(is_usual) and all(
-            one.samples and one.samples.values is names for one in models
-        ):
-            is_used = np.zeros(len(names), np.bool_)
-            for own in kept:
-                is_used[own] = True
-            # One long table keeps its own order, in which its names were numbered.
-            order = np.flatnonzero(is_used)
-        else:
-            order = by_appearance(np.concatenate([kept[leader], *kept]), len(names))
-        if not most(is_usual) and len(order) == len(numbers[leader]):
-            if are_consecutive_in_any_order([text_of(names[number]) for number in order.tolist()]):
-                order = np.array(sorted(order.tolist(), key=lambda n: int(text_of(names[n]))))
-        position = np.full(len(names), -1)
-        position[order] = np.arange(len(order))
-    positions: dict[str, Indices | None] = {}
-    usable = {one.name for one in complaints.usable(models)}
+    is_usual = most(one == hashes[leader] for one in hashes)
+    named = _Named(models, names, numbers, numbers[leader], is_usual)
+    order = _common_order(named, leader, complaints)
+    positions = _positions(named, order, complaints)
     is_in_order = np.array_equal(order, np.arange(len(names)))
-    for one, own in zip(models, numbers, strict=True):
-        if one.name in usable:
-            is_same = len(own) == len(order) and np.array_equal(own, order)
-            at = own if is_in_order else position[own]
-            positions[one.name] = None if is_same else _once_each(one, at, names, own, complaints)
-            answered = len(order) if is_same else np.count_nonzero(at >= 0)
-            if one.role == "scores" and answered < len(order) and 2 * answered > len(order):
-                lacking = names[np.setdiff1d(order, own)[0]]
-                complaints.problem(
-                    one, f"has no sample {text_of(lacking)!r}, which other models have"
-                )
     found = tuple(names if is_in_order else map(names.__getitem__, order.tolist()))
-    is_numeric = (
-        len(order) == len(numbers[leader])
-        and text_of(found[0]).isdigit()
-        and text_of(found[-1]).isdigit()
-    )
-    texts = [*map(text_of, found)] if is_numeric else []
-    is_counted = texts == [*map(str, range(len(texts)))] and bool(texts)
+    return _axis_of(named, found, positions)
+
+
+class _Named(NamedTuple):
+    """Models that name their samples.
+
+    Attributes:
+        names: the names of all samples.
+        numbers: for each model, the index in ``names`` of each of its rows.
+        leading: the most frequent of ``numbers``; of equally frequent ones, the longest.
+        is_usual: True if more than half of the models have these rows.
+    """
+
+    models: Sequence[ModelAnswers]
+    names: Sequence[Hashable]
+    numbers: Sequence[Indices]
+    leading: Indices
+    is_usual: bool
+
+    @property
+    def is_one_table(self) -> bool:
+        """True if ``names`` has the samples of one table, in the order of its rows."""
+        return all(one.samples and one.samples.values is self.names for one in self.models)
+
+    @property
+    def has_sample_rows(self) -> bool:
+        """True if that table has one row for each sample."""
+        return self.is_one_table and all(one.has_sample_rows for one in self.models)
+
+
+def _common_order(named: _Named, leader: int, complaints: Complaints) -> Indices:
+    """Return the samples that count, as indices in ``named.names``."""
+    if named.has_sample_rows:
+        # No model can add such a row, so each counts, however few have answered it.
+        return np.arange(len(named.names))
+    if named.is_usual and not are_distinct(named.leading):
+        return named.leading  # A question can be asked twice, if most models have the same rows.
+    kept = _without_strays(named.models, named.numbers, named.names, complaints)
+    if named.is_one_table:
+        in_table = np.flatnonzero(np.bincount(np.concatenate(kept)))
+        if most((np.diff(own) > 0).all() for own in kept):
+            return in_table
+    if named.is_one_table and not named.is_usual:
+        order = in_table
+    else:
+        order = by_appearance(np.concatenate([kept[leader], *kept]), len(named.names))
+    if named.is_usual or len(order) != len(named.leading):
+        return order
+    # The models have no order in common, but names such as 0, 1, 2 give one.
+    texts = [text_of(named.names[number]) for number in order.tolist()]
+    if are_consecutive_in_any_order(texts):
+        return order[np.argsort([*map(int, texts)])]
+    return order
+
+
+def _positions(named: _Named, order: Indices, complaints: Complaints) -> dict[str, Indices | None]:
+    """Return :attr:`SampleAxis.positions` for the samples in ``order``."""
+    position = first_rows(order, len(named.names))
+    position[position == len(order)] = -1
+    usable = {one.name for one in complaints.usable(named.models)}
+    positions: dict[str, Indices | None] = {}
+    for one, own in zip(named.models, named.numbers, strict=True):
+        if one.name not in usable:
+            continue
+        if np.array_equal(own, order):
+            positions[one.name] = None
+            continue
+        at = position[own]
+        positions[one.name] = _once_each(one, at, named.names, own, complaints)
+        # A network is run on all samples, so a few gaps are a fault; many are a division of work.
+        if one.role == "scores" and len(order) / 2 < np.count_nonzero(at >= 0) < len(order):
+            lacking = named.names[np.setdiff1d(order, own)[0]]
+            complaints.problem(one, f"has no sample {text_of(lacking)!r}, which other models have")
+    return positions
+
+
+def _axis_of(
+    named: _Named, names: tuple[Hashable, ...], positions: Mapping[str, Indices | None]
+) -> SampleAxis:
+    """Decide whether ``names`` are only row numbers, and whether their order has a meaning."""
+    is_whole = named.has_sample_rows or len(names) == len(named.leading)
+    is_numeric = is_whole and text_of(names[0]).isdigit() and text_of(names[-1]).isdigit()
+    texts = [*map(text_of, names)] if is_numeric else []
+    if texts and texts == [*map(str, range(len(texts)))]:
+        return SampleAxis(len(names), (), positions)
     are_rows = are_consecutive_in_any_order(texts)
-    # With shuffled names 0, 1, ..., a list without names could be in that order or sorted.
-    ordered = is_counted or (not (are_rows and "0" in texts) if most(is_usual) else are_rows)
-    return SampleAxis(len(order), () if is_counted else found, positions, ordered)
+    if named.is_usual or named.has_sample_rows:
+        # With shuffled names 0, 1, ..., a list without names could be in that order or sorted.
+        ordered = not (are_rows and "0" in texts)
+    else:
+        ordered = are_rows and texts == sorted(texts, key=int)
+    return SampleAxis(len(names), names, positions, ordered)
 
 
 def _without_strays(

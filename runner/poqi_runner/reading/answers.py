@@ -39,6 +39,8 @@ class ModelAnswers:
             column is the score of the second of two classes.  Masks have further axes.
         classes: the name of each column of ``values``; empty if they have none.
         samples: the name of each row's sample; None if the rows are only counted.
+        has_sample_rows: True if the answers are from a table with one row for each sample, in which
+            cells say who has answered.  ``samples.values`` then has all rows, in their order.
         complete: False if only the best classes of each sample have scores.
         path: the file; None for an object in Python.
         alias: a second name by which options can select the model, such as its column.
@@ -62,6 +64,7 @@ class ModelAnswers:
     field: Callable[[str], Coded | None] = _no_field
     unread: int = 0
     doubtful: int = 0
+    has_sample_rows: bool = False
 
     @property
     def array(self) -> AnyArray:

@@ -44,6 +44,8 @@ def table_of_all(given: object, schema: Schema, options: TableOptions) -> Table 
     """Return the one table with the answers of all models; None if each model has its own."""
     if isinstance(given, Mapping | list):
         has_models = bool(schema.model) or any("{model}" in path for path in schema.values)
+        if isinstance(given, Mapping) and schema.values and {*schema.values} <= {*map(str, given)}:
+            has_models |= _are_columns(given.values())
         if isinstance(given, list):
             is_records = bool(given) and all(isinstance(one, Mapping) for one in given)
             has_models = is_records and (
@@ -59,11 +61,30 @@ def table_of_all(given: object, schema: Schema, options: TableOptions) -> Table 
             )
         if not has_models:
             return None
-        document = given if isinstance(given, list) else {**given}
+        document = given if isinstance(given, list) else _with_lists(given)
         return table_of_document(Path(ALL_MODELS), document, options)._replace(given_names={})
     if is_labelled(given) or isinstance(given, tuple):
         return None
     return table_of_frame(given, ALL_MODELS, options)
+
+
+def _are_columns(entries: Iterable[object]) -> bool:
+    """Return whether entries are lists, arrays or series whose cells match by position."""
+    entries = [*entries]
+    if not all(map(_is_column, entries)) or any(hasattr(one, "columns") for one in entries):
+        return False
+    indexes = [one.index.tolist() for one in entries if hasattr(one, "iloc")]  # type: ignore[attr-defined]
+    return all(index == indexes[0] for index in indexes)
+
+
+def _with_lists(given: Mapping[object, object]) -> dict[object, object]:
+    """Turn a dict of arrays or series into a dict of lists, as JSON has it."""
+    if not _are_columns(given.values()):
+        return {**given}
+    return {
+        name: [*cells] if isinstance(cells, list | tuple) else as_cells(cells).tolist()
+        for name, cells in given.items()
+    }
 
 
 def by_model(given: object) -> tuple[dict[str, object], bool]:
@@ -167,6 +188,8 @@ def _of_list(name: str, cells: list[object], options: TableOptions, has_batches:
     """Convert a list of answers, of records, or of batches."""
     if cells and not is_scalar(cells[0]) and not isinstance(cells[0], list):
         cells = [*map(without_tensors, cells)]
+    elif any(kind.__name__ == "MaskedConstant" for kind in {*map(type, cells)}):
+        cells = [*map(without_tensors, cells)]  # This is the list of a masked array.
     if has_batches and _are_batches(cells):
         return Table(Path(name), (_column(np.concatenate(cast("list[AnyArray]", cells))),))
     _refuse_boxes(name, cells[:FIRST_ROWS])
@@ -215,7 +238,7 @@ def tables_of_models(
 
 
 def _is_column(cell: object) -> bool:
-    if isinstance(cell, list | tuple):
+    if isinstance(cell, list | tuple | range):
         return not cell or not isinstance(cell[0], Mapping)
     return not is_scalar(cell) and hasattr(cell, "__array__")
 

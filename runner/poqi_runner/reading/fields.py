@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, cached_property
-from itertools import chain
+from itertools import accumulate, chain
 from typing import NamedTuple, cast
 
 import numpy as np
@@ -34,6 +34,7 @@ from poqi_runner.reading.paths import (
     MatchedField,
     captured,
     captured_in_place,
+    column_of,
     fields_at,
     names_beside,
     path_of,
@@ -72,10 +73,12 @@ class _Rows(ModelAnswers):
     Attributes:
         labels: the class of each score, in the shape of ``values``; None if columns are classes.
         numbers: for rows without ``samples``, which of them belong to the same sample.
+        records: with ``has_sample_rows``, the number of rows in the table.
     """
 
     labels: Coded | None = None
     numbers: Indices | None = None
+    records: int = 0
 
 
 def place_in(schema: Schema, table: Table) -> Captured | None:
@@ -123,7 +126,7 @@ def select(
         if (place := place_in(schema, table)) is not None
     ]
     names = default_names(table.place for _, table, _ in pairs if table.is_file)
-    parts: dict[str, list[_Rows]] = {}
+    by_table: list[list[_Rows]] = []
     columns: dict[str, str] = {}
     for schema, table, place in pairs:
         outer = place.get("model", schema.name)
@@ -138,11 +141,58 @@ def select(
             columns |= {name: key or columns.get(name, "") for name, key in reader.used.items()}
         except DataError as error:
             found = [_Rows("", path=table.path if table.is_file else None, fault=str(error))]
-        for one in found:
-            name = " ".join(filter(None, (outer, one.name))) or default
-            alias = one.name if outer and not one.alias else one.alias
-            parts.setdefault(name, []).append(replace(one, name=name, alias=alias))
+        by_table.append([_named(one, outer, default) for one in found])
+    parts: dict[str, list[_Rows]] = {}
+    for one in _with_common_samples(by_table):
+        parts.setdefault(one.name, []).append(one)
     return Selected([_by_sample(_counted(_joined(own))) for own in parts.values()], columns)
+
+
+def _named(found: _Rows, outer: str | None, default: str) -> _Rows:
+    """Name a model by what its file says, ``outer``, and by what its table says."""
+    name = " ".join(filter(None, (outer, found.name))) or default
+    alias = found.name if outer and not found.alias else found.alias
+    return replace(found, name=name, alias=alias)
+
+
+def _with_common_samples(by_table: Sequence[Sequence[_Rows]]) -> Iterator[_Rows]:
+    """Return the rows of all tables; those with a row for each sample get one list of samples.
+
+    Tables that have models in common are parts of one.  Their rows are counted together, as each
+    model's own count would be wrong after a part whose last rows it has skipped.
+    """
+    wholes: list[tuple[set[str], list[int]]] = []
+    for index, own in enumerate(by_table):
+        if own and own[0].has_sample_rows and own[0].labels is None:
+            models = {one.name for one in own}
+            linked = [whole for whole in wholes if whole[0] & models]
+            wholes = [whole for whole in wholes if not whole[0] & models]
+            indices = sorted([index, *chain.from_iterable(others for _, others in linked)])
+            wholes.append((models.union(*(names for names, _ in linked)), indices))
+    tables = dict(enumerate(by_table))
+    for _, indices in wholes:
+        tables |= zip(indices, _in_one_list([by_table[index] for index in indices]), strict=True)
+    return chain.from_iterable(tables.values())
+
+
+def _in_one_list(parts: Sequence[Sequence[_Rows]]) -> Sequence[Sequence[_Rows]]:
+    """Let the samples in the parts of a table refer to one list, of names or of row numbers."""
+    lists = [own[0].samples for own in parts]
+    if all(lists):
+        names = Coded.of(name for one in lists if one for name in one.values)
+        lengths = [len(one.values) for one in lists if one]
+    elif not any(lists):
+        lengths = [own[0].records for own in parts]
+        names = Coded(range(sum(lengths)), np.arange(sum(lengths)))
+    else:
+        return parts
+
+    def moved(found: _Rows, start: int) -> _Rows:
+        rows = found.samples.codes if found.samples else cast("Indices", found.numbers)
+        return replace(found, samples=names.take(rows + start), numbers=None)
+
+    starts = accumulate(lengths, initial=0)
+    return [[moved(one, start) for one in own] for own, start in zip(parts, starts, strict=False)]
 
 
 class _Reader:
@@ -225,7 +275,7 @@ class _Reader:
         parts = [self._extracted(column, key) for column in columns]
         if any(part.codes.shape != (rows,) for part in parts):
             raise DataError(f"{self._table.path} does not have one {key} for each of {rows} rows")
-        parts = parts or [one.coded for one in self._table.columns if one.name == f"{{{key}}}"]
+        parts = parts or [one.coded for one in self._table.columns if one.name == column_of(key)]
         if key != "model" and key in self._place:
             parts.insert(0, Coded.constant(self._place[key], rows))
         return Coded.together(parts) if parts else None
@@ -292,6 +342,8 @@ class _Reader:
             values=self._votes(Column(column.name, Coded.of(chain.from_iterable(votes)))),
             samples=found.samples and found.samples.take(rows),
             numbers=None if found.samples else rows,
+            has_sample_rows=found.samples is None or are_distinct(found.samples.codes),
+            records=len(votes),
             field=_selected(found.field, rows),
         )
         return found, Coded.of(chain.from_iterable(names))
@@ -320,14 +372,24 @@ class _Reader:
             models = Coded([*map(str, range(count))], np.arange(count))
         return stacked, models and models.take(rows)
 
+    def _with_records(self, found: _Rows) -> _Rows:
+        """Note from which record of a nested document each row is, if a record is a sample."""
+        last = self._table.columns[-1]
+        if last.name != ROW:
+            return found
+        rows = last.cells.astype(np.int64)
+        records = int(rows[-1]) + 1
+        if found.samples is None:
+            return replace(found, numbers=rows, has_sample_rows=True, records=records)
+        return replace(found, has_sample_rows=np.array_equal(found.samples.codes, rows))
+
     def _with_values(
         self, found: _Rows, fields: Sequence[MatchedField], labels: Sequence[MatchedField]
     ) -> _Rows:
         """Fill in the values of one group of columns."""
         first, role = fields[0].column, found.role
         count = first.shape[0]
-        if self._table.columns[-1].name == ROW and found.samples is None:
-            found = replace(found, numbers=self._table.columns[-1].cells.astype(np.int64))
+        found = self._with_records(found)
         if role == "answer" and first.labels is None:
             if first.is_nested:
                 raise DataError(

@@ -8,8 +8,10 @@ from typing import NamedTuple, TypeAlias
 
 import numpy as np
 
+from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import Coded
 from poqi_runner.formats.header import is_unnamed, name_by_index
+from poqi_runner.formats.json import excess_of
 from poqi_runner.formats.nested import column_of_objects
 from poqi_runner.formats.table import Column, Table
 from poqi_runner.reading.schema import Schema
@@ -86,9 +88,17 @@ def path_of(name: str) -> str:
     return name or WHOLE
 
 
+def column_of(placeholder: str) -> str:
+    """Return the name of the column in which an unfolded table has, say, each row's ``model``.
+
+    It differs from the path ``{model}``, which names the column of the values.
+    """
+    return f"{{each {placeholder}}}"
+
+
 def _spellings(name: str) -> tuple[str, ...]:
     """Return the paths of a column: an unnamed one, such as ``column 2``, also has its number."""
-    return (name, name.split()[-1]) if name and is_unnamed(name) else (path_of(name),)
+    return (name, name.partition(" ")[2]) if name and is_unnamed(name) else (path_of(name),)
 
 
 def is_ignored(schema: Schema, name: str) -> bool:
@@ -107,7 +117,7 @@ def use_of(schema: Schema, name: str) -> str:
 
     def reaches(path: str) -> bool:
         first, *_, last = (*path.split("/")[:1], *path.split("/"))
-        if path in _spellings(name) or last == name or (not name and path):
+        if {path, first} & {*_spellings(name)} or last == name or (not name and path):
             return True
         return any(captured(one, own) is not None for one in (path, first))
 
@@ -154,7 +164,7 @@ def _inside_arrays(table: Table, path: str) -> Iterator[MatchedField]:
         if (
             len(column.shape) < 2
             or column.labels is not None
-            or (outer or WHOLE) != path_of(column.name)
+            or (outer or WHOLE) not in _spellings(column.name)
         ):
             continue
         is_stack = len(column.shape) > 2
@@ -165,11 +175,18 @@ def _inside_arrays(table: Table, path: str) -> Iterator[MatchedField]:
         names = names_beside(table, len(parts), "names" if is_stack else "classes")
         for index, cells in enumerate(parts):
             if (found := captured(inner, str(index))) is not None:
-                name = f"{column.name or table.path.stem}_{index}"
                 called = {key: names[index] if names else text for key, text in found.items()}
-                yield MatchedField(
-                    Column(name if is_stack else name_by_index(index), cells), called
-                )
+                yield MatchedField(Column(_name_of_part(table, column, index), cells), called)
+
+
+def _name_of_part(table: Table, column: Column, index: int) -> str:
+    """Name a part of an array, such as the first element of each row's list."""
+    if len(column.shape) > 2:
+        return f"{column.name or table.path.stem}_{index}"
+    if any(one.name and is_unnamed(one.name) for one in table.columns):
+        # "column 0" is taken: a key that uses or ignores that column must not hit the part.
+        return f"{name_by_index(index)} of {path_of(column.name)}"
+    return name_by_index(index)
 
 
 def names_beside(table: Table, count: int, usual_name: str) -> tuple[str, ...]:
@@ -244,9 +261,15 @@ def _walk(match: _Match, steps: Sequence[str], at: str, schema: Schema) -> Itera
 def unfolded(table: Table, schema: Schema) -> Table:
     """Make a table with a row for each value that the schema's paths reach in nested data.
 
-    Its columns are called by those paths, and by the placeholders, such as ``{model}``.
+    Its columns are called by those paths, and by :func:`column_of` for the placeholders.
+
+    Raises:
+        DataError: the schema lists several fields of a document that is too large for a table.
     """
     document = table.document and table.document()
+    # Only one path is walked, so the others would be read only where that one has a value.
+    if len(schema.values) > 1 and not table.columns and (excess := excess_of(document)):
+        raise DataError(f"{table.path} {excess}")
     steps = max(schema.values, key=is_pattern).split("/")
     # The walk pauses where the sample is known, since a sample without answers is still one.
     pause = next((n + 1 for n, step in enumerate(steps) if "{sample}" in step), 0)
@@ -268,7 +291,7 @@ def unfolded(table: Table, schema: Schema) -> Table:
         for _, match in rows
     ]
     columns = [
-        Column(f"{{{name}}}", Coded.of(match.captured[name] for match in matches))
+        Column(column_of(name), Coded.of(match.captured[name] for match in matches))
         for name in whole.captured
         if name
     ]

@@ -334,7 +334,7 @@ def test_labels_of_networks_are_not_taken_for_their_outputs(
     """An array with one column of labels per network could be mistaken for scores per class."""
     np.save(tmp_path / "three nodes.npy", [[7, 7, 7], [3, 3, 5], [0, 0, 1], [9, 9, 9], [2, 2, 2]])
     assert main(["evaluate", "--outputs", str(tmp_path)]) == 2
-    assert "whole numbers that look like labels" in capsys.readouterr().err
+    assert "its whole numbers can be votes" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("named", [True, False])

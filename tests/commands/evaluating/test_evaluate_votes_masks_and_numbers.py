@@ -166,7 +166,7 @@ def test_questions_that_are_asked_again_are_no_model(
     header = "question,gpt,claude,llama"
     votes.write_text("\n".join([header, *rows]), encoding="utf-8")
     assert main(["evaluate", "--outputs", str(votes), "--profile", "hardened"]) == 2
-    assert "use --kind texts" in capsys.readouterr().err
+    assert 'add kind = "texts"' in capsys.readouterr().err
     assert main(["evaluate", "--outputs", str(votes), "--kind", "texts"]) == 0
     assert "30 samples of 2 classes, 3 nodes" in capsys.readouterr().out
 
@@ -278,7 +278,7 @@ def test_options_settle_whether_a_column_has_row_numbers_or_answers(
     path.write_text("a,b,c,d\n1,1.1,1.2,9\n2,2.2,2.1,9\n3,2.9,3.3,9\n")
     command = ["evaluate", "--outputs", str(path), "--kind", "numbers"]
     assert main(command) == 2
-    assert "# a column for each model but a: 3 models, 3 samples" in capsys.readouterr().err
+    assert "with or without a vote for a." in capsys.readouterr().err
     for option, nodes in (["--index-col", "a"], 3), (["--usecols", "a,b,c,d"], 4):
         assert main([*command, *option]) == 0
         assert f"{nodes} nodes agree on 3 of 3 numbers" in capsys.readouterr().out
@@ -295,3 +295,21 @@ def test_stray_tags_do_not_raise_the_accuracy(
     schema = ["--schema", "sample=id", "tags=tags", "split=;"]
     assert main(["evaluate", "--outputs", str(tmp_path), *schema]) == 0
     assert "agreed  75.00" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    "day", ["feb", "the week that begins on the first Monday of February, " * 2]
+)
+def test_a_table_of_numbers_has_one_line_for_each_sample(
+    day: str, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("COLUMNS", "96")
+    rows = [["day", *(f"forecaster_{number}" for number in range(10))]]
+    rows += [[f"{day}{row}", *(20.1234 + row + n / 7 for n in range(10))] for row in range(3)]
+    (tmp_path / "a.tsv").write_text("\n".join("\t".join(map(str, row)) for row in rows))
+    schema = "--schema", "sample=day", "number={model}"
+    assert main(["evaluate", "--outputs", str(tmp_path / "a.tsv"), *schema]) == 0
+    header, *lines = capsys.readouterr().out.split("\n\n")[1].splitlines()
+    assert [line.startswith(day) for line in lines] == [True] * 3
+    assert len(header) <= 96 or len(day) > 96
+    assert header.endswith("more")

@@ -1,13 +1,15 @@
-"""Every guess and every offer passes one check; otherwise PoQI lists the fields and asks."""
+"""Every guess passes one check; otherwise PoQI lists the fields and asks."""
 
 import json
 import re
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import numpy as np
 import pandas as pd
 import pytest
+from read_files import vote_and_warnings, vote_on
 
 import poqi
 
@@ -36,7 +38,9 @@ def question_about(answers: object, doubt: str) -> str:
     with pytest.raises(ValueError, match=doubt) as question:
         poqi.agree(answers)
     assert re.search(r"field +values +examples", str(question.value))
-    assert not re.search(r"'scores': |: 1 model", str(question.value)), "this was just doubted"
+    (schema,) = re.findall("^schema=.*", str(question.value), re.M)
+    assert "'answer': '?'" in schema, "no guess is offered"
+    assert "kind=" not in str(question.value)
     return str(question.value)
 
 
@@ -108,12 +112,93 @@ def test_a_model_cannot_give_itself_more_votes_without_a_word(tmp_path: Path) ->
     for name in MODELS[:3]:
         np.savez(tmp_path / f"{name}.npz", scores=scores)
     np.savez(tmp_path / "joe.npz", **dict.fromkeys("vwxyz", scores[::-1]))
-    with pytest.warns(UserWarning, match="joe.npz has 5 of the 8 models"):
-        poqi.agree(tmp_path)
+    question_about(tmp_path, "joe.npz would have 5 of the 8 votes")
     table = pd.DataFrame(dict.fromkeys("xyz", PETS[TRUE[::-1]]))
     with pytest.warns(UserWarning, match="joe has no vote"):
         result = poqi.agree(dict.fromkeys(MODELS[:3], PETS[TRUE]) | {"joe": table})
     assert (result.nodes, result.answers.tolist()) == (MODELS, PETS[TRUE].tolist())
+
+
+def test_one_file_has_one_vote_beside_others_but_a_crowd_can_come_in_batches(
+    tmp_path: Path,
+) -> None:
+    def rows_of(*names: str) -> pd.DataFrame:
+        return pd.concat(
+            pd.DataFrame({"id": IDS, "model": name, "answer": PETS[VOTES[ord(name[0]) % 4]]})
+            for name in names
+        )
+
+    for name in MODELS[:3]:
+        rows_of(name).to_csv(tmp_path / f"{name}.csv", index=False)
+    rows_of(*"vwxyz").to_csv(tmp_path / "joe.csv", index=False)
+    for given in tmp_path, [tmp_path / "joe.csv", tmp_path / "ann.csv"]:
+        with suppress(ValueError):
+            assert {*vote_on(given).nodes} <= {*MODELS}
+    batches = [tmp_path / "first.csv", tmp_path / "second.csv"]
+    for path, names, ids in (batches[0], MODELS[:3], IDS[:20]), (batches[1], MODELS[1:], IDS[20:]):
+        rows = rows_of(*names)
+        rows[rows.id.isin(ids)].to_csv(path, index=False)
+    assert poqi.agree(batches).nodes == MODELS
+
+
+@pytest.mark.parametrize("honest", [PETS, np.arange(3)], ids=["words", "numbers"])
+@pytest.mark.parametrize("lies", [np.array([*"xyz"]), np.arange(5, 8), np.array([0.1, 0.6, 0.9])])
+def test_two_columns_never_push_out_four(
+    tmp_path: Path, honest: np.ndarray, lies: np.ndarray
+) -> None:
+    columns = [*zip(MODELS, honest[VOTES], strict=True), *((name, lies[TRUE]) for name in "mn")]
+    for order in columns, columns[::-1]:
+        for given in pd.DataFrame(dict(order)), file_of(tmp_path, **dict(order)):
+            with suppress(ValueError):
+                assert {*vote_on(given).nodes} >= {*MODELS}
+
+
+def test_more_flags_than_models_do_not_stop_the_vote(tmp_path: Path) -> None:
+    flags = np.random.default_rng(1).choice(["yes", "no"], (6, 40))
+    names = ["smoker", "insured", "married", "urban", "retired", "vegan"]
+    columns = dict(zip([*MODELS, *names], [*PETS[VOTES], *flags], strict=True))
+    assert poqi.agree(file_of(tmp_path, **columns)).nodes == MODELS
+
+
+@pytest.mark.parametrize("key", ["tweet", "filename"])
+@pytest.mark.parametrize("numbered", [False, True])
+def test_a_key_that_differs_between_models_does_not_split_samples(
+    tmp_path: Path, key: str, numbered: bool
+) -> None:
+    true = np.random.default_rng(1).integers(3, size=120)
+    for number, name in enumerate(MODELS):
+        texts = [
+            f"see #{row}" if row % 4 == 0 or number < 2 else f"see {row}" for row in range(120)
+        ]
+        said = np.where(np.arange(120) % 9 == number, 0, true)
+        table = pd.DataFrame({key: texts, "prediction": PETS[said]})
+        if numbered:
+            table = table.sample(frac=1, random_state=number)
+        table.to_csv(tmp_path / f"{name}.csv", index=numbered)
+    question_about(tmp_path, f"{key} differs .* 210 samples in place of 120")
+
+
+def test_a_few_split_samples_are_warned_of_unless_the_key_is_an_id(tmp_path: Path) -> None:
+    for key in "tweet", "id":
+        for number, name in enumerate(MODELS[:3]):
+            names = [*IDS[:-1], "caf\u00e9" if number else "cafe"]
+            table = pd.DataFrame({key: names, "prediction": PETS[VOTES[number]]})
+            table.to_csv(tmp_path / f"{name}.csv", index=False)
+        _, warnings = vote_and_warnings(tmp_path)
+        assert any("41 samples in place of 40" in one for one in warnings) == (key == "tweet")
+
+
+@pytest.mark.parametrize("write", [list, str, lambda row: "|".join(map(str, row))])
+def test_the_mean_of_votes_in_a_cell_is_no_model(write: Callable[[list[int]], object]) -> None:
+    votes = (VOTES.T > 0).astype(int)
+    table = pd.DataFrame({"said": [*map(write, votes.tolist())], "p_yes": votes.mean(axis=1)})
+    with pytest.raises(ValueError, match="seems to have only one model"):
+        poqi.agree(table.assign(p_no=1 - table.p_yes))
+
+
+def test_reaction_times_are_not_advised_as_logits(tmp_path: Path) -> None:
+    trials = folder_of(tmp_path, lambda n: {"rt": 0.6 + SHARES[n], "response": PETS[VOTES[n]]})
+    assert re.search(r"response +3 ", question_about(trials, "nothing shows that it scores"))
 
 
 def test_one_model_is_asked_about_or_warned_of(tmp_path: Path) -> None:

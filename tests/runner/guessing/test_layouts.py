@@ -311,15 +311,15 @@ def classes_on_the_second_axis(folder: Path) -> None:
 @pytest.mark.parametrize(
     ("write", "question"),
     [
-        (an_odd_column_beside_the_models, "in all columns but species"),
-        (the_majority_beside_the_models, "in all columns but all"),
-        (votes_by_question_and_judge, "# a row for each model: 3 models, 30 samples"),
+        (an_odd_column_beside_the_models, "without a vote for species"),
+        (the_majority_beside_the_models, "without a vote for all"),
+        (votes_by_question_and_judge, "(?s)several ways.*# For a row for each model"),
         (thousands_of_trees, "use decimal=',' if"),
         (a_threshold_of_its_own, "the column predict contradicts the scores"),
         (models_below_each_other_without_names, "tables of 3 models: its row index restarts at 0"),
         (classes_on_the_second_axis, "sum to 1 along axis 1"),
         (votes_above_a_total, "has 11 in its last row"),
-        (two_epochs, "# a model for each epoch: 2 models, 30 samples"),
+        (two_epochs, "several rows for one sample, one for each epoch"),
         (margins_of_boosters, r"can be read in several ways.\s+field +values"),
         (ranks, "has the rank of each class"),
         (
@@ -328,7 +328,7 @@ def classes_on_the_second_axis(folder: Path) -> None:
         ),
         (distances, "called dist, where lower is better"),
         (passes_of_dropout, "the second axis has several outputs for each sample"),
-        (two_samples, "(?s)several ways.*# a column for each model: "),
+        (two_samples, "(?s)several ways.*# For a column for each model"),
     ],
 )
 def test_what_can_be_read_in_several_ways_is_asked_about(

@@ -17,7 +17,7 @@ def test_a_long_table_of_fractions_can_be_numbers_or_scores(largest: float) -> N
     values = np.random.default_rng(0).random((30, 4)) * largest
     samples = np.repeat([f"s{n}" for n in range(30)], 4)
     table = pd.DataFrame({"sample": samples, "model": MODELS * 30, "value": values.ravel()})
-    with pytest.raises(ValueError, match="for plain numbers kind='numbers'"):
+    with pytest.raises(ValueError, match="nothing shows that they score classes"):
         poqi.agree(table)
     assert isinstance(poqi.agree(table, kind="numbers"), poqi.AgreedNumbers)
     table["value"] /= largest

@@ -176,6 +176,29 @@ def test_a_long_file_is_read_like_a_short_one(
 def test_a_column_of_models_does_not_name_the_samples(tmp_path: Path) -> None:
     rows = (f"s{n},{model},{7 * n + 0.25 * len({*model})}" for n in range(30) for model in MODELS)
     (tmp_path / "a.csv").write_text(lines("sample,model,label", *rows))
-    with pytest.raises(ValueError, match="kind='numbers'"):
+    with pytest.raises(ValueError, match="nothing shows that it scores a class"):
         poqi.agree(tmp_path / "a.csv")
     assert len(poqi.agree(tmp_path / "a.csv", kind="numbers").answers) == 30
+
+
+@pytest.mark.parametrize("field", ["2", "column 2"])
+@pytest.mark.parametrize("keys", [{"sample": 0}, {"sample": 0, "ignore": 1}, {"truth": 1}])
+def test_the_number_of_a_column_is_not_that_of_a_voter_in_a_list(
+    tmp_path: Path, field: str, keys: dict[str, int]
+) -> None:
+    path = tmp_path / "ratings.tsv"
+    path.write_text("".join(f"word{row}\t{row % 3}\t{[row % 3] * 4}\n" for row in range(9)))
+    for role in "answer", "number":
+        result = poqi.agree(path, header=False, sep="\t", **keys, **{role: f"{field}/{{model}}"})
+        assert result.nodes == (*"0123",)
+        assert [*map(float, result.answers)] == [0, 1, 2] * 3
+
+
+def test_json_with_too_many_keys_for_a_table_is_read_by_a_schema() -> None:
+    pets = ["cat", "dog", "fox"] * 1400
+    workers = [[f"w{(task + turn) % 4100}" for turn in range(2)] for task in range(len(pets))]
+    records = [{"id": f"q{n}", **dict.fromkeys(workers[n], pet)} for n, pet in enumerate(pets)]
+    result = poqi.agree(records, sample="id", answer="{model}")
+    assert (len(result.nodes), result.answers.tolist()) == (4100, pets)
+    with pytest.raises(ValueError, match="too large for a table"):
+        poqi.agree(records, sample="id", answer=["w1", "w2", "w3"])
