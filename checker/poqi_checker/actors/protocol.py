@@ -31,6 +31,7 @@ from poqi_checker.actors.faults import (
 )
 from poqi_checker.actors.fuzzing.fuzzer import Target
 from poqi_checker.actors.fuzzing.series import CheckRuns, SimulatedRuns
+from poqi_checker.actors.literals import Reader, UnreadableError
 from poqi_checker.actors.network.byzantine import Lies
 from poqi_checker.actors.network.channels import CAPACITY, chosen_network
 from poqi_checker.actors.process import Process
@@ -267,7 +268,7 @@ class Protocol(Runnable, Generic[Kind]):
                 *changed_globals(before, global_values(kinds)),
                 *self._remarks(found.results),
                 *found.notes,
-                *random.notes(found.results),
+                *random.notes(found),
             ),
             scope=scope_of_search(
                 len(self._prototypes),
@@ -279,7 +280,8 @@ class Protocol(Runnable, Generic[Kind]):
                 assembles=self._lies.assembles and ONLY_WHOLE not in found.notes,
                 mid_step=self._mid_step,
                 honest=self._honest_classes,
-            ),
+            )
+            + random.scope,
         )
 
     @property
@@ -362,7 +364,27 @@ class Protocol(Runnable, Generic[Kind]):
             ModelError: the protocol has no property with this name.
         """
         records = any(one.startswith("records ") for step in run.every for one in step.changes)
-        return self.only([name, *(self.history if records else ())]) if name else self
+        asked = self.only([name, *(self.history if records else ())]) if name else self
+        return asked._with_lies_of(run)
+
+    def _with_lies_of(self, run: ToldRun) -> "Protocol[Kind]":
+        """Return a copy whose liars send whole messages and the lies of ``run``.
+
+        The result is the protocol itself if the run has no lies, or does not give their values.
+        """
+        texts = dict.fromkeys(step.message for step in run.every if step.liars)
+        if not (self.liars and texts and all(texts)):
+            return self
+        lies = Lies(assembles=False)
+        self._runs(lies=lies)
+        reader = Reader(map(type, self._prototypes), lies.messages)
+        try:
+            lies.learn(map(reader.message, texts))
+        except UnreadableError:
+            return self
+        with_lies = copy(self)
+        with_lies._lies = lies
+        return with_lies
 
     def assert_fixed(self, path: str | Path) -> None:
         """Assert that the run in a trace file no longer violates its property (a regression test).
@@ -379,7 +401,7 @@ class Protocol(Runnable, Generic[Kind]):
         if trace is None or trace.violated is None:
             raise ValueError(f"{path} is not a counterexample for a custom protocol")
         run, name = trace.run, trace.violated
-        asked, found = self.only([name]), list[bool]()
+        asked, found = self.only([name])._with_lies_of(run), list[bool]()
         departures = list[DepartureError]()
         for make_setup in self._setups_to_replay(asked):
             try:
@@ -401,7 +423,11 @@ class Protocol(Runnable, Generic[Kind]):
         yield from asked.run_setups().values()
         beside = [*self.history, *(() if self.refines is None else [self.refines.name])]
         if beside and set(beside).isdisjoint(asked.properties):
-            yield from self.only([*asked.properties, *beside]).run_setups().values()
+            with_rules = self.only([*asked.properties, *beside])
+            with_rules._lies = asked._lies
+            yield from with_rules.run_setups().values()
+        if asked._lies is not self._lies:
+            return  # The run has brought its own lies.
         # A lie can use a message that only another lie brings about, which a search must find.
         known = len(self._lies)
         if self.liars:

@@ -10,7 +10,10 @@ from typing import Generic, NamedTuple, Protocol, Self, TypeVar
 
 from poqi_checker.actors.diagnostics.guard import GuardedObserver, GuardedSystem
 from poqi_checker.actors.freeze import StrictNumbering, same_types
+from poqi_checker.actors.literals import literal
 from poqi_checker.actors.properties.liveness import LivenessProperty, PendingProperties
+from poqi_checker.actors.state import ProcessEvent
+from poqi_checker.actors.step import HandlerSystem
 from poqi_checker.budget import bounded_by
 from poqi_checker.engine.cells import Coupling
 from poqi_checker.system import (
@@ -29,6 +32,7 @@ from poqi_checker.system import (
     ViolatingRun,
 )
 from poqi_core.runs.possible_events import DepartureError
+from poqi_traces.custom.signatures import with_short_signatures
 from poqi_traces.custom.trace import ToldRun, ToldStep, itf_value
 from poqi_traces.itf.codec import AnyValue, encode
 from poqi_traces.ongoing import OngoingRun, StepText
@@ -229,7 +233,8 @@ class SingleRun(
         assert told is not None, "it is one of the next steps"
         outcome = [*told.changes, *(f"sends {sent}" for sent in told.sent)]
         outcome += [] if told.shows is None else [f"shows {told.shows}"]
-        return StepText(f"at {told.process}", told.event, outcome)
+        event = with_short_signatures(told.event)
+        return StepText(f"at {told.process}", event, list(map(with_short_signatures, outcome)))
 
     def _take(self, delivery: ProcessDelivery[Event]) -> ToldStep | None:
         system, (process, event) = self._system, delivery
@@ -284,6 +289,7 @@ class SingleRun(
             tuple(system.liars_in(event)),
             system.tell_state(process, outcome.state),
             tuple(again),
+            _message_of(event),
         )
         self.told_steps = (*self.told_steps, told)
         return told
@@ -442,7 +448,14 @@ class SingleRun(
             for pair, process in zip(begins, self._places, strict=True)
             if len(self._system.initial(process)) > 1
         ]
-        return ToldRun(tuple(initial), self.told_steps, self._named(self.states), (), begins)
+        system = self._system
+        lying = (
+            tuple(map(system.name, system.network.lying))
+            if isinstance(system, HandlerSystem)
+            else ()
+        )
+        final = self._named(self.states)
+        return ToldRun(tuple(initial), self.told_steps, final, (), begins, lying=lying)
 
     def values(self) -> tuple[Mapping[str, AnyValue], ...]:
         """Return the attributes of all processes in each state of the run."""
@@ -462,6 +475,13 @@ class SingleRun(
         )
 
 
+def _message_of(event: object) -> str:
+    """Return the message in an event at a :class:`.Process` by value; empty if there is none."""
+    if isinstance(event, ProcessEvent) and event.packet is not None:
+        return literal(event.packet.message)
+    return ""
+
+
 def _letters(step: ToldStep) -> list[str]:
     """Return the sorted characters of a step's text, as a key for comparing steps.
 
@@ -470,7 +490,7 @@ def _letters(step: ToldStep) -> list[str]:
     # Normalize for older trace files, which omit resent messages and say "time out" instead of
     # "runs time_out".
     event = step.event.removeprefix("runs ").replace("_", " ").strip()
-    return sorted(repr(encode(ToldStep, step._replace(event=event, again=()))))
+    return sorted(repr(encode(ToldStep, step._replace(event=event, again=(), message=""))))
 
 
 @bounded_by(None)  # A violation that was found must not be lost to a limit.

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
+from poqi_traces.custom.signatures import with_short_signatures
 from poqi_traces.custom.trace import AT_REST, OwnTrace, ToldRun, ToldStep
 from poqi_traces.drawings.diagram import (
     Arrival,
@@ -28,7 +29,7 @@ def own_svg(trace: OwnTrace) -> str:
 
 def own_html(trace: OwnTrace) -> str:
     """Write ``trace`` as a self-contained HTML page on which readers can step through the run."""
-    run = trace.run
+    run = _shortened(trace.run)
     in_words = []
     for number, step in enumerate(run.every, 1):
         told = [*step.changes, *(f"sends {sent}" for sent in step.sent)]
@@ -45,7 +46,11 @@ def own_cards(run: ToldRun) -> Iterator[str]:
     for lane, (name, state) in enumerate(run.begins):
         its = [(number, step) for number, step in enumerate(run.every, 1) if step.process == name]
         states = [(0, state), *((number, step.state) for number, step in its)]
-        yield from state_cards(lane, name, [(at, _PARTS.split(told)) for at, told in states])
+        yield from state_cards(
+            lane,
+            name,
+            [(at, list(map(with_short_signatures, _PARTS.split(told)))) for at, told in states],
+        )
 
 
 def own_diagram(
@@ -55,7 +60,7 @@ def own_diagram(
 
     ``address`` maps a step number to the URL that the step links to.
     """
-    run = trace.run
+    run = _shortened(trace.run)
     names = [name for name, _ in run.begins]
     liars = dict.fromkeys(liar for step in run.every for liar in step.liars)
     lanes = [Lane(*_name(name), follows=True) for name in names]
@@ -72,6 +77,22 @@ def own_diagram(
     return SequenceDiagram(lanes, rows, len(rows), verdict, address=address)
 
 
+def _shortened(run: ToldRun) -> ToldRun:
+    """Return ``run`` with short signatures in the texts of its steps."""
+
+    def short(step: ToldStep) -> ToldStep:
+        return step._replace(
+            event=with_short_signatures(step.event),
+            sends=tuple(map(with_short_signatures, step.sends)),
+            again=tuple(map(with_short_signatures, step.again)),
+            changes=tuple(map(with_short_signatures, step.changes)),
+        )
+
+    return run._replace(
+        steps=tuple(map(short, run.steps)), for_ever=tuple(map(short, run.for_ever))
+    )
+
+
 def _name(name: str) -> tuple[str, str, str]:
     """Split a process name into ``(name, short name, number)`` for the heading of its lane."""
     kind, _, number = name.rpartition(" ")
@@ -83,7 +104,10 @@ def _name(name: str) -> tuple[str, str, str]:
 
 def _row(number: int, step: ToldStep, run: ToldRun, places: Mapping[str, int]) -> StepRow:
     every: Sequence[ToldStep] = run.every
-    arrivals = [Arrival(places[every[sending - 1].process], sending) for sending in step.upon]
+    # A lie needs the steps in which its signatures were sent, but not to this process.
+    is_lie = any(f" from {liar}" in step.event for liar in step.liars)
+    upon = () if is_lie else step.upon
+    arrivals = [Arrival(places[every[sending - 1].process], sending) for sending in upon]
     arrivals += [Arrival(places[liar], None) for liar in step.liars]
     return StepRow(
         number,

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from poqi_common.output import MARK
 from poqi_common.words import counted, joined
 from poqi_core.version import __version__, too_new_error
+from poqi_traces.custom.signatures import with_short_signatures
 from poqi_traces.itf.codec import AnyValue, Json, by_name, decode, encode, parse, written
 from poqi_traces.trace import TraceError
 
@@ -35,6 +36,7 @@ class ToldStep(NamedTuple):
         liars: the names of the faulty processes whose messages this step needs.
         state: the state of the process after the step.
         again: the messages that the process resends.
+        message: the message that arrives or is lost, as a Python expression, if any.
     """
 
     process: str
@@ -47,6 +49,7 @@ class ToldStep(NamedTuple):
     liars: tuple[str, ...] = ()
     state: str = ""
     again: tuple[str, ...] = ()
+    message: str = ""
 
     @property
     def sent(self) -> tuple[str, ...]:
@@ -67,6 +70,7 @@ class ToldRun(NamedTuple):
         resting: True if nothing can change after the last step, as in a deadlock.
         values: the attributes of each process in the initial state and after each step.
         reason: the text of the ``assert`` that failed in the violated rule; empty if none did.
+        lying: the names of the processes that lie, also if they only stay silent.
     """
 
     initial: tuple[tuple[str, str], ...]
@@ -77,6 +81,7 @@ class ToldRun(NamedTuple):
     resting: bool = False
     values: tuple[Mapping[str, AnyValue], ...] = ()
     reason: str = ""
+    lying: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         lines = [f"      {name} begins: {state}" for name, state in self.initial]
@@ -94,7 +99,19 @@ class ToldRun(NamedTuple):
         lines += ["", "before it goes on forever" if self.for_ever else end]
         lines += [f"  {name}: {state}" for name, state in self.final]
         lines += [f"  {sentence}" for sentence in self.in_vain()]
-        return "\n".join(lines)
+        return "\n".join(map(with_short_signatures, lines))
+
+    @property
+    def liars_as_text(self) -> str:
+        """A clause that names the liars, such as "; node 0 lies"; empty if there are none."""
+        told = dict.fromkeys(liar for step in self.every for liar in step.liars)
+        silent = [name for name in self.lying if name not in told]
+        clauses = []
+        if told:
+            clauses.append(f"; {joined(sorted(told))} {'lies' if len(told) == 1 else 'lie'}")
+        if silent:
+            clauses.append(f"; {joined(silent)} {'stays' if len(silent) == 1 else 'stay'} silent")
+        return "".join(clauses)
 
     @property
     def every(self) -> tuple[ToldStep, ...]:
@@ -146,7 +163,7 @@ class OwnTrace:
         steps = counted(len(self.run.steps), "step")
         if self.violated is None:
             return f"a walk of {steps}"
-        return f"{self.violated}: violated after {steps}"
+        return f"{self.violated}: violated after {steps}{self.run.liars_as_text}"
 
     def __str__(self) -> str:
         return f"{self.headline}\n{self.run}"
@@ -173,6 +190,7 @@ class _Header(NamedTuple):
     resting: bool = False
     scope: str = ""
     reason: str = ""
+    lying: tuple[str, ...] = ()
 
 
 class _State(NamedTuple):
@@ -197,6 +215,7 @@ def write_own(trace: OwnTrace) -> str:
         trace.run.resting,
         trace.scope,
         trace.run.reason,
+        trace.run.lying,
     )
     meta: Json = {
         "format": "ITF",
@@ -255,6 +274,7 @@ def own_from_text(text: str) -> OwnTrace | None:
         header.resting,
         values,
         header.reason,
+        header.lying,
     )
     return OwnTrace(
         run, header.violated, header.protocol, header.command, header.version, header.scope

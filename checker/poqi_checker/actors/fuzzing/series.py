@@ -2,15 +2,15 @@
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 
 from poqi_checker.actors.diagnostics.errors import NO_ERROR, method_timeout
 from poqi_checker.actors.fuzzing.fuzzer import Fuzzer, Target
 from poqi_checker.actors.fuzzing.variety import most_values
 from poqi_checker.actors.random_turns import RandomFind
-from poqi_checker.actors.result import ModelResult
-from poqi_checker.budget import Budget, ExhaustedError, bounded_by
+from poqi_checker.actors.result import Findings
+from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
 from poqi_checker.random_runs import Note, RunSource, Series
 from poqi_checker.system import ModelError
 from poqi_checker.verdict import Verdict
@@ -62,11 +62,23 @@ class CheckRuns:
             found.update(violations)
             yield from violations.items() if violations else [None]
 
-    def notes(self, results: Sequence[ModelResult]) -> Iterator[str]:
+    @property
+    def scope(self) -> str:
+        """A clause for the scope of the answer, on the lies that no search tries; may be empty."""
+        target = self._target
+        if not (self.runs and target.assembles and target.choices[0].lying):
+            return ""
+        return (
+            "; lies with several replaced parts, or with a number above or below all honest ones, "
+            "were tried only in random runs"
+        )
+
+    def notes(self, found: Findings) -> Iterator[str]:
         """Yield the notes on errors, and for an undetermined result what the runs have seen."""
-        if not any(result.name == NO_ERROR for result in results):
+        if not any(result.name == NO_ERROR for result in found.results):
             yield from self._notes or self._fuzzer.notes()
-        if self.runs and any(result.verdict is Verdict.UNDETERMINED for result in results):
+        is_open = any(result.verdict is Verdict.UNDETERMINED for result in found.results)
+        if self.runs and is_open and found.exhausted is not Resource.VIOLATION:
             variety = most_values(self._fuzzer.handlers)
             yield (
                 f"{counted(self.runs, 'random run')} found no violation of the undetermined "
