@@ -111,7 +111,7 @@ class Fuzzer:
             try:
                 found = self._run()
             except LearnedError:
-                self.handlers.renew_views()
+                self._rules.look_again()
             else:
                 self.runs += 1
                 return found

@@ -65,6 +65,11 @@ class Rules:
         self._settings = settings
         self._judges: dict[tuple[int, ...], Judge] = {}
 
+    def look_again(self) -> None:
+        """Forget what the properties have said, as they turn out to read another attribute."""
+        self.handlers.renew_views()
+        self._judges.clear()
+
     def judge(self, faults: Faults) -> Judge:
         """Return the judge of the runs with these faults."""
         if faults.lying not in self._judges:
