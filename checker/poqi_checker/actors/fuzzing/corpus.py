@@ -27,6 +27,8 @@ _WATCHED_SHARE = 0.6
 """How often the drawn pair has a fact that properties see."""
 _WHOLE_SHARE = 0.2
 """How often a run is continued with the steps that its two facts do not depend on."""
+_SHORTENED_SHARE = 0.15
+"""How often a run is continued from an earlier step, which may have another outcome."""
 _SLACK, _REPLACED = 3, 0.1
 """By how many steps a run may be longer than the kept one and replace it, and how often it does.
 
@@ -130,6 +132,8 @@ class Corpus:
         entry.uses += 1
         past = entry.past
         steps = entry.steps[: past.bit_length()]
+        if random.random() < _SHORTENED_SHARE:
+            steps = steps[: random.randint(0, len(steps))]
         if random.random() < _WHOLE_SHARE:
             return entry, list(steps)
         return entry, [step for index, step in enumerate(steps) if past >> index & 1]

@@ -32,8 +32,8 @@ from poqi_checker.budget import count_work
 from poqi_checker.system import LearnedError, ModelError
 from poqi_traces.custom.trace import ToldRun
 
-_FRESH_SHARE = 0.1
-"""The share of runs that begin in an initial state, once each choice of faults has had some."""
+_FRESH_SHARE, _FEW = 0.1, 20
+"""The least share of runs that begin in an initial state; it is half with so few kept runs."""
 _UNITS = 14
 """How many units of a budget's work are ten of those that the modules here count."""
 _WORK_OF_RUN = 50
@@ -139,8 +139,7 @@ class Fuzzer:
 
     def _beginning(self) -> World:
         random, choices = self._random, self._target.choices
-        is_early = self.runs < min(2 * len(choices), 20)
-        if self._corpus.size and not is_early and random.random() > _FRESH_SHARE:
+        if random.random() > max(_FRESH_SHARE, _FEW / (_FEW + self._corpus.size)):
             entry, steps = self._corpus.drawn()
             world = World(self._rules, entry.faults, entry.initial)
             world.take_all(steps)

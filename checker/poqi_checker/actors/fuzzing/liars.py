@@ -14,6 +14,7 @@ from poqi_checker.actors.fuzzing.changes import Forge, Vocabulary
 from poqi_checker.actors.fuzzing.handlers import Handlers, Sending
 from poqi_checker.actors.fuzzing.messages import Message, Origin, Stimulus
 from poqi_checker.actors.fuzzing.world import World
+from poqi_checker.actors.network.constructors import UnmakeableError
 from poqi_checker.actors.network.terms import Form, Term
 
 _CHANGES = 0, 0, 1, 1, 1, 2
@@ -88,7 +89,7 @@ class Liars:
         """Return the arrival of a lie; None if no such message can exist."""
         try:
             message = self._messages.of(term.value)
-        except Exception:  # The class of a part, or a set or dictionary, refuses the new value.
+        except (UnmakeableError, TypeError):  # A set or a dictionary refuses a mutable key.
             return None
         message.origin = min(message.origin, origin)
         return self._messages.arrival(liar, message)

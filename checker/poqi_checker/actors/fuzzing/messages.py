@@ -149,7 +149,7 @@ def tag_of(term: Term) -> Term | None:
 
     A wrong guess only makes the random runs less efficient.
     """
-    fields = dict(zip(term.head.names, term.parts, strict=False))
+    fields = term.fields
     usual = [fields[name] for name in (0, "kind", "type") if name in fields]
     texts = [part for part in usual if issubclass(part.head.kind, str)]
     members = [part for part in fields.values() if issubclass(part.head.kind, Enum)]

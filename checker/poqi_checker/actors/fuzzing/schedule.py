@@ -75,7 +75,7 @@ class Schedule:
         faults, random = self._world.faults, self._random
         if not faults.mid_step or step.process not in faults.crashing or step.is_lost:
             return step
-        if random.random() >= self._fault_rate:
+        if random.random() >= 2 * self._fault_rate:
             return step
         ways = self._world.rules.cuts.results(self._world.states[step.process], step.stimulus)
         return step._replace(branch=random.randrange(len(ways)), is_cut=True) if ways else step
