@@ -44,5 +44,6 @@ def percent(share: float, decimals: int = 1) -> str:
 
 
 def without_passwords(text: str) -> str:
-    """Return a model's name, or another text, without the passwords in its addresses."""
+    """Return a model's name, or another text, without the passwords and keys in its addresses."""
+    text = re.sub(r"([?&](api[-_]?key|code|sig|(access_)?token)=)[^&#\s]+", r"\1***", text)
     return re.sub(r"(https?://)[^/\s]*@", r"\1", text)

@@ -4,6 +4,7 @@ import argparse
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -118,12 +119,10 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
     _sum_up(asked, job.cache)
     if min(asked.unanswered.values()) == len(inputs):
         raise CommandError("no model has answered any input")
-    if inputs.later:
-        from poqi_runner.models.trial import with_classes_of_full_run
-
-        asked = with_classes_of_full_run(asked, job) if request.kind != "texts" else asked
-    else:
+    if not inputs.later:
         arguments.samples = None
+    elif request.kind != "texts":
+        asked = _as_trial(arguments, asked, job, command, needs_truth=needs_truth)
     vars(arguments).update(
         dict.fromkeys(_ABOUT_THE_TABLE),
         outputs=[*asked.files.values()],
@@ -201,6 +200,35 @@ def _inputs_of(arguments: argparse.Namespace, request: ReadRequest, job: "Job") 
     inputs = inputs.first(arguments.samples)
     _say(f"{len(inputs):,} inputs: {inputs.meaning}")
     return inputs
+
+
+def _as_trial(
+    arguments: argparse.Namespace,
+    asked: "AskedModels",
+    job: "Job",
+    command: str,
+    *,
+    needs_truth: bool,
+) -> "AskedModels":
+    """Let the answers to the first inputs be read as those to all would be.
+
+    Raises:
+        CommandError: the command needs true labels, and these answers cannot be matched to them.
+    """
+    from poqi_runner.models.trial import classes_of_full_run, without_truth
+
+    classes = classes_of_full_run(asked, job)
+    if classes is not None:
+        return replace(asked, classes=classes)
+    problem = (
+        f"{len(asked.inputs):,} inputs do not show which classes the numbers of the true labels "
+        "mean; name the classes in their order with --classes"
+    )
+    if needs_truth:
+        raise CommandError(problem)
+    print_warnings(command, [f"accuracy is not measured, since {problem}"])
+    arguments.labels = None
+    return without_truth(asked)
 
 
 def _tell(news: "Announcement | ModelProgress", command: str) -> None:

@@ -63,6 +63,8 @@ class AlignedAnswers(NamedTuple):
         paths = paths or (schema.truth or path_of(table.columns[-1].name),)
         (true,) = select([own.with_values(role, paths)], [table]).models
         names = job.axis.names or range(self.search.axis.size)
+        if later := self.search.files.later:  # In a trial, the truth has the other samples too.
+            names = (*names, *(f"\0{number}" for number in range(len(later))))
         leader = ModelAnswers(
             "the answers", role, np.empty(len(names)), samples=Coded(names, np.arange(len(names)))
         )

@@ -16,6 +16,7 @@ from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import LEAST_ROWS_READ, Table, TableOptions
 from poqi_runner.kinds.aligned import AlignedAnswers
+from poqi_runner.kinds.checks import warnings_about_authors
 from poqi_runner.kinds.classes.encoding import turned
 from poqi_runner.kinds.encoding import Encoding, usual_role
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -107,7 +108,7 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
         selected.find_truth,
         complaints.usable(models),
         axis,
-        total,
+        total + len(files.later),
         selected.used,
     )
     name = "tags" if usual_role(job) == "tags" else "classes"
@@ -149,8 +150,10 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     # A model was asked about a sample if its own list or file has a place for it.
     were_asked = most(at is None for at in axis.positions.values())
     may_be_crowd = len(files.tables) < len(selected.models) or not were_asked
+    authors = {model.name: files.authors.get(model.name, []) for model in search.models}
+    caveats = (*warnings_about_authors(authors),)
     answers = reading.answers._replace(
-        warnings=(*files.warnings, *complaints.warnings, *reading.answers.warnings),
+        warnings=(*caveats, *files.warnings, *complaints.warnings, *reading.answers.warnings),
         may_be_crowd=may_be_crowd,
         unreadable=reading.answers.unreadable + sum(model.unread for model in models),
     )
@@ -168,6 +171,7 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
         other_files=tuple(files.others),
         layouts=selected.layouts,
         is_guess=selected.is_guess,
+        caveats=caveats,
     )
 
 

@@ -5,13 +5,14 @@ model with another order match the true labels, or those of the other models, on
 """
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from statistics import median_low
 
 import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.errors import IN_COMMAND
+from poqi_common.words import joined
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.cells import decimals
@@ -206,6 +207,20 @@ The column must match the model's answers on more than this fraction of the samp
 
 _COPY = re.compile(r"\(\d+\)|\b(copy|kopie)\b", re.I)
 """Pattern for what browsers and file managers add to the name of a copy."""
+
+
+def warnings_about_authors(authors: Mapping[str, list[str]]) -> Iterator[str]:
+    """Yield a warning for each model that has answered for several voters."""
+    voters: dict[str, list[str]] = {}
+    for voter, own in authors.items():
+        for author in own:
+            voters.setdefault(author, []).append(voter)
+    for author, names in voters.items():
+        if len(names) > 1:
+            yield (
+                f"one model, {author}, has answered for {joined(names)}; if it lies, all these "
+                f"{len(names)} voters do, but the guarantees count each as a model of its own"
+            )
 
 
 def warnings_about_copies(answers: NodeAnswers) -> tuple[str, ...]:

@@ -79,6 +79,7 @@ class LoadedAnswers:
         is_by_picture: True if the answers came picture by picture, and not through a schema.
         previews: name of a sample -> its input, for the report; None if they are unknown.
         versions: name of each model that PoQI has asked -> which model that was.
+        caveats: those of the warnings that must stand beside every guarantee.
     """
 
     answers: NodeAnswers
@@ -95,6 +96,7 @@ class LoadedAnswers:
     is_by_picture: bool = False
     previews: Mapping[str, str | bytes] | None = None
     versions: Mapping[str, str] = field(default_factory=dict)
+    caveats: tuple[str, ...] = ()
 
     @property
     def names(self) -> tuple[str, ...]:

@@ -260,7 +260,9 @@ def labels_in_column(
             f"be true; name the right file with {setting('labels')}"
         )
     first = next(one for one in search.models if one not in others)
-    source, cells = first.path or Path(first.name), column_of_text(coded.decoded().tolist())
+    source = first.path or Path(first.name)
+    # Only all labels together show what they mean, also in a trial on the first samples.
+    cells = column_of_text([*coded.decoded().tolist(), *search.files.later])
     cells = _with_blanks(cells, search.schema, known)
     meanings = [*_meanings(cells, known)]
     if not meanings:

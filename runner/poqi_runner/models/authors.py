@@ -4,9 +4,6 @@ Some local servers answer every name with the one model that is loaded, and gate
 other models.
 """
 
-from collections.abc import Iterator, Mapping
-
-from poqi_common.words import joined
 from poqi_runner.models.model import Author
 from poqi_runner.provenance import Note
 
@@ -36,17 +33,3 @@ def authors_in(about: Note) -> list[str]:
     known = about.get(AUTHORS)
     names = known.values() if isinstance(known, dict) and known else [about.get("served_as")]
     return sorted({str(name) for name in names if name})
-
-
-def warnings_about_authors(authors: Mapping[str, list[str]]) -> Iterator[str]:
-    """Yield a warning for each model that has answered for several voters."""
-    voters: dict[str, list[str]] = {}
-    for voter, own in authors.items():
-        for author in own:
-            voters.setdefault(author, []).append(voter)
-    for author, names in voters.items():
-        if len(names) > 1:
-            yield (
-                f"one model, {author}, has answered for {joined(names)}; if it lies, all these "
-                f"{len(names)} voters do, but the guarantees count each as a model of its own"
-            )

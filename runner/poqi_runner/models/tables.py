@@ -16,6 +16,7 @@ from poqi_runner.formats.numpy import read_arrays, table_of_arrays
 from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import Table
 from poqi_runner.kinds.texts.options import match_option
+from poqi_runner.models.authors import authors_in
 from poqi_runner.models.cache import UNANSWERED, hashes_in, note_in, unpacked
 from poqi_runner.models.load import kind_of_digest
 from poqi_runner.models.result import AskedModels
@@ -42,10 +43,15 @@ class _Saved(NamedTuple):
     arrays: dict[str, AnyArray]
     note: Note
 
-    def about(self, key: str) -> object:
-        """Return what the note says about the model; "" if it says nothing."""
+    @property
+    def all_about(self) -> Note:
+        """What the note says about the model."""
         about = self.note.get("about")
-        return about.get(key, "") if isinstance(about, dict) else ""
+        return about if isinstance(about, dict) else {}
+
+    def about(self, key: str) -> object:
+        """Return one thing that the note says about the model; "" if it says nothing."""
+        return self.all_about.get(key, "")
 
     @property
     def given_classes(self) -> tuple[str, ...]:
@@ -58,11 +64,12 @@ class _Saved(NamedTuple):
 def files_of(asked: AskedModels, request: ReadRequest) -> GivenFiles:
     """Return the answers that a result holds, as if they were read from its files."""
     files = GivenFiles(next(iter(asked.files.values())).parent)
+    files.later = asked.inputs.later
     for name, path in asked.files.items():
         files.models[name] = [table_of_arrays(path, asked.arrays[name])._replace(place=path.name)]
     if isinstance(request.truth, Path):
         dialect = request.parts[0].dialect._replace(header=None)
-        files.truth = table_in(request.truth, dialect, {len(asked.inputs)})
+        files.truth = table_in(request.truth, dialect, {len(asked.inputs) + len(files.later)})
     return files
 
 
@@ -83,6 +90,7 @@ def described(
     if not saved:
         return request, {}
     versions = {name: _version_of(own) for name, own in saved.items()}
+    files.authors = {name: authors_in(own.all_about) for name, own in saved.items()}
     are_all = len(saved) == sum(bool(tables[0].columns) for tables in files.models.values())
     given_classes = {own.given_classes for own in saved.values()}
     _spell_alike([own.arrays for own in saved.values() if "classes" in own.arrays])
@@ -249,7 +257,10 @@ def _version_of(saved: _Saved) -> str:
         for key in ("model", "about", "files")
     )
     parts, digest = (
-        [model.get("name") or about.get("name"), about.get("served_as")],
+        [
+            model.get("name") or about.get("name"),
+            about.get("served_as") or ", ".join(authors_in(about)),
+        ],
         str(model.get("digest", "")),
     )
     if digest:

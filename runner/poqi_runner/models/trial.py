@@ -4,51 +4,65 @@ from dataclasses import replace
 
 import numpy as np
 
+from poqi_runner.arrays import AnyArray
 from poqi_runner.models.answering import Job
 from poqi_runner.models.cache import note_in
 from poqi_runner.models.result import AskedModels
 from poqi_runner.reading.spelling import classes_of_labels
 
 
-def with_classes_of_full_run(asked: AskedModels, job: Job) -> AskedModels:
+def classes_of_full_run(asked: AskedModels, job: Job) -> tuple[str, ...] | None:
     """Name the classes as a run on all inputs would, if neither the user nor a model has.
 
     The first ten images of a folder are usually all of one class.  From those alone, nobody can
     tell which true label a number means, or whether two models that differ share any class.
+
+    Returns:
+        The classes; none if the reader needs none; None if the true labels are numbers whose
+        meaning only the answers to all inputs show.
     """
     files = [*asked.arrays.values()]
     abouts = [note_in(arrays).get("about") for arrays in files]
     kinds = {about.get("kind", "") for about in abouts if isinstance(about, dict)}
     is_named = asked.classes or any("classes" in arrays for arrays in files)
     if is_named or not job.has_classes or not kinds <= {"", "classes"}:
-        return asked
-    given = job.labels or [*asked.inputs.truth, *asked.inputs.later]
-    labels = sorted({*given} - {""})
-    answers = [arrays.get("answers", np.zeros(0)) for arrays in files]
-    if all(one.dtype.kind == "U" for one in answers):
-        return replace(
-            asked,
-            classes=_with_names_in(labels, sorted({*np.concatenate(answers).tolist()} - {""})),
-        )
-    if any(one.dtype.kind == "U" for one in answers) or not _are_words(labels):
-        return asked
-    # A full run takes words for the classes in the order of the alphabet, if their number fits.
+        return asked.classes
+    labels = sorted({*(job.labels or [*asked.inputs.truth, *asked.inputs.later])} - {""})
+    votes = [arrays["answers"] for arrays in files if "answers" in arrays]
+    names = sorted({name for one in votes if one.dtype.kind == "U" for name in one.tolist()} - {""})
+    numbers = np.concatenate([np.zeros(0), *(one for one in votes if one.dtype.kind != "U")])
     widths = {(*arrays["scores"].shape, 2)[1] for arrays in files if "scores" in arrays}
-    fit = widths <= {len(labels)} and not any((one >= len(labels)).any() for one in answers)
-    return replace(asked, classes=(*labels,)) if fit else asked
-
-
-def _with_names_in(labels: list[str], answers: list[str]) -> tuple[str, ...]:
-    """Return the true labels and all other answers as classes; none if the labels are numbers."""
-    if labels and not _are_words(labels):
+    if {label.casefold() for label in labels} & {"true", "false"}:
         return ()
+    if any(label.lstrip("-").isdecimal() for label in labels):
+        return () if _are_clear(labels, names, numbers) else None
+    if names:
+        return () if widths or not np.isnan(numbers).all() else _with_names_in(labels, names)
+    # A full run gives the words to the scores in the order of the alphabet, if their number fits.
+    return (*labels,) if widths == {len(labels)} and np.isnan(numbers).all() else ()
+
+
+def without_truth(asked: AskedModels) -> AskedModels:
+    """Return the answers without the true labels."""
+    arrays = {
+        name: {key: one for key, one in own.items() if key != "truth"}
+        for name, own in asked.arrays.items()
+    }
+    return replace(asked, arrays=arrays)
+
+
+def _are_clear(labels: list[str], names: list[str], numbers: AnyArray) -> bool:
+    """Return whether these votes show which classes true labels mean that are numbers."""
+    if names:  # The labels count the names in the order of the alphabet.
+        return len(names) >= len(labels) or classes_of_labels(names, labels) is not None
+    # Labels from 1 fit votes from 0 only if the highest vote shows the number of classes.
+    return "0" in labels or 0 not in numbers or len(labels) - 1 in numbers
+
+
+def _with_names_in(labels: list[str], names: list[str]) -> tuple[str, ...]:
+    """Return the true labels and all other answers as classes."""
     classes = {label.casefold(): label for label in labels}
-    for answer in answers:
-        if classes_of_labels([answer], labels) is None:
-            classes.setdefault(answer.casefold(), answer)
+    for name in names:
+        if classes_of_labels([name], labels) is None:
+            classes.setdefault(name.casefold(), name)
     return (*classes.values(),) if len(classes) > 1 else ()
-
-
-def _are_words(labels: list[str]) -> bool:
-    are_truth_values = {label.casefold() for label in labels} <= {"true", "false"}
-    return not are_truth_values and not any(label.lstrip("-").isdecimal() for label in labels)

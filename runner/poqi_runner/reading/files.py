@@ -60,6 +60,8 @@ class GivenFiles:
         others: the names of files without data, such as ``README.md``.
         warnings: for each file that is left out, a sentence that says why.
         in_folder: True if the user names a folder, and not its files.
+        authors: name of a model that PoQI has asked -> the models that its server's replies name.
+        later: in a trial, the true label or "" of each input about which no model was asked.
     """
 
     root: Path = Path()
@@ -73,6 +75,8 @@ class GivenFiles:
     others: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     in_folder: bool = False
+    authors: dict[str, list[str]] = field(default_factory=dict)
+    later: Sequence[str] = ()
 
     @property
     def tables(self) -> list[Table]:

@@ -66,6 +66,7 @@ class Report(NamedTuple):
         notes: warnings, and whatever limits the findings.
         accuracies: the figures of the first section, for the terminal.
         doubts: sentences that count the samples without a clear answer, for the terminal.
+        caveats: warnings that are added to ``lies``.
     """
 
     title: str
@@ -77,6 +78,13 @@ class Report(NamedTuple):
     notes: tuple[str, ...] = ()
     accuracies: Accuracies | None = None
     doubts: tuple[str, ...] = ()
+    caveats: tuple[str, ...] = ()
+
+    def _answers(self) -> tuple[ShortAnswer, ...]:
+        lies = self.lies
+        for caveat in self.caveats:
+            lies = lies._replace(sentence=f"{lies.sentence} Warning: {caveat}.", is_alarming=True)
+        return self.agreement, self.suspicion, lies
 
     def with_analysis(self, lies: ShortAnswer, *sections: Markup) -> "Report":
         """Return the report with a closer analysis of lies, whose ``sections`` come first."""
@@ -85,9 +93,7 @@ class Report(NamedTuple):
     def text(self) -> str:
         """Return the three answers and the accuracies, for a terminal."""
         lines = [f"{self.title}: {', '.join(self.facts)}"]
-        for question, answer in zip(
-            _QUESTIONS, (self.agreement, self.suspicion, self.lies), strict=True
-        ):
+        for question, answer in zip(_QUESTIONS, self._answers(), strict=True):
             headline, sentence = plain(answer.headline), plain(answer.sentence)
             said = sentence if sentence.startswith(headline) else f"{headline}. {sentence}"
             lines.append(f"{answer.question or question} {said}")
@@ -103,7 +109,7 @@ class Report(NamedTuple):
 
     def fragment(self) -> str:
         """Return the report for a notebook: one element, with a style that applies only to it."""
-        answers = (self.agreement, self.suspicion, self.lies)
+        answers = self._answers()
         notes = [shortened(note, _LONGEST_NOTE) for note in self.notes[:_NOTES]]
         if len(self.notes) > _NOTES:
             notes.append(f"Further notes: {len(self.notes) - _NOTES:,}.")

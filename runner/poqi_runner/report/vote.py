@@ -122,6 +122,7 @@ def vote_report(
         (*notes, *strays, *(() if cards else doubts_of(findings))),
         accuracies,
         (*doubts_of(findings), *unread),
+        findings.caveats,
     )
 
 

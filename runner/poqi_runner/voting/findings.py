@@ -57,6 +57,7 @@ class VoteFindings:
         run: what the nodes sent and decided, if their messages were simulated; or None.
         accuracy: the comparison that ``poqi evaluate`` makes; or None.
         versions: for the report, name of each model that PoQI has asked -> which model that was.
+        caveats: why the guarantees say less than they seem to, such as one model under two names.
     """
 
     labels: NDArray[np.int64]
@@ -78,6 +79,7 @@ class VoteFindings:
     run: SimulatedRun | None = None
     accuracy: Accuracy | None = None
     versions: Mapping[str, str] | None = None
+    caveats: tuple[str, ...] = ()
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.

@@ -104,6 +104,7 @@ def summary_of(agreement: VoteFindings) -> Iterator[str]:
         f"{'samples' if agreement.labels.ndim == 1 else 'places'}"
         f"{holds if agreement.known is None else ''}."
     )
+    yield from (f"Warning: {caveat}." for caveat in agreement.caveats)
     if agreement.known is not None:
         yield from agreement.known.sentences()
     if agreement.evidence is not None:

@@ -123,4 +123,10 @@ def _for_report(result: Agreement, reading: LoadedAnswers) -> Agreement:
     truth = None if reading.truth is None else reading.truth.values
     if truth is not None and result.known:
         truth = result.known.hidden_in(truth)
-    return replace(result, truth=truth, previews=reading.previews, versions=reading.versions)
+    return replace(
+        result,
+        truth=truth,
+        previews=reading.previews,
+        versions=reading.versions,
+        caveats=reading.caveats,
+    )

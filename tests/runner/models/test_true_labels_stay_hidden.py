@@ -1,0 +1,97 @@
+"""No model gets the true labels unless the user names their column."""
+
+import warnings
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+from chat_servers import chat_server
+
+import poqi
+from poqi.main import main
+
+pytestmark = pytest.mark.usefixtures("own_folder")
+
+CLASSES = ["negative", "positive"]
+REVIEWS = pd.DataFrame({"review": [f"Film {n}" for n in range(6)], "mood": CLASSES * 3})
+SUMS = pd.DataFrame({"id": ["a", "b"], "Sum (€)?": ["2+2", "3+4"], "answer": ["4", "7"]})
+
+
+def received(inputs: object, **options: object) -> tuple[list[object], str]:
+    """Return what a function gets, and the warnings."""
+    given: list[object] = []
+    with warnings.catch_warnings(record=True, action="always") as said:
+        poqi.ask([lambda batch: given.extend(batch) or [None] * len(batch)], inputs, **options)
+    return given, " ".join(str(one.message) for one in said)
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_any_renaming_of_the_labels_is_withheld_and_no_other_column(seed: int) -> None:
+    random = np.random.default_rng(seed)
+    count = random.integers(2, 6)
+    labels = random.permutation(np.arange(40) % count)
+    names = [random.permutation(count), [f"word {n}" for n in range(count)], random.random(count)]
+    nearly = labels.copy()
+    nearly[0] = (nearly[0] + 1) % count
+    columns = {
+        "text": [f"text {n}" for n in range(40)],
+        "nearly": nearly,
+        "constant": 1,
+        "copy": np.asarray(names[seed % 3])[labels],
+        "target": labels,
+    }
+    table = pd.DataFrame(columns)[random.permutation([*columns])]
+    table.to_csv("a.csv", index=False)
+    table.to_json("a.jsonl", orient="records", lines=True)
+    inputs = [table, "a.csv", "a.jsonl", table.to_dict("records")][seed % 4]
+    given, said = received(inputs)
+    assert {*given[0]} == {"text", "nearly", "constant"}
+    assert "no model gets 'copy'" in said
+    assert {*received(inputs, usecols=["text", "copy"])[0][0]} == {"text", "copy"}
+
+
+def test_a_column_of_classes_is_withheld_whatever_its_name() -> None:
+    table = REVIEWS.assign(mood=REVIEWS["mood"].str.upper(), code=[7, 3] * 3)
+    given, said = received(table, classes=CLASSES)
+    assert given == [*REVIEWS["review"]]
+    assert "'mood', 'code', which gives the true labels away; to measure accuracy, use" in said
+
+
+def test_columns_that_match_only_because_all_labels_differ_stay() -> None:
+    table = pd.DataFrame({"q": ["a?", "b?"], "hint": ["x", "y"], "label": [0, 1]})
+    assert received(table)[0][0] == {"q": "a?", "hint": "x"}
+    assert received(table.assign(label_text=["no", "yes"]))[0][0] == {"q": "a?", "hint": "x"}
+    assert "include 'solution'" in received(table.assign(solution=["So 0.", "So 1."]))[1]
+
+
+def test_any_column_can_be_named_and_then_counts_for_the_cache() -> None:
+    with chat_server() as (api, requests):
+
+        def sent(prompt: str, table: pd.DataFrame = SUMS) -> list[str]:
+            requests.clear()
+            poqi.ask([f"chat:m@{api}"], table, label_col="answer", prompt=prompt)
+            return sorted(request.question for request in requests)
+
+        assert sent("{Sum (€)?}") == ["2+2", "3+4"]
+        assert sent(r"{input} \boxed{answer} {{answer}}")[0] == r"2+2 \boxed{answer} {{answer}}"
+        assert sent("{id}: {input}") == ["a: 2+2", "b: 3+4"]
+        assert sent("{id}: {input}", SUMS.assign(id=["a", "c"])) == ["c: 3+4"]
+        with pytest.warns(UserWarning, match="names 'answer', so the models see the true labels"):
+            assert sent("Is {input} {answer}?")[0] == "Is 2+2 4?"
+        with pytest.raises(ValueError, match=r"has \{sum\}, but there is only .*'id'"):
+            sent("{sum}")
+
+
+def test_the_first_prompt_is_printed_as_it_is_sent(capsys: pytest.CaptureFixture[str]) -> None:
+    REVIEWS.to_csv("a.csv", index=False)
+    Path("true.txt").write_text("\n".join("01" * 3))
+    with chat_server() as (api, requests):
+        command = ["evaluate", "--inputs=a.csv", f"--model=chat:m@{api}", "--prompt=Mood?\n{input}"]
+        main(command)
+        printed = capsys.readouterr().err
+        assert "for m:\n  " + requests[0].question.replace("\n", "\n  ") in printed
+        assert "warning: {input} has the columns 'review', 'mood'; if one has the true" in printed
+        requests.clear()
+        main([*command, "--labels=true.txt"])
+        assert requests[0].question == "Mood?\nFilm 0"

@@ -1,0 +1,80 @@
+"""Where the cache cannot see what a function has loaded, the function answers some inputs again."""
+
+import sys
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import poqi
+from poqi.main import main
+
+pytestmark = pytest.mark.usefixtures("own_folder")
+
+TEXTS = [f"text{number}" for number in range(30)]
+
+MODEL = """
+def answer(texts):
+    with open("calls.log", "a") as log:
+        log.write("x" * len(texts))
+    return [{answer} for text in texts]
+"""
+
+
+def ask(texts: list[str] = TEXTS) -> tuple[object, int]:
+    """Return the last agreed answer, and about how many inputs the model was asked."""
+    Path("calls.log").write_text("")
+    asked = poqi.ask(["mine:answer"], texts)
+    return poqi.agree(asked).answers[-1], len(Path("calls.log").read_text())
+
+
+@pytest.mark.parametrize("imports", ["import os, xgboost", "import os, brings_loader"])
+@pytest.mark.parametrize("answer", ["SIZE", "str(SIZE)", "[SIZE == n for n in (0.0, 1.0, 2.0)]"])
+def test_a_module_with_a_compiled_loader_is_checked(
+    imports: str,
+    answer: str,
+    tmp_path_factory: pytest.TempPathFactory,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Python sees as little of ``stat`` as of what compiled code opens."""
+    far = tmp_path_factory.mktemp("far")
+    (far / "xgboost").mkdir()
+    (far / "xgboost/__init__.py").touch()
+    (far / "brings_loader.py").write_text("import xgboost")
+    monkeypatch.syspath_prepend(far)
+    source = f"{imports}\nSIZE = os.stat({str(far)!r} + '/wei' + 'ghts').st_size\n"
+    answer = answer.replace("SIZE == n", "0.1 + 0.7 * (SIZE == n)")
+    Path("mine.py").write_text(source + MODEL.format(answer=answer))
+    try:
+        for size, calls in (1, 30), (1, 8), (2, 38), (2, 8):
+            (far / "weights").write_bytes(bytes(size))
+            said, asked = ask()
+            assert (int(said), asked) == (size, calls)
+    finally:
+        for name in ("xgboost", "brings_loader"):
+            sys.modules.pop(name, None)
+
+
+@pytest.mark.parametrize("file", ["runs/7/best.pt", "best.npz", "linked/best.pkl"])
+def test_a_checkpoint_that_appears_is_noticed(
+    file: str, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    Path("linked").symlink_to(tmp_path_factory.mktemp("far"))
+    Path("runs/7").mkdir(parents=True)
+    source = f"import os\nHAS = os.path.exists(os.path.join(*{file.split('/')}))\n"
+    Path("mine.py").write_text(source + MODEL.format(answer="'new' if HAS else 'old'"))
+    assert (ask(), ask()) == (("old", 30), ("old", 0))
+    Path("unrelated.ckpt").touch()
+    assert (ask(), ask()) == (("old", 8), ("old", 0))
+    Path(file).touch()
+    assert (ask(), ask()) == (("new", 38), ("new", 0))
+
+
+def test_the_files_of_a_run_are_not_weights() -> None:
+    Path("mine.py").write_text("import numpy\n" + MODEL.format(answer="int(text.sum())"))
+    command = ["evaluate", "--inputs=rows.npy", "--model=mine:answer", "--save-labels=agreed.npz"]
+    for rows in (20, 20, 21):
+        np.save("rows.npy", np.arange(rows)[:, None])
+        assert main(command) == 0
+        poqi.ask([list], ["other"], cache=f"other{rows}")
+    assert Path("calls.log").stat().st_size == 21
