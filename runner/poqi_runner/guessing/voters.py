@@ -15,7 +15,6 @@ from poqi_runner.guessing.votes import columns_that_vote, votes_in
 from poqi_runner.kinds.assembly import Found
 from poqi_runner.kinds.checks import SIGNIFICANT
 from poqi_runner.reading.answers import ModelAnswers, most
-from poqi_runner.reading.fields import select
 from poqi_runner.reading.names import called_true, marks_right_answers
 
 _COMPARED_ROWS = 10_000
@@ -117,22 +116,11 @@ def several_voters_in_a_file(found: Found) -> str:
     Otherwise a single liar could outvote all others by writing more columns.
     """
     counts = Counter(model.path for model in found.models if model.path)
-    if len(counts) < 2 or not _are_few_large([*counts.values()]):
-        return ""
-    # So far a model has counted only for its first file, but a crowd can come in batches.
-    names: dict[object, set[str]] = {}
-    for table in found.files.tables:
-        if table.path in counts:
-            own = select(found.schemas, [table], found.files.failed).models
-            names.setdefault(table.path, set()).update(model.name for model in own)
-    if not _are_few_large([*map(len, names.values())]):
+    have_several = [count > 1 for count in counts.values()]
+    if not any(have_several) or most(have_several):
         return ""
     ((path, count),) = counts.most_common(1)
     return (
         f"{path} would have {count} of the {len(found.models)} votes, and other files one each; "
         "if it has so many models, give it a part of its own in the schema"
     )
-
-
-def _are_few_large(counts: Sequence[int]) -> bool:
-    return max(counts) > 1 and not most(count > 1 for count in counts)

@@ -119,7 +119,7 @@ def test_a_model_cannot_give_itself_more_votes_without_a_word(tmp_path: Path) ->
     assert (result.nodes, result.answers.tolist()) == (MODELS, PETS[TRUE].tolist())
 
 
-def test_one_file_has_one_vote_beside_others_but_a_crowd_can_come_in_batches(
+def test_one_file_has_one_vote_beside_others(
     tmp_path: Path,
 ) -> None:
     def rows_of(*names: str) -> pd.DataFrame:
@@ -134,11 +134,11 @@ def test_one_file_has_one_vote_beside_others_but_a_crowd_can_come_in_batches(
     for given in tmp_path, [tmp_path / "joe.csv", tmp_path / "ann.csv"]:
         with suppress(ValueError):
             assert {*vote_on(given).nodes} <= {*MODELS}
-    batches = [tmp_path / "first.csv", tmp_path / "second.csv"]
-    for path, names, ids in (batches[0], MODELS[:3], IDS[:20]), (batches[1], MODELS[1:], IDS[20:]):
-        rows = rows_of(*names)
-        rows[rows.id.isin(ids)].to_csv(path, index=False)
-    assert poqi.agree(batches).nodes == MODELS
+    for name in MODELS:
+        (tmp_path / f"{name}.csv").unlink()
+    pd.DataFrame({"id": IDS, "answer": PETS[VOTES[0]]}).to_csv(tmp_path / "ann.csv", index=False)
+    file_of(tmp_path, **dict(zip("uvw", PETS[VOTES[1:]], strict=True)))
+    question_about(tmp_path, "all.csv would have 3 of the 4 votes")
 
 
 @pytest.mark.parametrize("honest", [PETS, np.arange(3)], ids=["words", "numbers"])
