@@ -146,13 +146,22 @@ class ProtocolRuns(Generic[Kind]):
     @property
     def properties(self) -> Sequence[str]:
         """The names of the user's properties."""
-        never, *liveness = self._conditions
-        return [*never, *self._settings.history_properties, *chain(*liveness)]
+        return [*self._conditions.never, *self._settings.history_properties, *self.liveness_names]
+
+    @property
+    def liveness_names(self) -> Sequence[str]:
+        """The names of the properties about what must happen."""
+        _, *liveness = self._conditions
+        return list(chain(*liveness))
 
     @property
     def can_be_proved_by_splitting(self) -> bool:
         """Whether :mod:`.proof` can follow the faults, and check all properties."""
-        return not self.faults.crashing and len(self.properties) == len(self._conditions.never)
+        if self.faults.crashing or self._settings.history_properties:
+            return False
+        # A proof of liveness relies on every message arriving again and again.
+        is_fair = self._settings.network.is_default and self.within is None
+        return is_fair or not self.liveness_names
 
     def _system(self, network: MessageNetwork, faults: Faults) -> HandlerSystem:
         return HandlerSystem(
@@ -228,11 +237,13 @@ class ProtocolRuns(Generic[Kind]):
     ) -> ProcessRunSetup:
         rules = self._common_rules(system, observer)
         common = None if rules is None else TransitAndHistory(rules)
-        return RunSetup(system, observer, self._liveness(observer), common)
+        return RunSetup(system, observer, self.liveness(observer), common)
 
-    def _liveness(
+    def liveness(
         self, observer: ConditionObserver[Kind]
     ) -> dict[str, LivenessProperty[Seen | None]]:
+        """Return the liveness properties by name, as conditions that ``observer`` evaluates."""
+
         def condition(
             name: str, holds: Condition[Kind], *, after_failure: bool
         ) -> Callable[[Sequence[Seen | None]], bool]:
@@ -325,7 +336,7 @@ class ProtocolRuns(Generic[Kind]):
     def _search_once(self, system: HandlerSystem, engine: str, budget: Budget) -> Findings:
         observer = self._observer()
         model = Model(system, observer)
-        liveness = self._liveness(observer)
+        liveness = self.liveness(observer)
         facts, has_common_part = self._method_facts, self._settings.has_common_part
         # Dropping messages changes how runs end, and ``full`` is the search without reductions.
         if liveness or engine not in ("auto", "fast"):

@@ -19,6 +19,7 @@ from itertools import permutations, product
 from math import factorial, prod
 from typing import NamedTuple, TypeAlias, TypeVar
 
+from poqi_checker.budget import count_work
 from poqi_checker.system import ModelError
 
 Element = TypeVar("Element")
@@ -28,6 +29,8 @@ Attribute: TypeAlias = tuple[int, str]
 
 _FEW_ORDERS, _MOST_ORDERS = 6, factorial(8)
 """How often one call is repeated at most: at first, and once the order is known to vary."""
+
+_WORK_OF_A_REPEAT = 100
 
 _REVEALING = (
     *("__iter__", "__reversed__", "__repr__", "__reduce__", "__or__", "__ror__"),
@@ -230,6 +233,7 @@ def shuffles(is_tried: Callable[[Attribute], bool]) -> Iterator[Shuffle]:
             yield shuffle
             return
         for orders in product(*(permutations(range(one.size)) for one in read)):
+            count_work(_WORK_OF_A_REPEAT)
             shuffle = Shuffle(dict(zip(read, orders, strict=True)))
             yield shuffle
             if not shuffle.read <= read:

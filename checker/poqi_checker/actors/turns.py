@@ -220,8 +220,8 @@ class _Proof(Generic[Kind]):
     def take_turn(self, random: RandomTurns) -> None:
         """Work on the proof for as long as is due, beside the ``random`` runs."""
         # Lazy import: NumPy is slow to load, and most searches are over before they need it.
-        from poqi_checker.actors.proof.effects import NoProofError
         from poqi_checker.actors.proof.prover import Prover
+        from poqi_checker.actors.proof.values import NoProofError
 
         budget, due = self._budget, self.work_due
         began = budget.work.done - random.work
@@ -260,6 +260,9 @@ class _Proof(Generic[Kind]):
             f"what holds was proved by ruling out {prover.groups:,} groups of runs; the states and "
             "transitions are those of single processes"
         )
+        if prover.logs:
+            names = ", ".join(sorted({name for _, name in prover.logs}))
+            note += f", without {names}, each of which is treated as a log"
         results = sweep.results(), prover.states, prover.steps
         count = len(sweep.choices)
         return Findings(*results, 0, True, 0, None, (note,), instances=count, finished=count)

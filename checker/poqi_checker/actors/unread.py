@@ -5,9 +5,12 @@ given ones.  So a message that fails a test of the view is tried once for each v
 for each state.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+import sys
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from threading import RLock
+from types import FrameType
+from typing import TypeAlias
 
 from poqi_checker.actors.process import Process
 
@@ -16,6 +19,9 @@ EVERYTHING = "__dict__"
 
 _READ_EVERYTHING = frozenset((EVERYTHING, "__reduce_ex__", "__reduce__", "__getstate__", "__dir__"))
 _patching = RLock()
+
+Loader: TypeAlias = Callable[[Process, str, FrameType], object]
+"""A function that returns the attribute with a name to the code that is loading it."""
 
 
 class UnreadError(BaseException):
@@ -36,10 +42,13 @@ class Unread:
         self.methods = {"_turn", "__class__", "receive"}
 
     @contextmanager
-    def only(self, given: Collection[str]) -> Iterator[None]:
+    def only(
+        self, given: Collection[str], loaders: Mapping[str, Loader] | None = None
+    ) -> Iterator[None]:
         """Make processes raise :class:`UnreadError` for attributes that are not in ``given``.
 
-        An attribute that the call has set itself can be read.
+        An attribute that the call has set itself can be read.  ``loaders`` supply the values of
+        further attributes.
         """
         if EVERYTHING in given:
             yield
@@ -52,6 +61,8 @@ class Unread:
 
         def look(process: Process, name: str) -> object:
             if name not in given and name not in methods:
+                if loaders and name in loaders:
+                    return loaders[name](process, name, sys._getframe(1))
                 if name in _READ_EVERYTHING:
                     want(EVERYTHING)
                 member = getattr(kind, name, None)

@@ -31,7 +31,7 @@ from poqi_checker import budget
 from poqi_checker.actors import explore, order, scheduler, turns
 from poqi_checker.actors.network import delivery
 from poqi_checker.actors.network.terms import Term
-from poqi_checker.actors.proof.effects import Values
+from poqi_checker.actors.proof.values import Values
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.engine import hybrid, level_work
 from poqi_checker.engine.compiled import machine_code

@@ -1,5 +1,6 @@
-"""Proofs of ``never`` properties by splitting, for protocols with liars and too many states.
+"""Proofs by splitting, for protocols with liars and too many states.
 
 ``docs/design/reductions.md`` says why they are sound.  Read :mod:`.effects`, :mod:`.automata`,
-:mod:`.splitting` and :mod:`.prover` in this order.
+:mod:`.splitting` and :mod:`.prover` in this order.  :mod:`.logs` keeps votes out of the states, and
+:mod:`.rest` is for liveness.
 """

@@ -1,20 +1,24 @@
 """Each process as an automaton, as if every message that can be sent could arrive at any time.
 
 That covers the states and steps of all real runs, and some more.  What one process learns from
-another is a *fact*: that a message was sent to it, or that a signature is public.
+another is a *fact*: that a message was sent to it, or that a signature is public.  That a log
+(:mod:`.logs`) has an entry, or can give the result of a query, is a fact as well.
 
 A state is an integer with a field for each attribute, in which variants of a value
 (:meth:`.Values.blurred`) have the same number.  A call is made for every variant that the attribute
 has had.
 """
 
+from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from itertools import product
 from typing import NamedTuple, TypeAlias
 
 from poqi_checker.actors.network.terms import Term
 from poqi_checker.actors.process import timer_methods
-from poqi_checker.actors.proof.effects import Call, CallEffect, Effects, Given, NoProofError, Values
+from poqi_checker.actors.proof.effects import NO_EFFECT, Call, CallEffect, Effects, Given
+from poqi_checker.actors.proof.logs import Asked, Slot
+from poqi_checker.actors.proof.values import NoProofError, Values
 from poqi_checker.actors.properties.observation import Memory
 from poqi_checker.actors.state import START
 from poqi_checker.budget import count_work
@@ -27,8 +31,20 @@ _STEPS_AT_ONCE = 10_000
 _BITS = 16
 _FIELD = (1 << _BITS) - 1
 
+SIGNATURE, ENTRY, RESULT = -1, -2, -3
+"""What stands in place of the recipient in the facts that are not about a message."""
+
 Fact: TypeAlias = tuple[int, int, Hashable]
-"""``(sender, recipient, blurred message)``, or ``(signer, -1, number of the signature)``."""
+"""``(sender, recipient, blurred message)``, ``(signer, SIGNATURE, number of the signature)``,
+``(process, ENTRY, number of the entry)``, or ``(process, RESULT, the entries that give it)``."""
+
+Alternatives: TypeAlias = frozenset[frozenset[int]]
+"""Sets of facts about logs, of which a step needs one."""
+
+_NO_FACTS = frozenset[int]()
+_NO_NEEDS: Alternatives = frozenset([_NO_FACTS])
+_LOOKING: Call = "", -1
+"""Stands for the call in a step that only makes the result of a query a fact."""
 
 
 class Rule(NamedTuple):
@@ -39,12 +55,24 @@ class Rule(NamedTuple):
     facts: frozenset[int]
 
 
+def _staying(fact: int) -> Rule:
+    """Return the rule of a step that changes no state, and makes a fact true."""
+    return Rule(-1, 0, frozenset([fact]))
+
+
+def with_alternative(alternatives: Alternatives, needs: frozenset[int]) -> Alternatives:
+    """Add ``needs`` to ``alternatives``, and leave out each that needs more than another."""
+    if any(other <= needs for other in alternatives):
+        return alternatives
+    return frozenset([needs, *(other for other in alternatives if not needs <= other)])
+
+
 class Context:
     """The states that agree in some attributes, with the calls that read these first.
 
     Attributes:
         given: these attributes, with their numbers in a state.
-        rules: the steps of the calls that read no more, each with these calls.
+        rules: the steps of the calls that read no more, each with these calls and their needs.
         waiting: another attribute -> the calls that read it next.
         finer: another attribute -> its number in a state -> the context that has it, too.
         made: the given attributes as variants -> how many of the calls were made with them.
@@ -54,7 +82,7 @@ class Context:
     def __init__(self, given: Given, calls: list[Call]) -> None:
         self.given, self.calls = given, calls
         self.states: list[int] = []
-        self.rules: dict[Rule, dict[Call, None]] = {}
+        self.rules: dict[Rule, dict[Call, Alternatives]] = {}
         self.waiting: dict[str, list[Call]] = {}
         self.listed: set[tuple[str, Call]] = set()
         self.finer: dict[str, dict[int, Context]] = {}
@@ -68,6 +96,7 @@ class LoneProcess:
 
     Attributes:
         states: each state -> its number.
+        sizes: each attribute -> the number of values that it has had.
         contexts: the first has :data:`UNBORN` alone, and the second all states that take steps.
     """
 
@@ -82,16 +111,24 @@ class LoneProcess:
         unborn, self._root = Context((), []), Context((), [])
         self._root.calls += [(name, -1) for name in timer_methods(self.kind)]
         self._calls = set[Call]()
+        self._version = -1
+        self._results: dict[Asked, frozenset[int]] = {}
+        self.sizes = Counter[str]()
         self.contexts = [unborn, self._root]
         unborn.states.append(UNBORN)
         for effect in effects.starts():
             rule = self._rule(effect, frozenset())
-            unborn.rules[rule._replace(keeps=0)] = {(START, -1): None}
+            unborn.rules[rule._replace(keeps=0)] = {(START, -1): _NO_NEEDS}
 
     @property
     def attributes(self) -> Collection[str]:
         """The names of all attributes that the process has in some state."""
         return self._numbers
+
+    @property
+    def calls(self) -> Sequence[Call]:
+        """The timers, and the messages that can arrive."""
+        return self._root.calls
 
     def can_receive(self, call: Call) -> None:
         """Let a message arrive from now on."""
@@ -131,6 +168,24 @@ class LoneProcess:
                     if (source & rule.keeps | rule.sets, rule.facts) == (target, facts):
                         yield from calls
 
+    def effects_without_move(self, state: int, call: Call) -> Iterator[CallEffect]:
+        """Yield the results of a call in ``state`` after which the process is still there."""
+        waiting: list[Given] = [()]
+        for given in waiting:
+            (answer,) = self._effects.answers(given, [call])
+            if isinstance(answer, str):
+                field = answer, state >> self._shift(answer) & _FIELD
+                waiting += [(*given, *more) for more in self._each_variant((field,))]
+                continue
+            for effect in answer:
+                written = self.mask(name for name, _ in effect.writes)
+                if not effect.fails and state & written == self.packed(effect.writes):
+                    yield effect
+
+    def slots_of(self, effect: CallEffect) -> frozenset[Slot]:
+        """Return the slots of logs that an effect fills."""
+        return frozenset(map(self._effects.logs.slot_of, effect.entries))
+
     def _each_variant(self, fields: Given) -> Iterator[Given]:
         variants = (self._variants[field] if field[1] else (-1,) for field in fields)
         names = [name for name, _ in fields]
@@ -143,7 +198,9 @@ class LoneProcess:
             sets = FAILED if effect.fails else self.packed(effect.writes)
             for name, value in effect.writes:
                 number = sets >> self._shifts[name] & _FIELD
-                self._variants.setdefault((name, number), {})[value] = None
+                variants = self._variants.setdefault((name, number), {})
+                self.sizes[name] += value not in variants
+                variants[value] = None
             keeps = 0 if effect.fails else ~self.mask(name for name, _ in effect.writes)
             facts = self._network.facts_of(self.process, effect, old_signatures)
             rule = self._rules[effect, old_signatures] = Rule(keeps, sets, facts)
@@ -151,6 +208,11 @@ class LoneProcess:
 
     def grow(self) -> Iterator[None]:
         """Extend each context once; yield after each piece of work, and so only if there is any."""
+        version = self._effects.learn_entries()
+        if version != self._version:
+            self._version = version
+            for context in self.contexts:
+                context.made.clear()
         for context in self.contexts:  # The list grows meanwhile.
             for given in list(self._each_variant(context.given)):
                 if context.made.get(given, 0) < len(context.calls):
@@ -174,10 +236,47 @@ class LoneProcess:
                     context.waiting.setdefault(answer, []).append(call)
                 continue
             for effect in answer:
+                if effect is NO_EFFECT:
+                    continue
                 if effect.fails and self._network.is_unusual(call):
                     continue
                 old = held | signed(call[1]) if call[1] >= 0 else held
-                context.rules.setdefault(self._rule(effect, old), {})[call] = None
+                if effect.entries or effect.asked:
+                    self._add_with_logs(context, call, effect, old)
+                else:
+                    context.rules.setdefault(self._rule(effect, old), {})[call] = _NO_NEEDS
+
+    def _add_with_logs(
+        self, context: Context, call: Call, effect: CallEffect, old: frozenset[int]
+    ) -> None:
+        """Add the rules of an effect that uses logs; its entries are steps of their own."""
+        network = self._network
+        for entry in effect.entries:
+            fact = network.facts.number((self.process, ENTRY, entry))
+            context.rules.setdefault(_staying(fact), {})[call] = _NO_NEEDS
+        plain = CallEffect(effect.writes, effect.sends, effect.fails)
+        if plain != NO_EFFECT:
+            # A signature of its own that the process has put into a log is not public yet.
+            signers = self._values.signatures.values
+            old |= {one for one in effect.signatures if signers[one].sender != self.process}
+            needs = _NO_FACTS.union(*map(self._needs_of, effect.asked))
+            calls = context.rules.setdefault(self._rule(plain, old), {})
+            calls[call] = with_alternative(calls.get(call, frozenset()), needs)
+
+    def _needs_of(self, asked: Asked) -> frozenset[int]:
+        """Return the fact that a query can have a result, or none if an empty log gives it."""
+        if asked not in self._results:
+            facts, (contents, mask) = self._network.facts, asked
+            alternatives = frozenset(
+                frozenset([facts.number((self.process, ENTRY, entry)) for entry in sorted(entries)])
+                for entries in contents.least(mask)
+            )
+            self._results[asked] = _NO_FACTS
+            if alternatives != _NO_NEEDS:
+                fact = facts.number((self.process, RESULT, alternatives))
+                self._root.rules[_staying(fact)] = {_LOOKING: alternatives}
+                self._results[asked] = frozenset([fact])
+        return self._results[asked]
 
     def _apply(self, context: Context) -> Iterator[None]:
         states, steps = self.states, self.steps
@@ -242,20 +341,26 @@ class Automata:
         Raises:
             NoProofError: the process makes the signature of another one.
         """
-        facts = list[Fact]()
+        facts = list(self.messages_of(process, effect))
         for recipients, message in sorted(effect.sends):
             self.sent[message] = None
             for recipient in recipients:
                 if recipient not in self.lying:
-                    facts.append((process, recipient, self.values.blurred(message)))
                     self._arriving[recipient, (process, message)] = None
         for _, value in (*effect.writes, *sorted(effect.sends)) if self.lying else ():
             for signature in sorted(self._honest(self.values.signed(value) - old_signatures)):
                 if self.values.signatures.values[signature].sender != process:
                     raise NoProofError
-                facts.append((process, -1, signature))
+                facts.append((process, SIGNATURE, signature))
                 self._public.add(signature)
         return frozenset(map(self.facts.number, facts))
+
+    def messages_of(self, process: int, effect: CallEffect) -> Iterator[Fact]:
+        """Yield the facts for the messages that an effect sends to honest processes."""
+        for recipients, message in sorted(effect.sends):
+            for recipient in recipients:
+                if recipient not in self.lying:
+                    yield process, recipient, self.values.blurred(message)
 
     def _honest(self, signatures: Iterable[int]) -> list[int]:
         packets = self.values.signatures.values
@@ -269,7 +374,7 @@ class Automata:
         if sender not in self.lying:
             return (self.facts.number((sender, process, self.values.blurred(message))),)
         packets, signatures = self.values.signatures.values, self.values.signed(message)
-        facts = ((packets[one].sender, -1, one) for one in self._honest(signatures))
+        facts = ((packets[one].sender, SIGNATURE, one) for one in self._honest(signatures))
         return tuple(sorted(map(self.facts.number, facts)))
 
     def is_unusual(self, call: Call) -> bool:

@@ -1,126 +1,16 @@
 """The effects of a process's methods, each computed once for the attributes that it reads."""
 
-from collections.abc import Callable, Collection, Hashable, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import NamedTuple, TypeAlias, cast
 
-from poqi_checker.actors.freeze import PLAIN, Shared, StrictNumbering, freeze_together, thaw
-from poqi_checker.actors.network.signatures import publications
-from poqi_checker.actors.network.terms import Form, Parts, Term, TermHead, Terms
-from poqi_checker.actors.order import Shuffle
-from poqi_checker.actors.process import Packet, Process, Turn, initial_attributes
+from poqi_checker.actors.process import Process, Turn, initial_attributes
+from poqi_checker.actors.proof.logs import Asked, Logs, LogTables, can_be_log
+from poqi_checker.actors.proof.values import NoProofError
 from poqi_checker.actors.state import START
 from poqi_checker.actors.unread import EVERYTHING, Unread, UnreadError
 from poqi_checker.budget import count_work
-from poqi_core.interning import Numbering
 
-_WORK_OF_A_CALL = 40
-
-
-class NoProofError(Exception):
-    """The protocol is too large for a proof by splitting, or does what that cannot follow."""
-
-
-class Values:
-    """The values of attributes and the messages, as numbers.
-
-    Attributes:
-        signatures: the packets that make signatures public (:mod:`.signatures`).
-    """
-
-    def __init__(self, terms: Terms, quorum: int) -> None:
-        """Begin without values; a certificate has at least ``quorum`` signatures."""
-        self._terms, self._quorum = terms, quorum
-        self._numbers: StrictNumbering[Hashable] = StrictNumbering()
-        self.frozen = self._numbers.values
-        self.signatures: Numbering[Packet] = Numbering()
-        self._blurred: dict[int, Term] = {}
-        self._signed: dict[int, frozenset[int]] = {}
-        self._is_constant: dict[int, bool] = {}
-        self._constants: tuple[dict[int, object], dict[int, object]] = {}, {}
-        """The thawed values that no method can change: as they are, and with sets reversed."""
-        self._by_id: dict[int, int] = {}
-        self._kept: list[object] = []
-        """The immutable objects in :attr:`_by_id`, whose ``id`` must not be used again."""
-
-    def number(self, frozen: Hashable) -> int:
-        """Return the number of a frozen value."""
-        return self._numbers.number(frozen)
-
-    def numbers_of(self, objects: Collection[object]) -> list[int]:
-        """Return the numbers of the attributes of a process.
-
-        Raises:
-            NoProofError: they share an object, so that they do not change independently.
-        """
-        by_id = self._by_id
-        new = [one for one in objects if id(one) not in by_id]
-        numbers = dict[int, int]()
-        for one, frozen in zip(new, freeze_together(new), strict=True) if new else ():
-            number = numbers[id(one)] = self.number(frozen)
-            if number not in self._is_constant:
-                if _has_shared(frozen):
-                    raise NoProofError
-                self._is_constant[number] = thaw(frozen) is frozen
-            if self._is_constant[number]:
-                by_id[id(one)] = number
-                self._kept.append(one)
-        return [numbers[id(one)] if id(one) in numbers else by_id[id(one)] for one in objects]
-
-    def thawed(self, number: int, *, reverses: bool) -> object:
-        """Return a value for a method, which may change it; its sets are reversed on request."""
-        constants = self._constants[reverses]
-        if number in constants:
-            return constants[number]
-        frozen = self.frozen[number]
-        value = thaw(frozen, None, Shuffle() if reverses else None)
-        if number in self._constants[False] if reverses else value is frozen:
-            constants[number] = value
-        return value
-
-    def signed(self, number: int) -> frozenset[int]:
-        """Return the numbers of the signatures in a value."""
-        if number not in self._signed:
-            packets = publications(self.frozen[number], ())
-            self._signed[number] = frozenset(map(self.signatures.number, packets))
-        return self._signed[number]
-
-    def blurred(self, number: int) -> Term:
-        """Return a value without the signers of its certificates and the order of its keys.
-
-        Values with the same result are *variants* of each other.  How they are grouped decides
-        only whether a proof is found, and how fast, since every variant is tried.
-        """
-        if number not in self._blurred:
-            self._blurred[number] = self._blur(self._terms.of(self.frozen[number]))
-        return self._blurred[number]
-
-    def _blur(self, term: Term) -> Term:
-        if size_of_quorum(term) >= self._quorum:
-            head = TermHead(Form.SEQUENCE, term.head.kind, len(term.parts))
-            return self._terms.made(head, map(self._blur, term.parts[0].statement))
-        head = TermHead(Form.SET, term.head.kind) if issubclass(term.head.kind, dict) else term.head
-        parts = list(map(self._blur, term.parts))
-        if term.head.role is Parts.ITEMS:
-            item = TermHead(Form.RECORD, tuple, None, (0, 1))
-            keys = map(self._terms.of, term.head.names)
-            parts = [self._terms.made(item, pair) for pair in zip(keys, parts, strict=True)]
-        return self._terms.made(head, parts)
-
-
-def size_of_quorum(term: Term) -> int:
-    """Return how many processes sign the one value of a certificate; 0 for any other term."""
-    is_quorum = (
-        term.is_certificate
-        and len({part.statement for part in term.parts}) == 1
-        and len({part.signers for part in term.parts}) == len(term.parts)
-    )
-    return len(term.parts) if is_quorum else 0
-
-
-def _has_shared(frozen: object) -> bool:
-    if type(frozen) in PLAIN or not isinstance(frozen, tuple | frozenset):
-        return False
-    return isinstance(frozen, Shared) or any(map(_has_shared, frozen))
+_WORK_OF_A_CALL = 20
 
 
 Call: TypeAlias = tuple[str | int, int]
@@ -137,12 +27,18 @@ class CallEffect(NamedTuple):
         writes: the given attributes and the ones that were set, as they are after the call.
         sends: ``(recipients, number of the message)``.
         fails: whether the call raises an error, or has two results for two orders of a set.
+        entries, asked, signatures: what it adds to logs and finds there, as in :class:`.Logs`.
     """
 
     writes: Given = ()
     sends: frozenset[tuple[tuple[int, ...], int]] = frozenset()
     fails: bool = False
+    entries: tuple[int, ...] = ()
+    asked: tuple[Asked, ...] = ()
+    signatures: frozenset[int] = frozenset()
 
+
+NO_EFFECT = CallEffect()
 
 Answer: TypeAlias = tuple[CallEffect, ...] | str
 """The results of a call, or the name of another attribute that it reads."""
@@ -153,6 +49,7 @@ class Effects:
 
     Attributes:
         calls: how many calls were made.
+        logs: the attributes that are not part of the states.
     """
 
     def __init__(
@@ -160,34 +57,75 @@ class Effects:
         process: int,
         prototypes: Sequence[Process],
         within: Callable[[Process], object] | None,
-        values: Values,
+        tables: LogTables,
+        logs: Collection[str] = (),
     ) -> None:
+        """Prepare the calls; ``logs`` names the attributes to treat as logs.
+
+        Raises:
+            NotALogError: one of these has no suitable initial value.
+        """
         self.process, self._prototype = process, prototypes[process]
         self._kinds = [type(one) for one in prototypes]
-        self.kind, self._within, self._values = self._kinds[process], within, values
+        self.kind, self._within, self._values = self._kinds[process], within, tables.values
         self.unread, self.calls = Unread(self.kind), 0
         self._known: dict[Given, dict[Call, Answer]] = {}
         self._distinct: dict[Answer, Answer] = {}
-
-    def starts(self) -> tuple[CallEffect, ...]:
-        """Return the results of ``start``."""
+        self.logs, self._version = Logs(self.kind, tables), 0
+        self._querying: list[tuple[Given, Call]] = []
+        """The calls whose answers last only until the logs have new entries."""
+        self._has_asked = False
         attributes = initial_attributes(self._prototype)
         numbers = self._values.numbers_of(attributes.values())
         given = tuple(zip(attributes, numbers, strict=True))
-        return cast("tuple[CallEffect, ...]", self._answer(given, (START, -1)))
+        self._starts = cast("tuple[CallEffect, ...]", self._answer(given, (START, -1)))
+        for name in logs:
+            if not self.has_start_of_log(name):
+                raise self.logs.refusal(name)
+            self.logs.initial[name] = dict(self._starts[0].writes)[name]
+
+    def has_start_of_log(self, name: str) -> bool:
+        """Return whether ``start`` always gives an attribute one value, which suits a log."""
+        numbers = {dict(effect.writes).get(name, -1) for effect in self._starts}
+        first = min(numbers)
+        return len(numbers) == 1 and first >= 0 and can_be_log(self._values.frozen[first])
+
+    def starts(self) -> Iterator[CallEffect]:
+        """Yield the results of ``start``."""
+        for effect in self._starts:
+            writes = tuple(it for it in effect.writes if it[0] not in self.logs.initial)
+            yield effect._replace(writes=writes)
+
+    def learn_entries(self) -> int:
+        """Let the calls from now on find all entries so far in the logs; return their version."""
+        self.logs.learn_entries()
+        if self._version != self.logs.version:
+            self._version = self.logs.version
+            for given, call in self._querying:
+                del self._known[given][call]
+            self._querying = []
+        return self._version
 
     def answers(self, given: Given, calls: Sequence[Call]) -> list[Answer]:
-        """Return what each call does in the states that have the ``given`` attributes."""
+        """Return what each call does in the states that have the ``given`` attributes.
+
+        Raises:
+            NotALogError: a call does more with a log than to update or query it.
+        """
         known = self._known.setdefault(given, {})
         new = [call for call in calls if call not in known]
         if new:
             self.calls += len(new)
-            count_work(_WORK_OF_A_CALL * len(new))
             present = tuple(attribute for attribute in given if attribute[1] >= 0)
-            with self.unread.only({name for name, _ in given}):
+            loaders = dict.fromkeys(self.logs.initial, self.logs.loaded)
+            with self.unread.only({name for name, _ in given}, loaders):
                 for call in new:
+                    self._has_asked = False
                     answer = self._answer(present, call)
                     known[call] = self._distinct.setdefault(answer, answer)
+                    # A call that has read an attribute will do so with more entries, too.
+                    if self._has_asked and not isinstance(answer, str):
+                        self._querying.append((given, call))
         return [known[call] for call in calls]
 
     def _answer(self, given: Given, call: Call) -> Answer:
@@ -208,34 +146,55 @@ class Effects:
         return process
 
     def _called(self, given: Given, call: Call, *, reverses: bool) -> Answer:
-        """Make a call once for each combination of the options of ``choose``."""
-        values, unread, (cause, message) = self._values, self.unread, call
-        within = None if cause == START else self._within
+        """Make a call once for each combination of the options of ``choose`` and of queries."""
+        unread, logs = self.unread, self.logs
         effects, script = list[CallEffect](), list[int]()
         while True:
             turn, unread.wanted = Turn(self.process, self._kinds, script), None
-            process = self._created(given, turn, reverses=reverses)
-            try:
-                if within is not None and not within(self._created(given, turn, reverses=reverses)):
-                    return unread.wanted or ()
-                if isinstance(cause, str):
-                    getattr(process, cause)()
-                else:
-                    content = values.thawed(message, reverses=reverses)
-                    process.receive(cause, content)  # type: ignore[attr-defined]
-                held = object.__getattribute__(process, EVERYTHING)
-                del held["_turn"]
-                writes = tuple(zip(held, values.numbers_of(held.values()), strict=True))
-                if turn.sent or writes != given or cause == START:
-                    sends = [(packet.to, values.number(packet.message)) for packet in turn.sent]
-                    effects.append(CallEffect(tuple(sorted(writes)), frozenset(sends)))
-            except UnreadError:
-                pass
-            except (NoProofError, TimeoutError):
-                raise NoProofError from None
-            except (Exception, SystemExit):
-                effects.append(CallEffect(fails=True))
+            count_work(_WORK_OF_A_CALL)
+            logs.begin_call(reverses=reverses)
+            effect = self._effect(given, call, turn, reverses=reverses)
+            if logs.refused is not None:
+                raise logs.refusal(logs.refused)
             if unread.wanted is not None:
                 return unread.wanted
+            if logs.added or logs.asked:
+                self._has_asked |= bool(logs.asked)
+                effect = effect._replace(
+                    entries=tuple(sorted(set(logs.added))),
+                    asked=tuple(logs.asked.items()),
+                    signatures=logs.signatures,
+                )
+            effects.append(effect)
             if not (turn.chosen and (script := turn.next_script())):
                 return tuple(effects)
+
+    def _effect(self, given: Given, call: Call, turn: Turn, *, reverses: bool) -> CallEffect:
+        values, (cause, message) = self._values, call
+        within = None if cause == START else self._within
+        process = self._created(given, turn, reverses=reverses)
+        held = object.__getattribute__(process, EVERYTHING)
+        try:
+            if within is not None and not within(self._created(given, turn, reverses=reverses)):
+                return NO_EFFECT
+            if isinstance(cause, str):
+                getattr(process, cause)()
+            else:
+                content = values.thawed(message, reverses=reverses)
+                process.receive(cause, content)  # type: ignore[attr-defined]
+            del held["_turn"]
+            writes = tuple(zip(held, values.numbers_of(held.values()), strict=True))
+            if turn.sent or writes != given or cause == START:
+                sends = [(packet.to, values.number(packet.message)) for packet in turn.sent]
+                return CallEffect(tuple(sorted(writes)), frozenset(sends))
+        except UnreadError:
+            pass
+        except (NoProofError, TimeoutError):
+            raise NoProofError from None
+        except (Exception, SystemExit):
+            return CallEffect(fails=True)
+        finally:
+            for name in self.logs.initial:
+                if name in held:
+                    raise self.logs.refusal(name)
+        return NO_EFFECT

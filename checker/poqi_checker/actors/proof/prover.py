@@ -1,42 +1,48 @@
-"""Prove the ``never`` properties for every choice of liars, or find a run that violates one.
+"""Prove the properties for every choice of liars, or find a run that violates one.
 
 The prover first uses the lies that the searches know, since only these may be in a counterexample.
 For a proof, liars then also use every message of the automata, until there is no new one.
+
+An attribute with many values is treated as a log (:mod:`.logs`) if its uses allow that.  This
+covers more than the real runs, so if the proof then fails, it is tried again without logs.
 """
 
 from collections.abc import Generator, Hashable, Iterator, Sequence
-from contextlib import suppress
 from functools import partial
-from itertools import product
-from math import prod
 from typing import Generic, cast
-
-import numpy as np
 
 from poqi_checker.actors.diagnostics.errors import NO_ERROR
 from poqi_checker.actors.explore import ProtocolRuns
 from poqi_checker.actors.network.byzantine import Lies
-from poqi_checker.actors.proof.automata import FAILED, Automata
-from poqi_checker.actors.proof.effects import Effects, NoProofError, Values, size_of_quorum
+from poqi_checker.actors.proof.automata import Automata
+from poqi_checker.actors.proof.effects import Effects
+from poqi_checker.actors.proof.log_uses import is_assigned_later
+from poqi_checker.actors.proof.logs import LogTables, NotALogError
 from poqi_checker.actors.proof.splitting import Graph, Suspicion, Violations
+from poqi_checker.actors.proof.values import NoProofError, Values, size_of_quorum
+from poqi_checker.actors.proof.violations import Looks
 from poqi_checker.actors.proof.witness import Witness
-from poqi_checker.actors.properties.observation import AttributeTracker, Seen
 from poqi_checker.actors.properties.safety import Kind
 from poqi_checker.actors.replay import shorter_run
 from poqi_checker.actors.run import repeat_while_learning, tell
 from poqi_checker.actors.step import HandlerSystem
 from poqi_checker.budget import Budget
-from poqi_checker.system import LearnedError, ModelError
-from poqi_core.interning import Numbering
 
 _FIRST_STATES, _MORE_STATES = 400, 8
 """The size of an automaton at which another liar may get a turn, and the factor for the next."""
 _MOST_STATES, _MOST_STEPS, _MOST_CALLS = 1_000_000, 20_000_000, 5_000_000
 """The limits of a proof: the states and steps of all automata, and the calls of methods."""
-_MOST_ENDS = 200_000
-"""The most combinations of what properties see of each process."""
+_VALUES_OF_A_LOG, _MOST_STATES_WITH_LOGS = 40, 100_000
+"""The values from which an attribute may be a log, and the limit on states if there is one.
+
+The limit is lower, since a process that seems to forget a log may count the same vote forever.
+"""
 _MOST_SUSPICIONS = 10
 """How many suspicions without a real run the prover follows before it gives up."""
+
+
+class _NewLogError(Exception):
+    """Another attribute is treated as a log from now on; the proof must start over."""
 
 
 class Prover(Generic[Kind]):
@@ -45,6 +51,7 @@ class Prover(Generic[Kind]):
     Attributes:
         states, steps: the size of all automata.
         groups: the number of groups that were examined.
+        logs: the attributes that are treated as logs, as ``(class, name)``.
     """
 
     def __init__(self, choices: Sequence[ProtocolRuns[Kind]], budget: Budget) -> None:
@@ -54,10 +61,14 @@ class Prover(Generic[Kind]):
         parts = (part for message in self._lies.messages for part in terms.of(message).walk())
         quorum = min((size for size in map(size_of_quorum, parts) if size > 1), default=1 << 30)
         self._values = Values(terms, quorum)
-        self._effects = [
-            Effects(process, first.prototypes, first.within, self._values)
-            for process in range(len(first.prototypes))
-        ]
+        self._tables = LogTables(self._values)
+        self._effects: list[Effects] = []
+        self._known_effects: dict[tuple[int, tuple[str, ...]], Effects] = {}
+        self.logs = set[tuple[type, str]]()
+        self._no_logs = set[tuple[type, str]]()
+        """The attributes that were found not to be logs."""
+        self._violated_without_logs: int | None = None
+        """The number of violated properties when a proof with logs failed; None if none has."""
         self._automata: dict[ProtocolRuns[Kind], Automata] = {}
         self._examined: dict[ProtocolRuns[Kind], object] = {}
         self._suspicions = self.groups = 0
@@ -83,6 +94,50 @@ class Prover(Generic[Kind]):
         Raises:
             NoProofError: there is no proof.
         """
+        while True:
+            try:
+                for _ in self._attempt():
+                    yield
+                    # The proof with logs may have failed only because a property is violated.
+                    if self._violated_without_logs not in (None, len(self._budget.violated)):
+                        self._violated_without_logs = None
+                        raise _NewLogError
+                return
+            except _NewLogError:
+                pass
+            except NotALogError as error:
+                self.logs.remove(error.args)
+                self._no_logs.add(error.args)
+            except NoProofError:
+                if not self.logs:
+                    raise
+                self.logs, self._violated_without_logs = set(), len(self._budget.violated)
+
+    def _effects_of(self, process: int) -> Effects:
+        first = self._choices[0]
+        kind = type(first.prototypes[process])
+        logs = tuple(sorted(name for its, name in self.logs if its is kind))
+        if (process, logs) not in self._known_effects:
+            effects = Effects(process, first.prototypes, first.within, self._tables, logs)
+            self._known_effects[process, logs] = effects
+        return self._known_effects[process, logs]
+
+    def _look_for_logs(self, automata: Automata) -> None:
+        """Start over if an attribute has many values, and may be a log."""
+        for automaton in automata.automata if self._violated_without_logs is None else ():
+            for name, size in automaton.sizes.items():
+                log = automaton.kind, name
+                if size > _VALUES_OF_A_LOG and log not in self._no_logs:
+                    effects = self._effects[automaton.process]
+                    if effects.has_start_of_log(name) and not is_assigned_later(*log):
+                        self.logs.add(log)
+                        raise _NewLogError
+                    self._no_logs.add(log)
+
+    def _attempt(self) -> Iterator[None]:
+        """Work on a proof with the present logs."""
+        self._effects = list(map(self._effects_of, range(len(self._choices[0].prototypes))))
+        self._automata, self._examined, self._suspicions = {}, {}, 0
         looks = {runs: self._first_look(runs) for runs in self._choices}
         # Without liars, automata grow fast, and so tell which liars leave the least work.
         runs, most = self._choices[-1], _FIRST_STATES
@@ -108,6 +163,8 @@ class Prover(Generic[Kind]):
             yield from self._examine(runs)
         if self._suspicions:
             raise NoProofError
+        for runs in self._choices:
+            yield from self._examine_liveness(runs)
 
     def _expected_states(self, runs: ProtocolRuns[Kind]) -> int:
         sizes = dict[int, int]()
@@ -134,7 +191,9 @@ class Prover(Generic[Kind]):
             raise NoProofError
         for _ in automata.grow():
             calls = sum(effects.calls for effects in self._effects)
-            if self.states > _MOST_STATES or self.steps > _MOST_STEPS or calls > _MOST_CALLS:
+            self._look_for_logs(automata)
+            most_states = _MOST_STATES_WITH_LOGS if self.logs else _MOST_STATES
+            if self.states > most_states or self.steps > _MOST_STEPS or calls > _MOST_CALLS:
                 raise NoProofError
             yield max(len(automaton.states) for automaton in automata.automata)
 
@@ -156,6 +215,8 @@ class Prover(Generic[Kind]):
             yield
             if not isinstance(finding, Suspicion):
                 groups += finding
+            elif self.logs:
+                raise NoProofError
             elif repeat_while_learning(partial(self._confirms, runs, finding)):
                 yield
                 groups.append(group)
@@ -164,6 +225,23 @@ class Prover(Generic[Kind]):
                 self._suspicions += 1
                 if not self._suspicions % _MOST_SUSPICIONS:
                     return
+
+    def _examine_liveness(self, runs: ProtocolRuns[Kind]) -> Iterator[None]:
+        """Rule out the violations of liveness for one choice of liars; the search finds these."""
+        names = [name for name in runs.liveness_names if name in self._open(runs)]
+        if not names:
+            return
+        automata = self._automata[runs]
+        graph, looks = Graph(automata), Looks(runs, automata, self.logs)
+        for name in names:
+            violations, groups = (yield from looks.of_liveness(name, graph)), [graph.whole]
+            while groups:
+                self.groups += 1
+                finding = graph.examine(groups.pop(), violations)
+                yield
+                if isinstance(finding, Suspicion):
+                    raise NoProofError
+                groups += finding
 
     def _confirms(self, runs: ProtocolRuns[Kind], suspicion: Suspicion) -> bool:
         """Store a counterexample that follows a suspicion, and return whether there is one."""
@@ -179,43 +257,4 @@ class Prover(Generic[Kind]):
 
     def _violations(self, runs: ProtocolRuns[Kind]) -> Generator[None, None, Violations]:
         """Return the ways to violate a property that has no counterexample yet."""
-        tracker = AttributeTracker([type(prototype) for prototype in runs.prototypes])
-        for automaton in self._automata[runs].automata:
-            tracker.order[automaton.kind].update(dict.fromkeys(automaton.attributes))
-        while True:
-            with suppress(LearnedError):
-                return (yield from self._violations_once(runs, tracker))
-
-    def _violations_once(
-        self, runs: ProtocolRuns[Kind], tracker: AttributeTracker
-    ) -> Generator[None, None, Violations]:
-        observer, names = runs.observer_with(tracker), self._open(runs)
-        looks: Numbering[tuple[int, int]] = Numbering()
-        of_states, options = list[int](), list[list[tuple[int, Seen | None]]]()
-        for automaton in self._automata[runs].automata:
-            process, first = automaton.process, len(looks)
-            mask = automaton.mask(tracker.read[process].intersection(automaton.attributes))
-            of_states += [
-                looks.number((process, state & mask if state >= 0 else state))
-                for state in automaton.states
-            ]
-            options.append([])
-            for look, (_, bits) in enumerate(looks.values[first:], first):
-                if bits >= 0:
-                    options[-1] += [(look, Seen(process, it)) for it in automaton.memories(bits)]
-                elif bits == FAILED and NO_ERROR in names:
-                    options[-1].append((look, None))
-        if prod(map(len, options)) > _MOST_ENDS:
-            raise NoProofError
-        ends = dict[tuple[int, ...], None]()
-        for combination in product(*options):
-            end, seen = zip(*combination, strict=True)
-            try:
-                if None in seen or not names.isdisjoint(observer.broken(seen, stuck=False)):
-                    ends[end] = None
-            except ModelError:  # It is the user's mistake only if a real run gets here.
-                ends[end] = None
-            yield
-        return Violations(
-            np.array(of_states), np.array([*ends], np.int64).reshape(-1, len(options))
-        )
+        return Looks(runs, self._automata[runs], self.logs).of_safety(self._open(runs))

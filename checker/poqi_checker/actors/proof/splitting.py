@@ -6,14 +6,14 @@ checker works out which facts that needs.  Usually two of them exclude each othe
 in one view, and the group is split on one of these.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Collection, Sequence
 from hashlib import sha256
 from typing import NamedTuple, TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_checker.actors.proof.automata import Automata
+from poqi_checker.actors.proof.automata import SIGNATURE, Alternatives, Automata, with_alternative
 from poqi_checker.actors.proof.effects import Call
 from poqi_checker.budget import count_work
 from poqi_core.interning import Numbering
@@ -51,10 +51,13 @@ class Violations(NamedTuple):
     Attributes:
         looks: for each state, a number for what properties see of it; no two processes share one.
         ends: a row for each violation, with a look for each process.
+        rest: for violations of liveness, in whose states the processes stay forever.  It gets a
+            state's number and the arguments of :meth:`.Rest.sent_in`, and returns the same.
     """
 
     looks: Numbers
     ends: Numbers
+    rest: Callable[[int, Collection[int], Callable[[int], bool]], list[int] | None] | None = None
 
 
 class SuspectMove(NamedTuple):
@@ -111,6 +114,22 @@ def _spread(bits: Bits, sources: Numbers, targets: Numbers, added: Bits) -> Bits
         np.bitwise_or.at(bits, targets[new], flowing[new])
 
 
+def _clauses(
+    calls: dict[Call, Alternatives], needs: dict[Call, tuple[int, ...]]
+) -> frozenset[tuple[int, ...]]:
+    """Return the sets of facts with which one of some ``calls`` can take a step."""
+    plain, with_logs = set[tuple[int, ...]](), dict[tuple[int, ...], Alternatives]()
+    for call, alternatives in calls.items():
+        for more in alternatives:
+            if more:
+                known = with_logs.get(needs[call], frozenset())
+                with_logs[needs[call]] = with_alternative(known, more)
+            else:
+                plain.add(needs[call])
+    found = ((*own, *sorted(more)) for own, several in with_logs.items() for more in several)
+    return frozenset([*plain, *found])
+
+
 class Graph:
     """The automata of all processes as arrays.
 
@@ -138,12 +157,19 @@ class Graph:
                         needs[call] = automata.needs(automaton.process, call)
                     keeps, sets, facts = rule
                     columns[0].extend(sources)
-                    label = labels.number((facts, frozenset(map(needs.__getitem__, calls))))
+                    label = labels.number((facts, _clauses(calls, needs)))
                     columns[1].extend([label] * len(sources))
                     columns[2].extend([numbers[state & keeps | sets] for state in context.states])
         self._facts = len(automata.facts) + 1
         senders = [automaton.process for automaton in automata.automata]
         self._senders = [senders.index(fact[0]) for fact in automata.facts.values]
+        self._of_logs = {at for at, it in enumerate(automata.facts.values) if it[1] < SIGNATURE}
+        """The facts about logs, which follow from the others, so that no group is split on them."""
+        self._implied: dict[int, frozenset[int]] = {}
+        """A fact -> those that each step makes together with it, as in a broadcast."""
+        for facts, _ in labels.values:
+            for fact in facts:
+                self._implied[fact] = self._implied.get(fact, facts) & facts
         self._made = _padded([sorted(facts) for facts, _ in labels.values], -1)
         clauses = [
             (rule, it) for rule, label in enumerate(labels.values) for it in sorted(label[1])
@@ -157,8 +183,21 @@ class Graph:
 
     def digest(self, violations: Violations) -> bytes:
         """Return bytes that are the same only for the same graph with the same violations."""
-        arrays = *self.whole.steps, self._made, self._enabled, self._needed, *violations
+        arrays = *self.whole.steps, self._made, self._enabled, self._needed, *violations[:2]
         return sha256(b"".join(repr(it.shape).encode() + it.tobytes() for it in arrays)).digest()
+
+    def may_cycle(self) -> NDArray[np.bool_]:
+        """Return, for each state, whether it is on a cycle of several states, or between two."""
+        sources, _, targets = self.whole.steps
+        is_kept = sources != targets
+        while True:
+            _count_pass(len(sources))
+            sources, targets = sources[is_kept], targets[is_kept]
+            has_next, has_previous = np.zeros((2, len(self.states)), np.bool_)
+            has_next[sources], has_previous[targets] = True, True
+            is_kept = has_previous[sources] & has_next[targets]
+            if is_kept.all():
+                return np.logical_and(has_next, has_previous)
 
     def _reached(self, steps: Steps) -> _Reached:
         times = np.full(len(self.states), _NEVER)
@@ -260,22 +299,48 @@ class Graph:
         """Return the groups into which a group is split; none if it has no violation."""
         reached, times = self._narrowed(group)
         (possible,) = np.nonzero(times < _NEVER)
-        possible = possible[np.argsort(-times[possible], kind="stable")]
-        earliest = np.full(violations.looks.max() + 1, -1)
-        earliest[violations.looks[possible]] = possible
+        possible = possible[np.argsort(-times[possible], kind="stable")][::-1]
+        required = frozenset[int]().union(*(self._implied[fact] for fact in group.facts))
+        earliest, sent = self._earliest(possible, violations, required, reached)
         ends = earliest[violations.ends]
         ends = ends[(ends >= 0).all(1)]
         if not len(ends):
             return ()
         end = ends[times[ends].sum(1).argmin()]
         facts, used = self._needs(reached, end)
-        facts = [fact for fact in facts if fact not in group.facts]
+        if violations.rest is not None:
+            # What is sent on the way may keep another process from resting.
+            made = self._made[reached.steps.rules[sorted(used)]].ravel().tolist()
+            facts += [*made, *(fact for state in end.tolist() for fact in sent[state])]
+        known = {-1, *required, *self._of_logs}
+        facts = [fact for fact in dict.fromkeys(facts) if fact not in known]
         if not facts:
             return self._suspicion(reached, end, used)
         goals = np.isin(violations.looks, violations.looks[end]) & (times < _NEVER)
         fact, steps = self._doubtful(reached.steps, facts, goals), reached.steps
         without = steps.only(~(self._made == fact).any(1)[steps.rules])
         return RunGroup(without, group.facts), RunGroup(steps, (*group.facts, fact))
+
+    @staticmethod
+    def _earliest(
+        possible: Numbers, violations: Violations, required: frozenset[int], reached: _Reached
+    ) -> tuple[Numbers, dict[int, list[int]]]:
+        """Return, for each look, the first of the ``possible`` states in which a run can end.
+
+        That is -1 if there is none.  Also return what is sent while a process rests in these.
+        """
+        earliest, sent = np.full(violations.looks.max() + 1, -1), dict[int, list[int]]()
+        if violations.rest is None:
+            earliest[violations.looks[possible[::-1]]] = possible[::-1]
+            return earliest, sent
+        is_possible = (reached.by_fact >= 0).tolist()
+        for state in possible[np.isin(violations.looks[possible], violations.ends)].tolist():
+            look = violations.looks[state]
+            if earliest[look] < 0:
+                facts = violations.rest(state, required, is_possible.__getitem__)
+                if facts is not None:
+                    earliest[look], sent[state] = state, facts
+        return earliest, sent
 
     def _suspicion(self, reached: _Reached, ends: Sequence[int], used: set[int]) -> Suspicion:
         """Return the ways to the states ``ends``, and the ``used`` steps that only send."""

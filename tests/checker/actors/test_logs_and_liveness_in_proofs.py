@@ -1,0 +1,235 @@
+"""Try to get a false proof from logs or about liveness; the plain search has the truth.
+
+A proof reads the source of a method to see how it uses a log, so the protocols here are texts.
+"""
+
+import runpy
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from random import Random
+from textwrap import indent
+
+import pytest
+
+from poqi import Protocol
+from poqi_checker.actors import turns
+from poqi_checker.actors.fuzzing.series import CheckRuns
+from poqi_checker.actors.proof import prover
+from poqi_checker.budget import Budget
+
+SETS = (
+    ["self.log.add((sender, value))", "self.log.add((sender, self.x))"],
+    [
+        "len({s for s, v in self.log if v == value}) >= COUNT",
+        "sum(1 for s, v in self.log if v != self.x) == COUNT",
+        "len(self.log) == COUNT",
+        "(0, VALUE) in self.log",
+        "(sender, 1 - value) not in self.log",
+        "any(v > self.x for _, v in self.log)",
+        "all(v == VALUE for _, v in self.log)",
+        "sorted(self.log)[-1:] == [(1, VALUE)]",
+        "max((v for _, v in self.log), default=1) == VALUE",
+        "self.log >= {(0, value), (1, VALUE)}",
+    ],
+)
+DICTS = (
+    ["self.log.setdefault(sender, value)", "self.log[sender] = value", "self.log[value] = self.x"],
+    [
+        "list(self.log.values()).count(value) >= COUNT",
+        "len([s for s, v in self.log.items() if v == VALUE]) == COUNT",
+        "list(self.log.values())[:1] == [VALUE]",
+        "list(self.log) == [1, 0]",
+        "self.log.get(0) == VALUE",
+        "sender in self.log and self.log[sender] != value",
+        "len(set(self.log.values())) == COUNT",
+        "Counter(self.log.values())[VALUE] == COUNT",
+    ],
+)
+UNDER_KEYS = ["len(self.log[value]) >= COUNT", "0 in self.log[VALUE]"]
+LOGS = {
+    "set()": SETS,
+    "{(1, 0)}": SETS,
+    "{}": DICTS,
+    "{0: 1}": DICTS,
+    "defaultdict(set)": (["self.log[value].add(sender)"], UNDER_KEYS),
+    "{0: set(), 1: set()}": (["self.log[value].add(sender)"], UNDER_KEYS),
+    "dict()": (
+        ["self.log.setdefault(value, set()).add(sender)"],
+        [
+            "len(self.log.get(VALUE, ())) >= COUNT",
+            "len(self.log) == COUNT",
+            "list(self.log) == [1]",
+        ],
+    ),
+}
+"""The initial value of a log -> its updates, and queries."""
+
+PROCESS = """
+from collections import Counter, defaultdict
+from poqi import Process, Protocol, timer
+
+class Node(Process):
+    def start(self):
+        self.log, self.x = {initial}, 0
+        self.send(self.everybody, {first})
+
+    @timer
+    def expires(self):
+        sender, value = self.me, 1
+{timer}
+
+    def receive(self, sender, value):
+{receive}
+
+def shows(me, x):
+    return lambda all: any(one.me == me and one.x == x for one in all)
+
+def both(x, y):
+    return lambda all: shows(0, x)(all) and shows(1, y)(all)
+
+protocol = Protocol([Node] * 2, {arguments})
+"""
+
+
+def random_source(seed: int) -> str:
+    random = Random(seed)
+    initial = random.choice(list(LOGS))
+    updates, queries = LOGS[initial]
+
+    def rule() -> str:
+        query = random.choice(queries).replace("COUNT", random.choice("122"))
+        before = random.randrange(2)
+        after = random.choice((before + 1, before + 1, 2, 0))
+        lines = [f"if self.x == {before} and {query}:", f"    self.x = {after}"]
+        if random.random() < 0.5:
+            to = random.choice(("self.everybody", "self.others"))
+            lines.append(f"    self.send({to}, {random.choice(('value', 'VALUE'))})")
+        return "\n".join(lines).replace("VALUE", random.choice("01"))
+
+    update = random.choice(("", "", "", "if self.x < 2: ")) + random.choice(updates)
+    receive = [rule(), rule()]
+    receive.insert(random.choice((0, 0, 1)), update)
+    never = {f"'never {x}{y}': both({x}, {y})" for x, y in random.sample(PAIRS, 3)}
+    goal, cause = f"shows({random.randrange(2)}, {random.choice((1, 2))})", "shows(0, 1)"
+    return PROCESS.format(
+        initial=initial,
+        first=random.choice(("0", "self.me", "self.choose(0, 1)")),
+        timer=indent(random.choice((rule(), "pass", "pass")), " " * 8),
+        receive=indent("\n".join(receive), " " * 8),
+        arguments=(
+            f"liars=1, never={{{', '.join(sorted(never))}}}, "
+            "in_the_end={'moves': lambda all: any(one.x for one in all)}, "
+            "settles={'agree': lambda all: len({one.x for one in all}) == 1}, "
+            f"leads_to={{'follows': ({cause}, lambda all: len(all) < 2 or {goal}(all))}}"
+        ),
+    )
+
+
+PAIRS = [(x, y) for x in range(3) for y in range(3) if x or y]
+
+
+@pytest.fixture(autouse=True)
+def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(turns, "_WORK_BEFORE_PROOF", 0)
+    monkeypatch.setattr(prover, "_VALUES_OF_A_LOG", 0)
+    monkeypatch.setattr(CheckRuns, "pieces", lambda *arguments: iter(()))
+
+
+def loaded(source: str, file: Path) -> Protocol:
+    file.write_text(source)
+    return runpy.run_path(str(file))["protocol"]
+
+
+def compared(protocol: Protocol) -> Iterator[str]:
+    """Check each property by a proof and by the plain search; yield what was proved, and how."""
+    for name in protocol.properties:
+        plain = protocol.only([name]).check("full", Budget(states=20_000))
+        if plain.verdict.value != "undetermined":
+            found = protocol.only([name]).check()
+            assert found.verdict is plain.verdict, name
+            if any("proved" in note for note in found.notes):
+                kind = "safety" if name in protocol.never else "liveness"
+                yield f"{kind} with logs" if any("as a log" in it for it in found.notes) else kind
+
+
+@pytest.mark.parametrize("seeds", [range(7), pytest.param(range(7, 150), marks=pytest.mark.long)])
+def test_what_is_proved_holds_in_the_plain_search(seeds: range, tmp_path: Path) -> None:
+    proved = Counter[str]()
+    for seed in seeds:
+        print("seed", seed)
+        proved.update(compared(loaded(random_source(seed), tmp_path / f"protocol_{seed}.py")))
+    print(proved)
+    assert proved["safety with logs"]
+    assert proved["liveness with logs"]
+
+
+UNUSUAL = """
+from collections import defaultdict
+from poqi import Process, Protocol, timer
+
+def take(votes):
+    votes.add(7)
+    return True
+
+class Sender(Process):
+    def start(self):
+        self.send(1, 1)
+        self.send(1, 2)
+
+class Node(Process):
+    def start(self):
+        self.log, self.is_hit = {initial}, False
+
+    def receive(self, sender, value):
+{body}
+
+protocol = Protocol(
+    [Sender, Node], liars=1, never={{"hit": lambda all: all[-1].me == 1 and ({hit})}}
+)
+"""
+USES = {
+    "an alias": ("set()", "log = self.log\nlog.add(value)\nself.is_hit = len(self.log) > 1"),
+    "a function": ("set()", "self.is_hit = take(self.log) and 7 in self.log"),
+    "another method": ("set()", "self.log.update([value])\nself.is_hit = len(self.log) > 1"),
+    "an operator": ("set()", "self.log |= {value}\nself.is_hit = len(self.log) > 1"),
+    "setattr": ("set()", "self.is_hit = 7 in self.log\nsetattr(self, 'log', {7})"),
+    "getattr": ("set()", "getattr(self, 'log').add(value)\nself.is_hit = 1 in self.log"),
+    "a late view": (
+        "{}",
+        "keys = self.log.keys()\nself.log[value] = 0\nself.is_hit = len(keys) > 1",
+    ),
+    "a mutable value": (
+        "{}",
+        "self.log[0] = box = []\nbox.append(1)\nself.is_hit = any(self.log[0])",
+    ),
+    "an inner set": (
+        "{0: set()}",
+        "inner = self.log[0]\ninner.add(value)\nself.is_hit = len(self.log[0]) > 1",
+    ),
+    "a key from reading": (
+        "defaultdict(set)",
+        "if value == 1 and len(self.log[0]): pass\nself.is_hit = value == 2 and 0 in self.log",
+    ),
+    "an empty set under a key": (
+        "{}",
+        "self.is_hit = 0 in self.log\nself.log.setdefault(0, set())",
+    ),
+    "a shadowed builtin": ("set()", "len = take\nself.is_hit = len(self.log) and 7 in self.log"),
+    "a bare except": (
+        "set()",
+        "try: take(self.log)\nexcept BaseException: pass\nself.is_hit = 7 in self.log",
+    ),
+    "the order of keys": ("{}", "self.log[value] = 0\nself.is_hit = list(self.log) == [2, 1]"),
+    "a property": ("set()", "self.log.add(value)"),
+}
+
+
+@pytest.mark.parametrize("use", USES)
+def test_no_unusual_use_of_a_log_hides_a_violation(use: str, tmp_path: Path) -> None:
+    initial, body = USES[use]
+    hit = "len(all[-1].log) > 1" if use == "a property" else "all[-1].is_hit"
+    source = UNUSUAL.format(initial=initial, body=indent(body, " " * 8), hit=hit)
+    protocol = loaded(source, tmp_path / "unusual.py")
+    assert protocol.check("full").verdict.value == "violated"
+    assert protocol.check().verdict.value == "violated"
