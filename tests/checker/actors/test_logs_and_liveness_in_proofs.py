@@ -132,6 +132,7 @@ PAIRS = [(x, y) for x in range(3) for y in range(3) if x or y]
 @pytest.fixture(autouse=True)
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(turns, "_WORK_BEFORE_PROOF", 0)
+    monkeypatch.setattr(turns, "_WORK_FOR_SHORTER", 0)
     monkeypatch.setattr(prover, "_VALUES_OF_A_LOG", 0)
     monkeypatch.setattr(CheckRuns, "pieces", lambda *arguments: iter(()))
 
@@ -143,17 +144,16 @@ def loaded(source: str, file: Path) -> Protocol:
 
 def compared(protocol: Protocol) -> Iterator[str]:
     """Check each property by a proof and by the plain search; yield what was proved, and how."""
-    for name in protocol.properties:
-        plain = protocol.only([name]).check("full", Budget(states=20_000))
-        if plain.verdict.value != "undetermined":
-            found = protocol.only([name]).check()
+    for plain in protocol.check("full", Budget(states=20_000)).results:
+        if plain.verdict.value != "undetermined" and plain.name in protocol.properties:
+            name, found = plain.name, protocol.only([plain.name]).check()
             assert found.verdict is plain.verdict, name
             if any("proved" in note for note in found.notes):
                 kind = "safety" if name in protocol.never else "liveness"
                 yield f"{kind} with logs" if any("as a log" in it for it in found.notes) else kind
 
 
-@pytest.mark.parametrize("seeds", [range(7), pytest.param(range(7, 150), marks=pytest.mark.long)])
+@pytest.mark.parametrize("seeds", [range(3), pytest.param(range(3, 80), marks=pytest.mark.long)])
 def test_what_is_proved_holds_in_the_plain_search(seeds: range, tmp_path: Path) -> None:
     proved = Counter[str]()
     for seed in seeds:

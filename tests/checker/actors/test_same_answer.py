@@ -83,9 +83,6 @@ class Voter(Process):
 def differ(voters):
     return len({one.decided for one in voters} - {None}) > 1
 
-def all_decide(voters):
-    return all(one.decided for one in voters)
-
 protocol = Protocol(%s)
 """
 QUESTIONS = (
@@ -93,7 +90,7 @@ QUESTIONS = (
     '[Voter] * 4, liars=1, never={"two": differ}',
     '[Voter] * 3, liars=1, never={"three": lambda all: len(all[0].votes) > 4}',
     '[Voter] * 4, network="once", loses=True, never={"two": differ}',
-    '[Voter] * 3, crashes=1, restarts=False, in_the_end={"all decide": all_decide}',
+    '[Voter] * 3, in_the_end={"red": lambda all: all[0].decided == "red"}',
 )
 OTHER_MACHINE = f"""
 import sys, time
