@@ -15,9 +15,11 @@ from poqi_checker.actors.diagnostics.lint import (
     check_conditions,
     check_list,
     check_names,
+    check_not_encoded,
     check_return,
     created_processes,
     missing_properties,
+    texts_with_numbers,
     true_at_first,
 )
 from poqi_checker.actors.diagnostics.purity import changed_globals, global_values
@@ -31,15 +33,16 @@ from poqi_checker.actors.faults import (
 )
 from poqi_checker.actors.fuzzing.fuzzer import Target
 from poqi_checker.actors.fuzzing.series import CheckRuns, SimulatedRuns
+from poqi_checker.actors.invented_numbers import with_invented_numbers
 from poqi_checker.actors.literals import Reader, UnreadableError
-from poqi_checker.actors.network.byzantine import Lies
+from poqi_checker.actors.network.byzantine import Lies, LiesWithNumbers
 from poqi_checker.actors.network.channels import CAPACITY, chosen_network
 from poqi_checker.actors.process import Process
 from poqi_checker.actors.properties.history import Histories, history_rule
 from poqi_checker.actors.properties.refinement import abstraction_of
 from poqi_checker.actors.properties.safety import Condition, Conditions, Kind
-from poqi_checker.actors.replay import still_violates
-from poqi_checker.actors.result import Findings, ModelResult, scope_of_search
+from poqi_checker.actors.regression import Fate, Follower
+from poqi_checker.actors.result import Findings, ModelResult, SearchedLies, scope_of_search
 from poqi_checker.actors.run import repeat_while_learning
 from poqi_checker.actors.runnable import Runnable
 from poqi_checker.actors.turns import ONLY_WHOLE, Sweep, explore_every_choice
@@ -55,10 +58,6 @@ if TYPE_CHECKING:
 
 _WORK_TO_LEARN_LIES = 20_000_000
 """How long a search may take whose messages liars need for a recorded run."""
-
-
-def _still_violates(make_setup: Callable[[], ProcessRunSetup], run: ToldRun, name: str) -> bool:
-    return still_violates(make_setup(), run, name)
 
 
 class Protocol(Runnable, Generic[Kind]):
@@ -257,9 +256,15 @@ class Protocol(Runnable, Generic[Kind]):
         random = CheckRuns(self._target(), budget.violated)
         with method_timeout(), self._saving(save) as folder:
             sweep = Sweep(self._runs(tested), engine, budget, folder)
+            check_not_encoded(self._lies.messages if self._lies.assembles else ())
             found = explore_every_choice(
                 sweep, with_whole if self._lies_asked == "auto" else None, budget, random.pieces()
             )
+            assembles = self._lies.assembles and ONLY_WHOLE not in found.notes
+            invents = False
+            if self.liars and assembles and self._lies.have_numbers:
+                choices = self._runs(lies=LiesWithNumbers(self._lies))
+                found, invents = with_invented_numbers(found, choices, engine, budget)
         return replace(
             found,
             results=tuple(self._with_doubt(one, None if save else tested) for one in found.results),
@@ -277,11 +282,17 @@ class Protocol(Runnable, Generic[Kind]):
                 self._network,
                 restarts=self._restarts,
                 has_bounds=self._within is not None,
-                assembles=self._lies.assembles and ONLY_WHOLE not in found.notes,
+                lies=SearchedLies(
+                    assembles,
+                    builds=assembles and self._lies.builds,
+                    invents=invents,
+                    are_signed=self._lies.are_signed,
+                    have_numbers=self._lies.have_numbers,
+                    has_random_runs=self._lies.assembles and bool(random.runs),
+                ),
                 mid_step=self._mid_step,
                 honest=self._honest_classes,
-            )
-            + random.scope,
+            ),
         )
 
     @property
@@ -350,6 +361,8 @@ class Protocol(Runnable, Generic[Kind]):
         yield from true_at_first(self.never, violated_at_once)
         if any(step.liars for one in results if one.run is not None for step in one.run.every):
             yield from self._lies.remarks()
+        if self._lies.assembles and any(one.verdict is Verdict.HOLDS for one in results):
+            yield from texts_with_numbers(self._lies.messages)
 
     def _setups_for(self, run: ToldRun, name: str) -> Iterator[Callable[[], ProcessRunSetup]]:
         return self._setups_to_replay(self.for_run(run, name))
@@ -392,27 +405,46 @@ class Protocol(Runnable, Generic[Kind]):
         The same events are replayed, but the protocol may now react to them differently.
 
         Raises:
-            AssertionError: the run still violates the property.
-            ValueError: the file contains no violation, or its processes or timers do not match the
-                protocol.
+            AssertionError: the run still violates the property, or now ends in an error.
+            ValueError: the file contains no violation, or its processes, timers or lies do not
+                match the protocol.
             OSError: the file cannot be read.
         """
         trace = own_from_text(Path(path).read_text("utf-8"))
         if trace is None or trace.violated is None:
             raise ValueError(f"{path} is not a counterexample for a custom protocol")
         run, name = trace.run, trace.violated
-        asked, found = self.only([name])._with_lies_of(run), list[bool]()
-        departures = list[DepartureError]()
-        for make_setup in self._setups_to_replay(asked):
+        alone = self.only([name])
+        fates, departures = list[Fate](), list[DepartureError]()
+
+        def fate_in(make_setup: Callable[[], ProcessRunSetup]) -> Fate:
+            return Follower(make_setup(), run, name, self._lies.messages).fate()
+
+        self._runs()  # Learns which messages honest processes send.
+        for make_setup in self._setups_to_replay(alone._with_lies_of(run)):
             try:
-                found.append(repeat_while_learning(partial(_still_violates, make_setup, run, name)))
+                fates.append(repeat_while_learning(partial(fate_in, make_setup)))
             except DepartureError as error:
                 departures.append(error)
-        if any(found):
-            raise AssertionError(f"the run in {path} still violates {name!r}\n{run}")
-        if not found:
+                continue
+            if fates[-1].violated == name:
+                raise AssertionError(f"the run in {path} still violates {name!r}\n{run}")
+        if any(fate.violated for fate in fates):
+            raise AssertionError(f"the run in {path} now ends in an error of a method\n{run}")
+        if not fates:
             reason = max(departures, key=lambda error: error.step).reason
-            raise ValueError(f"{path} does not fit the protocol: {reason}; record it again")
+        elif all(fate.doubt for fate in fates) and not alone._holds_in_short_check():
+            reason = fates[0].doubt
+        else:
+            return
+        raise ValueError(f"{path} does not fit the protocol: {reason}; record it again")
+
+    def _holds_in_short_check(self) -> bool:
+        """Check the protocol with a limited amount of work; its liars learn from that."""
+        budget = Budget()
+        budget.is_turn_over = lambda: budget.work.done > _WORK_TO_LEARN_LIES
+        found = self.check(budget=budget)
+        return found.complete and found.verdict is Verdict.HOLDS and ONLY_WHOLE not in found.notes
 
     def _setups_to_replay(self, asked: "Protocol[Kind]") -> Iterator[Callable[[], ProcessRunSetup]]:
         """Yield the setups of ``asked``, a copy with fewer properties, for a recorded run.
@@ -431,9 +463,7 @@ class Protocol(Runnable, Generic[Kind]):
         # A lie can use a message that only another lie brings about, which a search must find.
         known = len(self._lies)
         if self.liars:
-            budget = Budget()
-            budget.is_turn_over = lambda: budget.work.done > _WORK_TO_LEARN_LIES
-            asked.check(budget=budget)
+            asked._holds_in_short_check()
         if len(self._lies) > known:
             yield from asked.run_setups().values()
 

@@ -11,7 +11,6 @@ from poqi_checker.budget import ExhaustedError, check_budget
 from poqi_checker.system import (
     Event,
     Message,
-    ProcessDelivery,
     Seen,
     Shown,
     State,
@@ -19,7 +18,7 @@ from poqi_checker.system import (
     ViolatingRun,
 )
 from poqi_core.runs.possible_events import DepartureError
-from poqi_traces.custom.trace import ToldRun, ToldStep
+from poqi_traces.custom.trace import ToldRun
 from poqi_traces.itf.codec import as_line
 from poqi_traces.ongoing import replay_steps
 from poqi_traces.shrink import Shrinker
@@ -56,8 +55,8 @@ def replayed(
         DepartureError: the protocol takes a different step, or the run does not violate ``name``.
     """
     system, begins = setup.system, dict(run.begins)
-    _require_processes(system, run)
-    beginnings = [_beginnings(system, process, begins) for process in system.processes]
+    require_processes(system, run)
+    beginnings = [beginnings_of(system, process, begins) for process in system.processes]
     if not all(beginnings):
         raise DepartureError(0, "the processes begin in other states")
 
@@ -68,7 +67,7 @@ def replayed(
     return first_that_fits(partial(replayed_from, first) for first in product(*beginnings))
 
 
-def _require_processes(system: System[State, Event, Message, Shown], run: ToldRun) -> None:
+def require_processes(system: System[State, Event, Message, Shown], run: ToldRun) -> None:
     """Check that the protocol has the processes of ``run``.
 
     Raises:
@@ -78,85 +77,7 @@ def _require_processes(system: System[State, Event, Message, Shown], run: ToldRu
         raise DepartureError(0, "the protocol has other processes")
 
 
-def still_violates(
-    setup: RunSetup[State, Event, Message, Shown, Seen], run: ToldRun, name: str
-) -> bool:
-    """Return whether a recorded run still violates the property ``name``.
-
-    The same events are replayed in order, but after a bug fix the protocol might react to them
-    differently.  Events that are no longer possible are skipped.
-
-    Raises:
-        DepartureError: the protocol has different processes than the run, or no longer has a timer
-            that expires in the run.
-    """
-    system = setup.system
-    _require_processes(system, run)
-    _require_timers(setup, run)
-    texts = dict(run.begins)
-    beginnings = []
-    for process in system.processes:
-        states = system.initial(process)
-        told = as_line(texts[system.name(process)])
-        same = [state for state in states if as_line(system.tell_state(process, state)) == told]
-        beginnings.append(same or states)
-    return any(_violates(SingleRun(setup, first), run, name) for first in product(*beginnings))
-
-
-def _violates(
-    again: SingleRun[State, Event, Message, Shown, Seen], run: ToldRun, name: str
-) -> bool:
-    """Return whether replaying the recorded ``run`` violates the property ``name``.
-
-    ``again`` is a fresh run, to which the replayed steps are added.
-    """
-    if name in again.violated():
-        return True
-    for step in run.steps:
-        _follow(again, step)
-        if name in again.violated():
-            return True
-    cycle = list(filter(None, map(partial(_follow, again.fork()), run.for_ever)))
-    return again.violates_in_the_end(name, cycle) or again.violates_in_the_end(name)
-
-
-def _require_timers(setup: RunSetup[State, Event, Message, Shown, Seen], run: ToldRun) -> None:
-    """Check that the protocol still has every timer that expires in ``run``.
-
-    Otherwise replay would skip the steps of a missing timer, and a bug could seem fixed.
-
-    Raises:
-        DepartureError: a timer is missing, for example because it was renamed.
-    """
-    system = setup.system
-    known = {
-        (system.name(process), _without_choice(system.tell(process, state, event)))
-        for process in system.processes
-        for state in system.initial(process)[:1]
-        for event in system.events(process, ())
-    }
-    for number, step in enumerate(run.every, 1):
-        event = _without_choice(step.event)
-        if not (step.upon or step.liars or (step.process, event) in known):
-            raise DepartureError(number, f"{step.process} has no timer that {event} any more")
-
-
-def _without_choice(event: str) -> str:
-    return as_line(event).partition(", choosing ")[0]
-
-
-def _follow(
-    run: SingleRun[State, Event, Message, Shown, Seen], step: ToldStep
-) -> ProcessDelivery[Event] | None:
-    """Add the event of ``step`` to ``run``, and return the event; None if it cannot happen."""
-    for delivery, told in run.steps_at(step.process):
-        if as_line(told.event) == as_line(step.event):
-            run.take(delivery)
-            return delivery
-    return None
-
-
-def _beginnings(
+def beginnings_of(
     system: System[State, Event, Message, Shown], process: int, begins: dict[str, str]
 ) -> list[State]:
     """Return the initial states of ``process`` that match its description in a trace file.

@@ -2,6 +2,7 @@
 
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 from poqi_checker.actors.diagnostics.lint import VACUOUS
 from poqi_checker.actors.network.channels import NetworkKind
@@ -15,6 +16,10 @@ BEYOND = "some run leaves the bounds; what happens beyond was not explored"
 
 LEAVES_BOUNDS = "some run leaves the bounds"
 """Reason for an undetermined verdict when a violation could lie beyond the bounds."""
+
+_REPLACED = "one part or certificate replaced by another that it can have"
+_INVENTED = "a number above or below all honest ones"
+_BUILT = "a certificate that is empty or built from single signatures"
 
 
 @dataclass(frozen=True)
@@ -180,6 +185,50 @@ def merged(parts: Sequence[Findings]) -> Findings:
     )
 
 
+class SearchedLies(NamedTuple):
+    """The lies with which every run was searched.
+
+    Attributes:
+        assembles: whether liars replace one part of a message.
+        builds: whether they build certificates from single signatures, and empty ones.
+        invents: whether they claim numbers above and below all honest ones.
+        are_signed, have_numbers: whether any message has a signature, or a number.
+        has_random_runs: whether random runs have tried the other lies.
+    """
+
+    assembles: bool
+    builds: bool
+    invents: bool
+    are_signed: bool
+    have_numbers: bool
+    has_random_runs: bool
+
+    def _sorts(self, *, are_searched: bool) -> list[str]:
+        sorts = {_REPLACED: self.assembles}
+        if self.have_numbers:
+            sorts[_INVENTED] = self.invents
+        if self.are_signed:
+            sorts[_BUILT] = self.builds
+        return [words for words, is_searched in sorts.items() if is_searched == are_searched]
+
+    @property
+    def searched(self) -> str:
+        """What liars do in every run, as a clause."""
+        if not self.assembles:
+            return "sending only whole messages of some run, also under their own signature"
+        changes = ", or with ".join(self._sorts(are_searched=True))
+        return f"sending any message of any run, also with {changes}, but forging no signature"
+
+    @property
+    def left_to_random_runs(self) -> str:
+        """What liars do only in random runs, as a clause; empty if there were none."""
+        if not self.has_random_runs:
+            return ""
+        others = [it for it in self._sorts(are_searched=False) if it != _REPLACED]
+        changes = ["several replaced parts" if self.assembles else "replaced parts", *others]
+        return f"; only random runs tried lies with {', or with '.join(changes)}"
+
+
 def scope_of_search(
     processes: int,
     crashes: int,
@@ -188,23 +237,18 @@ def scope_of_search(
     *,
     restarts: bool,
     has_bounds: bool,
-    assembles: bool = False,
+    lies: SearchedLies,
     mid_step: bool = False,
     honest: Sequence[str] = (),
 ) -> str:
     """Return a sentence that says which runs were searched.
 
     ``crashes`` and ``liars`` are the maximum numbers of crashing and lying processes.
-    ``assembles`` says whether liars replace parts of messages, and ``mid_step`` whether a crash
-    can interrupt a step.  ``honest`` names the classes whose processes never lie.
+    ``mid_step`` says whether a crash can interrupt a step.  ``honest`` names the classes whose
+    processes never lie.
     """
     who = f", but no {' or '.join(honest)}," if honest else ""
-    lying = f"; up to {liars} of them{who} {'lies' if liars == 1 else 'lie'}, " + (
-        "sending any message of any run, also with one part or certificate replaced by another "
-        "that it can have, but forging no signature"
-        if assembles
-        else "sending only whole messages of some run, also under their own signature"
-    )
+    lying = f"; up to {liars} of them{who} {'lies' if liars == 1 else 'lie'}, {lies.searched}"
     if restarts:
         crashing = "crashes and restarts" if crashes == 1 else "crash and restart"
     else:
@@ -219,4 +263,5 @@ def scope_of_search(
         f"{f'; up to {crashes} {crashing}' if crashes else ''}"
         f"; {network}"
         f"{'; within the bounds' if has_bounds else ''}"
+        f"{lies.left_to_random_runs if liars else ''}"
     )

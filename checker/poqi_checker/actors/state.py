@@ -91,6 +91,9 @@ def has_failed(memory: Memory) -> bool:
 
 STARTS = "starts"
 
+CUT = ", but crashes while sending"
+"""What printed runs add to a step that a crash interrupts."""
+
 _EVENTS = {START: STARTS, RESTART: "crashes and restarts", CRASH: "crashes for good"}
 """How printed runs describe the start, the restart and the crash of a process."""
 
@@ -107,7 +110,7 @@ def process_as_text(kind: type[Process], number: int) -> str:
 def event_as_text(event: ProcessEvent, name: Callable[[int], str]) -> str:
     """Describe an event at a process, such as "receives vote 3 from server 1"."""
     if event.cut:
-        return f"{event_as_text(event._replace(cut=False), name)}, but crashes while sending"
+        return f"{event_as_text(event._replace(cut=False), name)}{CUT}"
     if event.packet is None:
         return _EVENTS.get(event.timer) or timer_as_text(event.timer)
     verb = "never gets" if event.lost else "receives"

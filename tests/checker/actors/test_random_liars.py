@@ -96,7 +96,8 @@ def test_an_error_on_an_invented_number_is_a_note_and_the_scope_names_such_lies(
     found = offers("tuple", lambda price: {3: False, 4: False}[price]).check()
     assert found.verdict.value == "holds"
     assert any("raises KeyError" in note and "not counted" in note for note in found.notes)
-    assert "above or below all honest ones, were tried only in random runs" in found.scope
+    assert "or with a number above or below all honest ones, but forging no" in found.scope
+    assert found.scope.endswith("only random runs tried lies with several replaced parts")
 
 
 def test_an_error_on_an_honest_message_is_a_violation_of_a_random_run() -> None:

@@ -1,6 +1,7 @@
 """A saved counterexample of a user's own protocol can be used as a regression test."""
 
 import json
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
@@ -109,3 +110,104 @@ def test_states_in_the_file_are_values(tmp_path: Path) -> None:
         "log": [{"#tup": ["opened", "1.5"]}],
     }
     assert write_own(trace) == path.read_text("utf-8")
+
+
+@dataclass(frozen=True, slots=True)
+class Ticket:
+    row: str
+    is_valid: bool
+
+    def __str__(self):
+        return "a ticket"
+
+
+def theatre(tickets, admits, *, greets: bool = False, **options) -> Protocol:
+    """Return a protocol in which a guest shows each of its ``tickets``, and must not get in."""
+
+    class Guest(Process):
+        def start(self):
+            if greets:
+                self.send(0, "hello")
+
+        @timer
+        def shows(self):
+            for ticket in tickets:
+                self.send(1, ticket)
+
+    class Usher(Process):
+        def start(self):
+            self.has_admitted, self.has_looked = False, False
+
+        def receive(self, sender, ticket):
+            self.has_admitted |= bool(admits(ticket))
+            self.has_looked = True
+
+    return Protocol(
+        [Guest, Usher], never={"inside": lambda all: all[-1].me and all[-1].has_admitted}, **options
+    )
+
+
+def without_values(path: Path) -> None:
+    """Make a trace file like those that have only the text of each message."""
+    document = json.loads(path.read_text("utf-8"))
+    for state in document["states"][1:]:
+        del state["step"][0]["message"]
+    path.write_text(json.dumps(document), encoding="utf-8")
+
+
+@pytest.mark.parametrize("has_values", [True, False])
+def test_messages_with_the_same_text_are_told_apart(has_values: bool, tmp_path: Path) -> None:
+    path, tickets = tmp_path / "run.itf.json", [Ticket("a", True), Ticket("a", False)]
+    protocol = theatre(tickets, lambda ticket: not ticket.is_valid)
+    saved(protocol, path)
+    if not has_values:
+        without_values(path)
+    with pytest.raises(AssertionError, match="still violates"):
+        protocol.assert_fixed(path)
+
+
+@pytest.mark.parametrize("network", ["repeats", "fifo"])
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"tickets": [("ticket", "a", 7)]},
+        {"tickets": [{"ticket": "a"}]},
+        {"tickets": [("wave",), ("ticket", "a")]},
+        {"tickets": [("ticket", "a")], "greets": True},
+    ],
+)
+def test_a_protocol_that_was_only_rewritten_is_not_fixed(changes, network, tmp_path: Path) -> None:
+    path = tmp_path / "run.itf.json"
+    saved(theatre([("ticket", "a")], lambda it: "ticket" in it, network=network), path)
+    with pytest.raises(AssertionError, match="still violates"):
+        theatre(admits=lambda it: "ticket" in it, network=network, **changes).assert_fixed(path)
+    theatre(admits=lambda it: False, network=network, **changes).assert_fixed(path)
+
+
+def test_a_fix_that_raises_an_error_is_none(tmp_path: Path) -> None:
+    path = tmp_path / "run.itf.json"
+    saved(theatre(["ticket"], lambda it: True), path)
+    with pytest.raises(AssertionError, match="now ends in an error"):
+        theatre(["ticket"], lambda it: it.is_valid).assert_fixed(path)
+
+
+@pytest.mark.parametrize("has_values", [True, False])
+@pytest.mark.parametrize(
+    "written", [lambda *parts: ("seat", *parts), lambda *parts: ["ticket", *parts]]
+)
+def test_a_lie_of_another_protocol_is_not_skipped(written, has_values, tmp_path: Path) -> None:
+    def with_liar(write, forbidden) -> Protocol:
+        tickets = [write("a", "x"), write("b", "y")]
+        return theatre(tickets, lambda it: it == write(*forbidden), liars=1)
+
+    def as_stored(*parts):
+        return ("ticket", *parts)
+
+    path = tmp_path / "run.itf.json"
+    saved(with_liar(as_stored, "ay"), path)
+    if not has_values:
+        without_values(path)
+    with pytest.raises(ValueError, match="the lie in step 1 is not a message of the protocol"):
+        with_liar(written, "ay").assert_fixed(path)
+    with_liar(written, "no").assert_fixed(path)
+    with_liar(as_stored, "bx").assert_fixed(path)

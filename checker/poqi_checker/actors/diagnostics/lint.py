@@ -6,6 +6,8 @@ satisfy its properties only because nothing ever happens.
 """
 
 import dis
+import json
+import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, signature
 from itertools import product
@@ -237,6 +239,39 @@ def unused_disk(kinds: Collection[type[Process]]) -> Iterator[str]:
                 f"{kind.__name__}.{what} only matters for restarts, and no process restarts; add "
                 "crashes=1"
             )
+
+
+def check_not_encoded(messages: Iterable[object]) -> None:
+    """Check that liars can take the ``messages`` apart.
+
+    Raises:
+        ModelError: a message is encoded as JSON or by ``pickle``.
+    """
+    for message in messages:
+        if isinstance(message, str | bytes) and _is_encoded(message):
+            raise ModelError(
+                f"liars cannot change the parts of the encoded message {message!r:.60}; "
+                'send the dict, tuple or object itself, or allow only lies="whole"'
+            )
+
+
+def _is_encoded(message: str | bytes) -> bool:
+    if isinstance(message, bytes) and message.startswith(b"\x80") and message.endswith(b"."):
+        return True  # The first and the last byte of a pickle.
+    try:
+        return isinstance(json.loads(message), dict | list)
+    except (ValueError, RecursionError):
+        return False
+
+
+def texts_with_numbers(messages: Iterable[object]) -> Iterator[str]:
+    """Yield a warning if a message is one text with a number in it, which liars cannot change."""
+    texts = (it for it in messages if isinstance(it, str) and re.search(r"[ :,=|]\d", it))
+    if (first := min(texts, default=None)) is not None:
+        yield (
+            f"liars repeat a text such as {first!r} only as a whole; to let them change the number "
+            'in it, send a tuple such as ("vote", 1)'
+        )
 
 
 def errors_on_unusual_lies(errors: Mapping[type[Process], str]) -> Iterator[str]:

@@ -62,17 +62,6 @@ class CheckRuns:
             found.update(violations)
             yield from violations.items() if violations else [None]
 
-    @property
-    def scope(self) -> str:
-        """A clause for the scope of the answer, on the lies that no search tries; may be empty."""
-        target = self._target
-        if not (self.runs and target.assembles and target.choices[0].lying):
-            return ""
-        return (
-            "; lies with several replaced parts, or with a number above or below all honest ones, "
-            "were tried only in random runs"
-        )
-
     def notes(self, found: Findings) -> Iterator[str]:
         """Yield the notes on errors, and for an undetermined result what the runs have seen."""
         if not any(result.name == NO_ERROR for result in found.results):

@@ -11,16 +11,18 @@ from poqi_checker.actors.freeze import Strict, StrictNumbering, freeze, thaw
 from poqi_checker.actors.network.assembly import Assembly, TooManyLiesError
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.network.constructors import UnmakeableError
+from poqi_checker.actors.network.numbers import NumberInventor
 from poqi_checker.actors.network.signatures import Publication, signatures_in
 from poqi_checker.actors.network.terms import Term, Terms
 from poqi_checker.actors.process import Packet, Process, Turn, initial_attributes, timer_methods
 from poqi_checker.actors.properties.observation import process_with
 from poqi_checker.actors.state import RESTART, names_on_disk
+from poqi_checker.budget import check_budget
 
 _MOST_LIES = 50_000
 """The number of lies at which no more are put together."""
 _MOST_BUILT = 5_000
-"""The most lies with built certificates that a search tries; else it leaves them to random runs."""
+"""The most lies with built certificates, or invented numbers, that are not left to random runs."""
 _FRUITLESS_RUNS, _MOST_RUNS, _MOST_MESSAGES, _STEPS = 30, 300, 300, 200
 """Limits of :func:`sent_at_random`: runs without a new message, all runs, messages, and steps."""
 _MOST_PARTS = 200_000
@@ -107,13 +109,55 @@ class Lies:
             return ()
         return built
 
+    @property
+    def are_signed(self) -> bool:
+        """Whether some message has a signature."""
+        return any(any(signatures_in(message)) for message in self.messages)
+
+    @property
+    def have_numbers(self) -> bool:
+        """Whether some message has a number in it."""
+        return bool(NumberInventor(self.terms, map(self.terms.of, self.messages), ()))
+
     def remarks(self) -> Iterator[str]:
         """Yield a note on a counterexample with lies, if no message is signed."""
-        if not any(any(signatures_in(message)) for message in self.messages):
+        if not self.are_signed:
             yield (
                 "a liar can forge all that a message says of other processes, such as their votes; "
                 "it cannot forge the signature that self.sign(value) returns"
             )
+
+
+class LiesWithNumbers(Lies):
+    """Some lies, and each of them with a number above or below all honest ones."""
+
+    def __init__(self, ordinary: Lies) -> None:
+        super().__init__(assembles=True, terms=ordinary.terms)
+        self.learn(ordinary.messages)
+        self.ordinary = ordinary
+
+    def told_by(self, lying: tuple[int, ...]) -> Sequence[Hashable]:
+        """Return what the processes ``lying`` can send.
+
+        Raises:
+            TooManyLiesError: too many of these have an invented number.
+        """
+        if lying and lying not in self._told:
+            ordinary, invented = self.ordinary.told_by(lying), self._invented_by(lying)
+            self._told[lying] = [*ordinary, *invented]
+            self._unusual[lying] = self.ordinary.unusual(lying).union(map(Strict, invented))
+        return self._told.get(lying, ())
+
+    def _invented_by(self, lying: tuple[int, ...]) -> Sequence[Hashable]:
+        """Return the lies with an invented number; see :meth:`told_by`."""
+        inventor = NumberInventor(self.terms, map(self.terms.of, self.messages), lying)
+        invented = dict[Term, None]()
+        for lie in self.ordinary.told_by(lying):
+            check_budget()
+            invented.update(dict.fromkeys(inventor.lies(self.terms.of(lie))))
+            if len(invented) > _MOST_BUILT:
+                raise TooManyLiesError
+        return list(_values(invented))
 
 
 def _values(lies: Iterable[Term]) -> Iterator[Hashable]:

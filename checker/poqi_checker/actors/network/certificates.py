@@ -112,7 +112,7 @@ class CertificateBuilder:
         """Yield ``message`` with each other certificate, and with ``fields`` that match it."""
         old = certificate.term
         empty = self._terms.of(self._terms.made(old.head, ()).value)
-        frame = self._put(message, certificate.path, empty)
+        frame = self._put(message, certificate.path, empty, message)
         if self._is_new(frame, certificate.path):
             yield from self._filled(frame, fields, [field.values for field in fields], ())
         statements = {element.statement for element in old.parts}
@@ -149,17 +149,13 @@ class CertificateBuilder:
         parts = [self._signed(it, signer, value) if it.signatures else it for it in element.parts]
         return self._signer_fields.matched(element, self._terms.made(element.head, parts))
 
-    def _put(
-        self, term: Term, path: Sequence[int], part: Term, original: Term | None = None
-    ) -> Term:
+    def _put(self, term: Term, path: Sequence[int], part: Term, original: Term) -> Term:
         """Return ``term`` with another part; ``original`` tells which fields name its signers."""
         if not path:
             return part
-        original, index = original or term, path[0]
+        index = path[0]
         inner = self._put(term.parts[index], path[1:], part, original.parts[index])
-        changed = self._terms.replaced(term, index, inner)
-        is_signed = bool(original.parts[index].signatures)
-        return self._signer_fields.matched(original, changed) if is_signed else changed
+        return self._signer_fields.matched(original, self._terms.replaced(term, index, inner))
 
     def _filled(
         self,
@@ -173,7 +169,7 @@ class CertificateBuilder:
             if {part for value in values for part in value.walk()}.issuperset(needed):
                 lie = message
                 for field, value in zip(fields, values, strict=True):
-                    lie = lie if value is field.term else self._put(lie, field.path, value)
+                    lie = lie if value is field.term else self._terms.put(lie, field.path, value)
                 yield lie
 
 

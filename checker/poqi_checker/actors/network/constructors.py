@@ -4,15 +4,16 @@ A constructor can compute attributes, such as the hash of a block.  A receiver o
 run it, too.  So a liar changes only the arguments, and the rest is computed again.
 """
 
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Collection, Hashable, Mapping
+from dataclasses import fields, is_dataclass
 from enum import Enum
-from functools import cache
+from functools import cache, cached_property
 from inspect import Parameter, signature
 from sys import stdlib_module_names
 from types import FunctionType
 from typing import cast
 
-from poqi_checker.actors.freeze import PLAIN, Strict, freeze, thaw
+from poqi_checker.actors.freeze import PLAIN, Frozen, Strict, freeze, thaw
 
 
 class UnmakeableError(Exception):
@@ -60,9 +61,26 @@ def arguments_of(kind: type, frozen: Hashable) -> dict[str, Hashable] | None:
 
 def _makes(kind: type, arguments: Mapping[str, Hashable], frozen: Hashable) -> bool:
     try:
-        return Strict(constructed(kind, arguments)) == Strict(frozen)
+        made = constructed(kind, arguments)
     except UnmakeableError:
         return False
+    if isinstance(made, Frozen) and isinstance(frozen, Frozen):
+        fresh, held = dict(made.attributes), dict(frozen.attributes)
+        caches = [
+            name for name in held if fresh.get(name) is None and _is_cache(kind, name, held[name])
+        ]
+        made, frozen = (_without(one, caches) for one in (made, frozen))
+    return Strict(made) == Strict(frozen)
+
+
+def _is_cache(kind: type, name: str, value: Hashable) -> bool:
+    """Return whether an attribute that the constructor leaves empty is filled on first use."""
+    is_private = name.startswith("_") and type(value) in PLAIN
+    return is_private or isinstance(getattr(kind, name, None), cached_property)
+
+
+def _without(frozen: Frozen, names: Collection[str]) -> Frozen:
+    return frozen._replace(attributes=tuple(it for it in frozen.attributes if it[0] not in names))
 
 
 @cache
@@ -73,7 +91,10 @@ def _parameters(kind: type) -> tuple[Parameter, ...]:
     # A named tuple with its own ``__eq__`` is frozen in one piece, which only its class can open.
     methods = ["__post_init__", "__init__", "__new__"]
     methods += ["__eq__"] if issubclass(kind, tuple) else []
-    if not any(_is_handwritten(getattr(kind, name, None)) for name in methods):
+    has_code = any(_is_handwritten(getattr(kind, name, None)) for name in methods)
+    has_cache = any(isinstance(getattr(kind, name, None), cached_property) for name in dir(kind))
+    has_other_fields = is_dataclass(kind) and not all(field.init for field in fields(kind))
+    if not (has_code or has_cache or has_other_fields):
         return ()
     try:
         return tuple(signature(kind).parameters.values())

@@ -28,11 +28,15 @@ class Kinds:
 
     def __init__(self, messages: Iterable[Term]) -> None:
         self._fields = defaultdict[Term, set[Hashable]](set)
-        """A text -> the fields of messages in which it stands."""
+        """A text -> the fields of messages in which it stands, outside of signatures."""
         for message in messages:
-            for name, part in message.fields.items():
-                if part.is_text:
-                    self._fields[part].add((message.kind, name))
+            self._note(message, ())
+
+    def _note(self, record: Term, place: tuple[Hashable, ...]) -> None:
+        for name, part in record.fields.items():
+            if part.is_text:
+                self._fields[part].add((*place, record.kind, name))
+            self._note(part, (*place, record.kind, name))
 
     def tags(
         self, records: Sequence[Term], *, are_messages: bool

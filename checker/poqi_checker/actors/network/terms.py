@@ -174,6 +174,12 @@ class Terms:
         """Return ``term`` with another part at ``index``."""
         return self.made(term.head, (*term.parts[:index], part, *term.parts[index + 1 :]))
 
+    def put(self, term: Term, path: Sequence[int], part: Term) -> Term:
+        """Return ``term`` with another part at a ``path`` of indices."""
+        if not path:
+            return part
+        return self.replaced(term, path[0], self.put(term.parts[path[0]], path[1:], part))
+
     def of(self, value: Hashable) -> Term:
         """Return the term of a frozen value; an object with two references becomes two objects."""
         kind = type(value)

@@ -1,0 +1,242 @@
+"""Follow a stored counterexample on a protocol that may have changed since (``assert_fixed``).
+
+A step is matched by its process, its timer or sender, and the value of its message.  A step that
+has no effect any more is skipped.  If a process now sends another message than it did, the run is
+followed both without that message and with it.  A lie has no such successor: if it is no message
+of this protocol, the run is not *recognised*, and nothing is known.
+"""
+
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from itertools import product
+from typing import NamedTuple, TypeAlias, cast
+
+from poqi_checker.actors.diagnostics.errors import NO_ERROR
+from poqi_checker.actors.explore import ProcessRunSetup
+from poqi_checker.actors.literals import literal
+from poqi_checker.actors.network.terms import Term, Terms
+from poqi_checker.actors.process import Packet
+from poqi_checker.actors.properties.observation import Seen
+from poqi_checker.actors.replay import beginnings_of, require_processes
+from poqi_checker.actors.run import SingleRun
+from poqi_checker.actors.state import (
+    CUT,
+    START,
+    ProcessEvent,
+    ProcessState,
+    event_as_text,
+)
+from poqi_checker.actors.step import HandlerSystem
+from poqi_checker.system import ProcessDelivery
+from poqi_core.runs.possible_events import DepartureError
+from poqi_traces.custom.trace import ToldRun, ToldStep
+from poqi_traces.itf.codec import as_line
+
+_Run: TypeAlias = SingleRun[ProcessState, ProcessEvent, Packet, Seen, Seen | None]
+
+_LOST, _CHOOSING = "never gets", ", choosing "
+"""How the text of a step tells of a lost message, and of the results of ``choose``."""
+_MOST_RUNS = 500
+"""The most ways to follow a run that are tried side by side."""
+
+
+class Fate(NamedTuple):
+    """What has become of a stored counterexample.
+
+    Attributes:
+        violated: the property that it violates now, which can be ``no error``; empty for none.
+        doubt: why it may violate one all the same; empty if every step was recognised.
+    """
+
+    violated: str = ""
+    doubt: str = ""
+
+
+class _Way(NamedTuple):
+    """One way to follow the stored run.
+
+    Attributes:
+        origins: for each step of ``run``, the number of the stored step that it stands for.
+        deliveries: the steps of ``run``.
+    """
+
+    run: _Run
+    origins: tuple[int, ...] = ()
+    deliveries: tuple[ProcessDelivery[ProcessEvent], ...] = ()
+
+
+def _letters(text: str) -> list[str]:
+    """Return a key for a text in which the elements of a set can come in any order."""
+    return sorted(as_line(text))
+
+
+def _timer_in(event: str) -> str:
+    # Older files say "time out" for "runs time_out".
+    return as_line(event).partition(_CHOOSING)[0].removeprefix("runs ").replace("_", " ").strip()
+
+
+def _outline(message: Term) -> set[Hashable]:
+    """Return the texts and the types that each field in a message has."""
+    found: set[Hashable] = {message if message.is_text else message.kind}
+    for term in message.walk():
+        for name, part in term.fields.items() or ((None, part) for part in term.parts):
+            found.add((term.kind, name, part if part.is_text else part.head.kind))
+    return found
+
+
+class Follower:
+    """Follows a stored counterexample, for one choice of faulty processes."""
+
+    def __init__(
+        self, setup: ProcessRunSetup, stored: ToldRun, name: str, honest: Iterable[Hashable]
+    ) -> None:
+        """Prepare to follow a run that violated ``name``; ``honest`` are the protocol's messages.
+
+        Raises:
+            DepartureError: the protocol has other processes, or lacks a timer or a kind of fault.
+        """
+        self._setup, self._stored, self._name = setup, stored, name
+        self._system = system = cast("HandlerSystem", setup.system)
+        require_processes(system, stored)
+        self._processes = {system.name(process): process for process in system.processes}
+        self._terms = Terms()
+        self._outline = set[Hashable]().union(*(_outline(self._terms.of(it)) for it in honest))
+        self._sends = [_letters(sent) for step in stored.every for sent in step.sends]
+        self._doubt, self._violated = "", ""
+        for number, step in enumerate(stored.every, 1):
+            self._require_kind(number, step)
+
+    def _require_kind(self, number: int, step: ToldStep) -> None:
+        events = list(self._system.events(self._processes[step.process], ()))
+        if not (step.upon or step.liars):
+            if not any(event.packet is None and self._fits(event, step) for event in events):
+                timer = as_line(step.event).partition(_CHOOSING)[0]
+                raise DepartureError(number, f"{step.process} has no timer that {timer} any more")
+        elif CUT in step.event and not any(event.cut for event in events):
+            raise DepartureError(number, f"{step.process} cannot crash while sending any more")
+        elif step.event.startswith(_LOST) and not self._system.network.kind.loses:
+            raise DepartureError(number, "no message can be lost any more")
+
+    def fate(self) -> Fate:
+        """Follow the run in every way that fits it."""
+        system, begins = self._system, dict(self._stored.begins)
+        states = [
+            beginnings_of(system, it, begins) or system.initial(it) for it in system.processes
+        ]
+        for first, substitutes in product(product(*states), (False, True)):
+            self._follow(SingleRun(self._setup, first), substitutes=substitutes)
+            if self._violated == self._name:
+                break
+        return Fate(self._violated, self._doubt)
+
+    def _follow(self, run: _Run, *, substitutes: bool) -> None:
+        steps, name = self._stored.steps, self._name
+        ways = self._after(_Way(run), steps, 1, substitutes=substitutes)
+        for way in ways:
+            cycles = self._after(
+                way, self._stored.for_ever, len(steps) + 1, substitutes=substitutes
+            )
+            for cycle in {(), *(it.deliveries[len(way.deliveries) :] for it in cycles)}:
+                if way.run.violates_in_the_end(name, cycle):
+                    self._violated = name
+
+    def _after(
+        self, way: _Way, steps: Sequence[ToldStep], first: int, *, substitutes: bool
+    ) -> list[_Way]:
+        """Return the ways on through ``steps``, of which the first has the number ``first``."""
+        ways = [way]
+        for number, step in enumerate(steps, first):
+            if self._note_violations(ways):
+                return []
+            ways = [it for way in ways for it in self._next(way, number, step, substitutes)]
+            if len(ways) > _MOST_RUNS:
+                self._doubt = f"there are too many ways to take step {number}"
+                del ways[_MOST_RUNS:]
+        return [] if self._note_violations(ways) else ways
+
+    def _note_violations(self, ways: Iterable[_Way]) -> bool:
+        """Note what the ways violate, and return whether the stored property is among that."""
+        violated = {name for way in ways for name in way.run.violated()}
+        if self._name in violated:
+            self._violated = self._name
+        elif NO_ERROR in violated:
+            self._violated = self._violated or NO_ERROR
+        return self._violated == self._name
+
+    def _next(self, way: _Way, number: int, step: ToldStep, substitutes: bool) -> list[_Way]:
+        """Return the ways after one stored step."""
+        process = self._processes[step.process]
+        if step.event != event_as_text(ProcessEvent(START), str):
+            # The process may not have sent anything at its start when the run was stored.
+            way = next(self._taken(way, 0, process, [ProcessEvent(START)]), way)
+        events = [it for it in self._system.events(process, way.run.sent) if self._fits(it, step)]
+        same = [event for event in events if self._has_message(event, step)]
+        ways = list(self._taken(way, number, process, same))
+        if step.liars and self._name != NO_ERROR:
+            ways = [it for it in ways if NO_ERROR not in it.run.violated()]
+        if step.liars and not any(self._is_of_protocol(event, way.run) for event in same):
+            self._doubt = f"the lie in step {number} is not a message of the protocol any more"
+        if ways:
+            return _closest(ways, step)
+        if substitutes and step.upon and not step.liars:
+            ways = list(self._taken(way, number, process, filter(self._is_new, events)))
+            if same and self._system.network.kind.name == "fifo":  # A new message is in the way.
+                return [it for on in ways for it in self._next(on, number, step, True)] or [way]
+            return [it for it in ways if self._senders(it) == step.upon] or ways or [way]
+        return [way]
+
+    def _taken(
+        self, way: _Way, number: int, process: int, events: Iterable[ProcessEvent]
+    ) -> Iterator[_Way]:
+        """Yield a way for each of the ``events`` that can happen."""
+        for event in events:
+            run, delivery = way.run.fork(), ProcessDelivery(process, event)
+            if run.take(delivery):
+                yield _Way(run, (*way.origins, number), (*way.deliveries, delivery))
+
+    @staticmethod
+    def _senders(way: _Way) -> tuple[int, ...]:
+        """Return the numbers of the stored steps that have sent what the last step needs."""
+        return tuple(way.origins[number - 1] for number in way.run.told_steps[-1].upon)
+
+    def _fits(self, event: ProcessEvent, step: ToldStep) -> bool:
+        """Return whether an event is that of ``step``, apart from its message and its choices."""
+        if event.packet is None:
+            return _timer_in(event_as_text(event, self._system.name)) == _timer_in(step.event)
+        sender = step.liars[0] if step.liars else None
+        if step.upon and not step.liars:
+            sender = self._stored.every[step.upon[0] - 1].process
+        return (
+            self._system.name(event.packet.sender) == sender
+            and event.lost == step.event.startswith(_LOST)
+            and event.cut == (CUT in step.event)
+        )
+
+    def _has_message(self, event: ProcessEvent, step: ToldStep) -> bool:
+        """Return whether an event that fits ``step`` has its message, too."""
+        if event.packet is None:
+            return True
+        if not step.message:
+            # Older files have only the text.  All messages that may have it are tried.
+            text = event_as_text(event, self._system.name)
+            return _letters(text) == _letters(step.event.partition(_CHOOSING)[0])
+        return as_line(literal(event.packet.message)) == as_line(step.message)
+
+    def _is_new(self, event: ProcessEvent) -> bool:
+        """Return whether an event delivers a packet that the stored run does not send."""
+        return _letters(self._system.tell_message(cast("Packet", event.packet))) not in self._sends
+
+    def _is_of_protocol(self, event: ProcessEvent, run: _Run) -> bool:
+        """Return whether a lie has the fields, the types and the texts of honest messages."""
+        lie = self._terms.of(cast("Packet", event.packet).message)
+        sent = (_outline(self._terms.of(packet.message)) for packet in run.sent)
+        return _outline(lie) <= self._outline.union(*sent)
+
+
+def _closest(ways: list[_Way], step: ToldStep) -> list[_Way]:
+    """Return the ways whose last step makes the stored choices; all ways if none does."""
+
+    def choices(told: ToldStep) -> list[str]:
+        sent = "".join(told.sent) if CUT in told.event else ""
+        return _letters(told.event.partition(_CHOOSING)[2] + sent)
+
+    return [way for way in ways if choices(way.run.told_steps[-1]) == choices(step)] or ways
