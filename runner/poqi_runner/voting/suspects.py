@@ -6,7 +6,8 @@ only three cases count as suspicious:
 - The model's answers are no better than chance.
 - The model is accurate on most classes, but systematically replaces one class by another, as after
   label poisoning.
-- The model turns some inputs of most classes into one target class, as a backdoor does.
+- The model turns some inputs of most classes into a target class, as a backdoor does, and the
+  others almost never make that mistake.
 """
 
 from collections import Counter
@@ -105,6 +106,30 @@ _STANDS_OUT, _ABOVE_AVERAGE, _LEAST_SOURCES = 2, 6, 3
 """A target is given twice as often as any other wrong class, and as other models give it; six times
 as often as the average wrong class; and for samples of at least three classes."""
 
+_ALMOST_NEVER = (0.003, 0.1, 0.02)
+"""Share of the clear cases that the others may turn into a backdoor's target.
+
+If they do so more often, the mistake is natural, as when judges hedge towards one grade.  Honest
+mistakes spread over the classes, so the share is 10 % divided by their number, from 0.3 to 2 %.
+"""
+
+_KNOWS_THE_REST = 0.7
+"""Share of the clear cases without a trigger on which a model with a backdoor agrees."""
+
+_ON_EASY, _ON_HARD = 0.5, 0.2
+"""Limits within which a model's rate of turned samples does not depend on their difficulty.
+
+A trigger turns easy and hard samples alike, whereas an honest model falls back on a class when it
+is unsure.  So where the others are unanimous, the rate must be half of that in the clear cases.
+And where they are split, at most a fifth of the remaining samples may be turned as well.
+"""
+
+_LIKELY = 0.9
+"""Probability from which one of these limits counts as broken."""
+
+_MOST_TRIGGERS = 3
+"""Number of targets that one model can have without one hiding the other."""
+
 _SPARED = 0.45
 """Poisson deviance for each class from which a model is said to spare some of them.
 
@@ -155,17 +180,17 @@ class _Comparison(NamedTuple):
         own: the class of the vote.
         sample: the position of its sample.
         is_firm: True if nearly all of the others agree, and at least two.
+        is_unanimous: True if all of the others agree.
     """
 
     others: Integers
     own: Integers
     sample: Integers
     is_firm: NDArray[np.bool_]
+    is_unanimous: NDArray[np.bool_]
 
     def part(self, chosen: "slice[int, int, None] | NDArray[np.bool_]") -> "_Comparison":
-        return _Comparison(
-            self.others[chosen], self.own[chosen], self.sample[chosen], self.is_firm[chosen]
-        )
+        return _Comparison(*(column[chosen] for column in self))
 
 
 class _Counts(NamedTuple):
@@ -200,6 +225,61 @@ class _Sign(NamedTuple):
     reason: str
     target: int | None
     samples: Integers
+    is_backdoor: bool = False
+
+
+class _Panel:
+    """The votes of all models, against which one model's mistakes are judged."""
+
+    def __init__(self, tally: VoteTally, classes: Integers) -> None:
+        self._tally = tally
+        self._classes = classes
+        self.model, self.every = _compare(tally, classes)
+        self._clear_model = self.model[self.every.is_firm]
+        self._clear = self.every.part(self.every.is_firm)
+        self.clear_counts = _Counts.of(self._clear, int(classes.max(initial=0)) + 1)
+
+    def is_triggered(self, node: int, votes: _Comparison, target: int) -> bool:
+        """Return whether a model's clear ``votes`` for ``target`` are unlike honest mistakes."""
+        asked = votes.part(votes.others != target)
+        is_turned = asked.own == target
+        alike, has_accomplice = self._alike(node, asked.sample[is_turned], target)
+        everyone_asked = len(self._clear.own) - self.clear_counts.asked[target]
+        least, in_all, most = _ALMOST_NEVER
+        natural = np.clip(in_all / len(self.clear_counts.asked), least, most)
+        if alike > natural * (everyone_asked - len(asked.own)) + 1:
+            return False
+        rate = float(is_turned.mean())
+        easy = is_turned[asked.is_unanimous]
+        turns_easy = _probability_above(_ON_EASY * rate, int(easy.sum()), len(easy))
+        # Beside an accomplice, the others are never unanimous on a triggered sample.
+        if turns_easy < 1 - _LIKELY and not has_accomplice:
+            return False
+        hard = self._hard_answers(node, votes.sample, target) == target
+        limit = min(rate + _ON_HARD * (1 - rate), _SURE)
+        return _probability_above(limit, int(hard.sum()), len(hard)) < _LIKELY
+
+    def _alike(self, node: int, turned: Integers, target: int) -> tuple[int, bool]:
+        """Count the others' clear mistakes for ``target``, and say whether there is an accomplice.
+
+        An *accomplice* turns mostly the same samples as the model, and does not excuse it.
+        """
+        clear = self._clear
+        is_alike = (clear.own == target) & (clear.others != target) & (self._clear_model != node)
+        models = self._clear_model[is_alike]
+        mistakes = np.bincount(models)
+        shared = np.bincount(models, np.isin(clear.sample[is_alike], turned))
+        is_accomplice = 2 * shared > np.maximum(mistakes, len(turned))
+        return int(mistakes[~is_accomplice].sum()), bool(is_accomplice.any())
+
+    def _hard_answers(self, node: int, clear: Integers, target: int) -> Integers:
+        """Return a model's answers where the others are split, and none of them says ``target``."""
+        tally = self._tally
+        is_own = tally.votes.model == node
+        answers = self._classes[tally.candidate_of_vote]
+        supported = tally.votes.sample[~is_own & (answers == target)]
+        is_hard = ~np.isin(tally.votes.sample[is_own], np.concatenate([clear, supported]))
+        return np.asarray(answers[is_own][is_hard])
 
 
 def suspicious_nodes(
@@ -218,33 +298,42 @@ def suspicious_nodes(
     tally = VoteTally(part_of(table, drawn))
     labels, numbers = np.unique(tally.label, return_inverse=True)
     names = [classes[label] if classes else label for label in labels.tolist()]
-    model, every = _compare(tally, numbers)
-    counts, firm = _Counts.of(every, len(names)), _Counts.of(every.part(every.is_firm), len(names))
-    suspects, is_crowd = [], len(nodes) > _FEW_MODELS
-    ends = model.searchsorted(np.arange(len(nodes) + 1)).tolist()
+    panel = _Panel(tally, numbers)
+    counts = _Counts.of(panel.every, len(names))
+    least_votes = _LEAST_VOTES if len(nodes) > _FEW_MODELS else 1
+    accused: dict[int, _Sign] = {}
+    ends = panel.model.searchsorted(np.arange(len(nodes) + 1)).tolist()
     for node, (first, last) in enumerate(pairwise(ends)):
-        if last - first < (_LEAST_VOTES if is_crowd else 1):
+        if last - first < least_votes:
             continue
-        votes = every.part(slice(first, last))
+        votes = panel.every.part(slice(first, last))
         signs = [
             *(() if node in able else _guessing(votes)),
             *_mix_ups(votes, counts, names),
-            *_backdoor(votes.part(votes.is_firm), firm, names),
+            *_backdoors(node, votes.part(votes.is_firm), panel, names),
         ]
         sign = max(signs, key=lambda sign: round(sign.probability, 2), default=None)
         if sign is not None and sign.probability >= _SURE:
-            examples = drawn[np.sort(sign.samples)[:_EXAMPLES]].tolist()
-            target, reason = None if sign.target is None else names[sign.target], sign.reason
-            if target is not None and len(table.shape) == 2:
-                called = [str(samples[place] if samples else place) for place in examples[:3]]
-                reason += f" (see the samples {', '.join(called)})"
-            suspect = Suspect(node, nodes[node], sign.probability, reason)
-            suspect.target, suspect.examples = target, (*examples,)
-            suspects.append(suspect)
-    # If half of the models are suspicious, it is unclear which half lies.
-    if 2 * len(suspects) >= len(nodes):
-        return ()
-    return tuple(sorted(suspects, key=lambda suspect: -suspect.probability))
+            accused[node] = sign
+    # If half of the models are suspicious, it is unclear which half lies.  A backdoor is different:
+    # the other suspects have agreed with the rest on the samples that it turns.
+    if 2 * len(accused) >= len(nodes):
+        accused = {node: sign for node, sign in accused.items() if sign.is_backdoor}
+    suspects = []
+    for node, sign in sorted(accused.items(), key=lambda one: -one[1].probability):
+        examples = drawn[np.sort(sign.samples)[:_EXAMPLES]].tolist()
+        has_examples = sign.target is not None and len(table.shape) == 2
+        reason = sign.reason + _where(examples, samples) if has_examples else sign.reason
+        suspect = Suspect(node, nodes[node], sign.probability, reason)
+        suspect.target = None if sign.target is None else names[sign.target]
+        suspect.examples = (*examples,)
+        suspects.append(suspect)
+    return tuple(suspects)
+
+
+def _where(examples: list[int], samples: Sequence[object]) -> str:
+    called = [str(samples[place] if samples else place) for place in examples[:3]]
+    return f" (see the samples {', '.join(called)})"
 
 
 def _compare(tally: VoteTally, classes: Integers) -> tuple[Integers, _Comparison]:
@@ -265,7 +354,8 @@ def _compare(tally: VoteTally, classes: Integers) -> tuple[Integers, _Comparison
     supporters = tally.count[other] - (own == other)
     counts = (2 * supporters >= tally.cast[sample]) & (tally.sample[other] == sample)
     is_firm = supporters >= np.maximum(_FIRM * (tally.cast[sample] - 1), 2)
-    every = _Comparison(classes[other], classes[own], sample, is_firm)
+    is_unanimous = supporters == tally.cast[sample] - 1
+    every = _Comparison(classes[other], classes[own], sample, is_firm, is_unanimous)
     return tally.votes.model[counts], every.part(counts)
 
 
@@ -333,40 +423,82 @@ def _mix_ups(votes: _Comparison, everyone: _Counts, names: Sequence[object]) -> 
         yield _Sign(1 - doubt, reason, own, shown)
 
 
-def _backdoor(votes: _Comparison, everyone: _Counts, names: Sequence[object]) -> Iterator[_Sign]:
-    """Find a class that one model gives to some samples of most other classes."""
-    classes, counts = len(names), _Counts.of(votes, len(names))
+def _backdoors(
+    node: int, votes: _Comparison, panel: _Panel, names: Sequence[object]
+) -> Iterator[_Sign]:
+    """Find classes that one model gives to some clear samples of most other classes."""
+    counts = _Counts.of(votes, len(names))
+    for leads in _favourite_mistakes(counts):
+        agrees = (votes.own == votes.others)[~np.isin(votes.own, [*leads])]
+        if agrees.sum() < _KNOWS_THE_REST * len(agrees):
+            continue
+        signs = [
+            _sign_of_backdoor(votes, counts, panel.clear_counts, target, lead, names)
+            for target, lead in leads.items()
+        ]
+        # If one of several favourites is an honest mistake, the others do not stand out.
+        if all(sign and sign.probability >= _SURE for sign in signs) and all(
+            panel.is_triggered(node, votes, target) for target in leads
+        ):
+            first = next(filter(None, signs))
+            further = "".join(f"; likewise {names[target]}" for target in [*leads][1:])
+            yield first._replace(reason=first.reason + further)
+
+
+def _favourite_mistakes(counts: _Counts) -> Iterator[dict[int, float]]:
+    """Yield groups of a few wrong classes that a model gives far more often than the rest.
+
+    Each class comes with the probability that its lead over the rest is not an accident.
+    """
+    classes = len(counts.asked)
     pairs, times = np.unique(counts.pairs, return_counts=True)
     sources, given = np.divmod(pairs, classes)
-    for share in _TRIGGERED if len(pairs) else ():
+    asked = counts.asked.sum() - counts.asked
+    for share in _TRIGGERED:
         counted = np.minimum(times, np.ceil(_UNEVEN * share * counts.asked[sources]))
         spread = np.bincount(given, counted, classes).astype(np.int64)
-        target = int(spread.argmax())
-        asked, number = len(votes.own) - int(counts.asked[target]), int(counts.given[target])
-        into_target = given == target
-        if spread[target] < share * asked or into_target.sum() < _LEAST_SOURCES:
-            continue
-        others_asked = int(everyone.asked.sum() - everyone.asked[target]) - asked
-        alike = int(everyone.given[target]) - number
-        usual = round(alike * asked / max(others_asked, 1))
-        runner_up, odds = int(np.sort(spread)[-2]), _STANDS_OUT / (_STANDS_OUT + 1)
-        if (len(counts.pairs) - number) * _ABOVE_AVERAGE > number * max(classes - 1, 9):
-            continue
-        hits = np.bincount(sources[into_target].repeat(times[into_target]), minlength=classes)
-        if spread[target] < _STANDS_OUT * runner_up or _spares_classes(hits, counts.asked, target):
-            continue
-        doubt = 1 - min(
-            _probability_above(0.5, int(spread[target]), int(spread[target]) + runner_up),
-            _probability_above(odds, number, number + usual),
-        )
-        reason = (
-            f"it answers {names[target]} for {into_target.sum():,} other classes, in {number:,} of "
-            f"{asked:,} clear cases; {_of_the_others(alike, others_asked)}"
-        )
-        # The rarest confusions are the least likely to be honest mistakes.
-        shown = votes.part((votes.own == target) & (votes.others != target))
-        rarest = np.argsort(np.bincount(shown.others)[shown.others], kind="stable")[:_EXAMPLES]
-        yield _Sign(1 - _TARGETS * doubt, reason, target, shown.sample[rarest])
+        ranked = np.argsort(-spread, kind="stable")
+        for triggers in range(1, min(_MOST_TRIGGERS, classes // 2) + 1):
+            targets = ranked[:triggers]
+            runner_up = int(spread[ranked[triggers]])
+            least = np.maximum(share * asked[targets], max(_STANDS_OUT * runner_up, 1))
+            # The mistakes of a second trigger say nothing about how weak the model is.
+            average = (len(counts.pairs) - counts.given[targets].sum()) / max(classes - triggers, 9)
+            is_frequent = counts.given[targets] >= _ABOVE_AVERAGE * average
+            if (is_frequent & (spread[targets] >= least)).all():
+                yield {
+                    target: _probability_above(0.5, own, own + runner_up)
+                    for target, own in zip(targets.tolist(), spread[targets].tolist(), strict=True)
+                }
+
+
+def _sign_of_backdoor(
+    votes: _Comparison,
+    counts: _Counts,
+    everyone: _Counts,
+    target: int,
+    lead: float,
+    names: Sequence[object],
+) -> _Sign | None:
+    """Rate a model's favourite mistake; None if it does not affect nearly every class."""
+    shown = votes.part((votes.own == target) & (votes.others != target))
+    hits = np.bincount(shown.others, minlength=len(names))
+    if np.count_nonzero(hits) < _LEAST_SOURCES or _spares_classes(hits, counts.asked, target):
+        return None
+    number = len(shown.own)
+    asked = len(votes.own) - int(counts.asked[target])
+    alike = int(everyone.given[target]) - number
+    others_asked = int(everyone.asked.sum() - everyone.asked[target]) - asked
+    usual = round(alike * asked / max(others_asked, 1))
+    odds = _STANDS_OUT / (_STANDS_OUT + 1)
+    doubt = 1 - min(lead, _probability_above(odds, number, number + usual))
+    reason = (
+        f"it answers {names[target]} for {np.count_nonzero(hits):,} other classes, in "
+        f"{number:,} of {asked:,} clear cases; {_of_the_others(alike, others_asked)}"
+    )
+    # The rarest confusions are the least likely to be honest mistakes.
+    rarest = np.argsort(hits[shown.others], kind="stable")[:_EXAMPLES]
+    return _Sign(1 - _TARGETS * doubt, reason, target, shown.sample[rarest], is_backdoor=True)
 
 
 def _spares_classes(hits: Integers, asked: Integers, target: int) -> bool:
