@@ -119,19 +119,19 @@ class RobustVotingClassifier(VotingClassifier):
 
     def agreement(self, X: ArrayLike) -> Agreement:  # noqa: N803
         """Return each sample's agreed class and its certainty, and the suspected liars."""
-        return self._vote(self._answers(X), self.faults)
+        return self._vote(self._answers(X))
 
-    def _vote(self, answers: NodeAnswers, faults: int | None) -> Agreement:
+    def _vote(self, answers: NodeAnswers) -> Agreement:
         weights = getattr(self, "weights_", None)
-        return vote_on(answers, Rules(faults=faults, independent=True, weights=weights))
+        return vote_on(answers, Rules(faults=self.faults, independent=True, weights=weights))
 
     def _labels(self, answers: NodeAnswers) -> Integers:
-        labels = self._vote(answers, self.faults).labels
-        return (
-            labels
-            if labels.min() >= 0
-            else np.where(labels < 0, self._vote(answers, 0).labels, labels)
-        )
+        labels = self._vote(answers).labels
+        if labels.min() >= 0:
+            return labels
+        # Without f, weights would let one heavy model decide alone.
+        most_votes = vote_on(answers, Rules(faults=0, independent=True)).labels
+        return np.where(labels < 0, most_votes, labels)
 
     def _answers(self, X: ArrayLike) -> NodeAnswers:  # noqa: N803
         check_is_fitted(self)

@@ -11,10 +11,13 @@ from poqi_core.protocols.rules import EARNED
 from poqi_core.version import format_fields
 from poqi_runner.guessing import guess
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.voting.accuracy import Accuracy, VoterRecords
 from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.decisions import count_decisions
 from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.known import KnownSamples
 from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.table import overruled_majorities
 from poqi_runner.voting.tally import matches_of
 
 _MOST_LISTED = 100
@@ -41,28 +44,8 @@ def as_json(
     If the votes were only counted, the fields say what honest nodes would have sent and earned.
     """
     assert vote.accuracy is not None
-    nodes, accuracy, run, truth = len(reading.sources), vote.accuracy, vote.run, reading.truth
-    config, decided_by = rules.config(nodes), count_decisions(vote.decided_by)
-    if run is None:
-        earning = np.where(vote.tied | vote.overruled, ABSTAINS, vote.labels)
-        rewards = dict.fromkeys(
-            range(nodes), (*(EARNED * (1.0 + matches_of(vote.votes, earning)[0])).tolist(),)
-        )
-        decided_by_node = dict.fromkeys(range(nodes), decided_by)
-        each = _messages_of_sample(config)
-        sent = {kind: reading.samples * count for kind, count in each.items() if count}
-    else:
-        rewards = {node.node: (*map(float, node.rewards),) for node in run.honest}
-        decided_by_node = {
-            node.node: count_decisions(rule and rule.value for rule in node.rules)
-            for node in run.honest
-        }
-        sent = run.sent_by_kind
-    decided = reading.samples - decided_by["undecided"]
-
-    def by_node(honest: Mapping[int, object]) -> list[object]:
-        return [*map(honest.get, range(nodes))]
-
+    truth = reading.truth
+    known = {} if vote.known is None else {"known": _about_known(vote.known)}
     return {
         **format_fields(4, "schema"),
         "left_out": reading.left_out,
@@ -72,48 +55,16 @@ def as_json(
         "columns": {name: str(role) for name, role in reading.columns.items()},
         "layouts": reading.layouts,
         "other_files": reading.other_files,
-        "accuracy": truth
-        and {
-            **accuracy.of_all,
-            "nodes": [None if isnan(share) else share for share in accuracy.of_models],
-            "by_node": by_node(accuracy.by_node),
-        },
-        "differing": accuracy.differing,
-        "histories_identical": run is None or run.has_one_history,
-        "disagreements": len(vote.disagreements),
-        "partly_decided": partly_decided(vote),
-        "decided_by": decided_by,
-        "decided_by_node": by_node(decided_by_node),
-        "interventions": len(run.interventions) if run else 0,
-        "rewards": rewards[min(rewards)],
-        "rewards_identical": run is None or len({*rewards.values()}) == 1,
-        "rewards_by_node": by_node(rewards) if run or nodes <= _MOST_LISTED else [],
-        "messages": {
-            "total": sum(sent.values()),
-            "by_faulty_nodes": run.sent_by_faulty if run else 0,
-            "by_kind": sent,
-            "per_decision": sum(sent.values()) / decided if decided else None,
-        },
-        "protocol_seconds": accuracy.vote_seconds,
+        "accuracy": truth and _accuracies(vote, vote.accuracy),
+        "differing": vote.accuracy.differing,
+        **_decisions(vote),
+        **_rewards(vote),
+        "messages": _messages(vote, rules.config(len(reading.sources))),
+        "protocol_seconds": vote.accuracy.vote_seconds,
         "seconds": seconds,
         "warnings": warnings,
         "labelled": int((truth.values != ABSTAINS).sum()) if truth else 0,
-        "configuration": {
-            "nodes": nodes,
-            "assumed_faults": config.faults,
-            "quorum": config.quorum,
-            "faulty_nodes": rules.faulty,
-            "attack": rules.attack,
-            "amplitude": rules.amplitude,
-            "network": rules.network,
-            "seed": rules.seed,
-            "profile": rules.profile,
-            "readings": {
-                name: value if isinstance(value, int) else str(value)
-                for name, value in rules.readings.items()
-            },
-            "weights": WEIGHTS,
-        },
+        "configuration": _configuration(rules, len(reading.sources)),
         "outputs": [
             {"node": node, "name": source.name, "file": str(source.path), "kind": source.kind}
             for node, source in enumerate(reading.sources)
@@ -121,11 +72,106 @@ def as_json(
         "input": guess.as_json(reading),
         "is_crowd": vote.is_crowd,
         "single_voter": int(vote.rests_on_one.sum()),
-        **(
-            {"known": vote.known._asdict() | {"samples": len(vote.known.samples)}}
-            if vote.known
-            else {}
-        ),
+        "overruled_majorities": overruled_majorities(vote),
+        **known,
+    }
+
+
+def _about_known(known: KnownSamples) -> dict[str, object]:
+    return known._asdict() | {"samples": len(known.samples)}
+
+
+def _by_node(honest: Mapping[int, object], vote: VoteFindings) -> list[object]:
+    """Return a value for each node; None for a faulty one."""
+    return [*map(honest.get, range(len(vote.node_names)))]
+
+
+def _accuracies(vote: VoteFindings, accuracy: Accuracy) -> dict[str, object]:
+    assert vote.truth is not None
+    records = VoterRecords.of(vote.votes, vote.truth)
+    return {
+        **accuracy.of_all,
+        "nodes": _without_nan(accuracy.of_models),
+        "by_node": _by_node(accuracy.by_node, vote),
+        "nodes_on_answered": _without_nan(records.accuracy.tolist()),
+        "coverage": records.coverage.tolist(),
+    }
+
+
+def _without_nan(shares: Sequence[float]) -> list[float | None]:
+    return [None if isnan(share) else share for share in shares]
+
+
+def _decisions(vote: VoteFindings) -> dict[str, object]:
+    """Return the fields that count the samples by the way in which they were decided."""
+    run, decided_by = vote.run, count_decisions(vote.decided_by)
+    if run is None:
+        by_node = dict.fromkeys(range(len(vote.node_names)), decided_by)
+    else:
+        by_node = {
+            node.node: count_decisions(rule and rule.value for rule in node.rules)
+            for node in run.honest
+        }
+    return {
+        "histories_identical": run is None or run.has_one_history,
+        "disagreements": len(vote.disagreements),
+        "partly_decided": partly_decided(vote),
+        "decided_by": decided_by,
+        "decided_by_node": _by_node(by_node, vote),
+        "interventions": len(run.interventions) if run else 0,
+    }
+
+
+def _rewards(vote: VoteFindings) -> dict[str, object]:
+    nodes, run = len(vote.node_names), vote.run
+    if run is None:
+        # Only a clear majority earns a reward, and each model starts with one.
+        earning = np.where(vote.tied | vote.overruled, ABSTAINS, vote.labels)
+        earned = EARNED * (1.0 + matches_of(vote.votes, earning)[0])
+        rewards = dict.fromkeys(range(nodes), (*earned.tolist(),))
+    else:
+        rewards = {node.node: (*map(float, node.rewards),) for node in run.honest}
+    return {
+        "rewards": rewards[min(rewards)],
+        "rewards_identical": run is None or len({*rewards.values()}) == 1,
+        "rewards_by_node": _by_node(rewards, vote) if run or nodes <= _MOST_LISTED else [],
+    }
+
+
+def _messages(vote: VoteFindings, config: Config) -> dict[str, object]:
+    samples, run = len(vote.labels), vote.run
+    if run is None:
+        each = _messages_of_sample(config)
+        sent = {kind: samples * count for kind, count in each.items() if count}
+    else:
+        sent = run.sent_by_kind
+    total = sum(sent.values())
+    decided = samples - count_decisions(vote.decided_by)["undecided"]
+    return {
+        "total": total,
+        "by_faulty_nodes": run.sent_by_faulty if run else 0,
+        "by_kind": sent,
+        "per_decision": total / decided if decided else None,
+    }
+
+
+def _configuration(rules: Rules, nodes: int) -> dict[str, object]:
+    config = rules.config(nodes)
+    return {
+        "nodes": nodes,
+        "assumed_faults": config.faults,
+        "quorum": config.quorum,
+        "faulty_nodes": rules.faulty,
+        "attack": rules.attack,
+        "amplitude": rules.amplitude,
+        "network": rules.network,
+        "seed": rules.seed,
+        "profile": rules.profile,
+        "readings": {
+            name: value if isinstance(value, int) else str(value)
+            for name, value in rules.readings.items()
+        },
+        "weights": WEIGHTS,
     }
 
 

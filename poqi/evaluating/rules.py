@@ -97,7 +97,8 @@ def _known(path: Path | None, reading: LoadedAnswers) -> KnownLabels | None:
         return None
     if any(source.path.resolve() == path.resolve() for source in reading.sources):
         raise DataError(f"--known {path} was also read as a model; move it out of the outputs")
-    return known_labels(read_known(path, reading.answers), reading.answers)
+    known = read_known(path, reading.answers)
+    return known_labels(known, reading.answers, are_texts=reading.kind == "texts")
 
 
 def without_known(reading: LoadedAnswers, rules: Rules) -> LoadedAnswers:

@@ -5,6 +5,8 @@ from math import isnan, nan
 from pathlib import Path
 from statistics import fmean
 
+import numpy as np
+
 from poqi.evaluating.fields import partly_decided
 from poqi_common.terminal import fitted, printable
 from poqi_common.words import first_of, percent
@@ -12,18 +14,25 @@ from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.report.suspicion import outsider_of
 from poqi_runner.simulation.run import SimulatedRun
-from poqi_runner.voting.accuracy import Accuracy
+from poqi_runner.voting.accuracy import Accuracy, VoterRecords
 from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.decisions import count_decisions
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.table import MODELS_SHOWN, summary_of, suspects_of, table_of_differences
-from poqi_runner.voting.tally import is_mostly_empty
+from poqi_runner.voting.table import (
+    MODELS_SHOWN,
+    about_overruled_majorities,
+    summary_of,
+    suspects_of,
+    table_of_differences,
+)
 
 _SHOWN = 5
 """Maximum number of column names in each list of the report, such as the unused columns."""
 
 _WITHOUT_TRUTH = "agreement with the majority vote in %; there are no true labels"
+
+_ON_ANSWERED = "Each model is measured on the samples that it answers."
 
 _METHODS = ("weighted average", "majority", "median", "trimmed mean", "geometric median", "PoQI")
 _COLUMNS = ("    own", "weighted", "majority", "  median", " trimmed", "geometric", "   PoQI")
@@ -120,14 +129,19 @@ def _accuracy_by_node(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
 
     has_truth = vote.truth is not None
     yield "  ".join(["accuracy in %".ljust(width), *_COLUMNS]) if has_truth else _WITHOUT_TRUTH
-    for node, (name, own) in enumerate(zip(names, accuracy.of_models, strict=True)):
+    own_shares, coverage = _own_accuracies(vote, accuracy)
+    for node, (name, own) in enumerate(zip(names, own_shares, strict=True)):
         shares = (
             accuracy.by_node.get(node, dict.fromkeys(_METHODS, nan)).values() if has_truth else ()
         )
-        yield row(name, own, *shares) + ("  faulty" if node in vote.faulty else "")
+        faulty = "  faulty" if node in vote.faulty else ""
+        yield row(name, own, *shares) + _answers(coverage, node) + faulty
+    if has_truth:
+        yield row("every honest node", nan, *accuracy.of_all.values())
+    if coverage:
+        yield _ON_ANSWERED
     if not has_truth:
         return
-    yield row("every honest node", nan, *accuracy.of_all.values())
     yield fitted(
         "Undecided samples count as wrong.  The last row counts the samples for which every "
         "honest node has the true label."
@@ -142,22 +156,40 @@ def _accuracy_by_node(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
 def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
     """Yield the lines of the accuracy table of a counted vote, in which all nodes decide alike."""
     yield _WITHOUT_TRUTH if vote.truth is None else "accuracy in %"
-    models = zip(vote.node_names[:MODELS_SHOWN], accuracy.of_models, strict=False)
-    rows = [(f"{node:>2}  {printable(name)}", share) for node, (name, share) in enumerate(models)]
-    notes: list[str] = []
-    if others := accuracy.of_models[MODELS_SHOWN:]:
+    shares, coverage = _own_accuracies(vote, accuracy)
+    rows = [
+        (f"{node:>2}  {printable(name)}", shares[node], _answers(coverage, node))
+        for node, name in enumerate(vote.node_names[:MODELS_SHOWN])
+    ]
+    if others := shares[MODELS_SHOWN:]:
         measured = [share for share in others if not isnan(share)]
-        rows.append((f"    mean of {len(others):,} more", fmean(measured or [nan])))
+        answers = _answers([fmean(coverage[MODELS_SHOWN:])] if coverage else [], 0)
+        rows.append((f"    mean of {len(others):,} more", fmean(measured or [nan]), answers))
+    notes = [_ON_ANSWERED] if coverage else []
     if vote.truth is not None:
-        rows += zip(_METHODS, accuracy.of_all.values(), strict=True)
+        methods = zip(_METHODS, accuracy.of_all.values(), strict=True)
+        rows += [(name, share, "") for name, share in methods]
         notes += "Undecided samples count as wrong.", f"Weights of the weighted average: {WEIGHTS}."
-    width = max(len(name) for name, _ in rows)
-    for name, share in rows:
-        yield f"{name:<{width}}  {_figure(share):>6}"
-    if is_mostly_empty(vote.votes):
-        notes.append("Each model is measured on the samples that it answers.")
+    width = max(len(name) for name, *_ in rows)
+    for name, share, answers in rows:
+        yield f"{name:<{width}}  {_figure(share):>6}{answers}"
     if notes:
         yield fitted("  ".join(notes))
+
+
+def _own_accuracies(vote: VoteFindings, accuracy: Accuracy) -> tuple[list[float], list[float]]:
+    """Return each model's accuracy on the samples that it answers, and their share if partial."""
+    if vote.truth is None:
+        records = VoterRecords.of(vote.votes, np.zeros_like(vote.labels))
+        shares = [*accuracy.of_models]  # Without true labels, gaps never count as wrong.
+    else:
+        records = VoterRecords.of(vote.votes, vote.truth)
+        shares = records.accuracy.tolist()
+    return shares, records.coverage.tolist() if records.has_gaps else []
+
+
+def _answers(coverage: list[float], node: int) -> str:
+    return f"  answers {_figure(coverage[node]):>6} %" if coverage else ""
 
 
 def _what_happened(vote: VoteFindings, run: SimulatedRun) -> Iterator[str]:
@@ -178,6 +210,7 @@ def _what_happened(vote: VoteFindings, run: SimulatedRun) -> Iterator[str]:
         f"decided by every honest node: consensus {counts['consensus']:,}, {otherwise}, "
         f"undecided {counts['undecided']:,}"
     )
+    yield from about_overruled_majorities(vote)
     yield f"interventions: {len(run.interventions):,} samples given up"
     rewards, *others = dict.fromkeys((*map(float, node.rewards),) for node in run.honest)
     remark = " (other nodes have recorded other rewards)" if others else ""

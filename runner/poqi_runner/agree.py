@@ -216,7 +216,9 @@ def agree(
         warn(warning, stacklevel=3)
     rules = rules._replace(
         faulty=_faulty_numbers(faulty, reading.names),
-        known=None if known is None else known_labels(known, reading.answers),
+        known=None
+        if known is None
+        else known_labels(known, reading.answers, are_texts=reading.kind == "texts"),
     )
     result = ANSWER_KINDS[reading.kind].vote(reading, rules)
     for warning in rules.warnings(len(reading.sources)):

@@ -115,3 +115,26 @@ def test_true_labels_only_measure_and_not_on_the_known_samples(tmp_path: Path, c
 def test_known_answers_that_do_not_fit_are_refused(options: dict, message: str) -> None:
     with pytest.raises(ValueError, match=message):
         poqi.agree(panel(), **options)
+
+
+@pytest.mark.parametrize("names", [[f"q{400 - n}" for n in range(400)], range(1000, 1400)])
+def test_named_samples_can_be_known_by_their_position(names, tmp_path: Path, capsys) -> None:
+    table = pd.DataFrame({"id": names, **panel()})
+    known = poqi.agree(table, known=KNOWN).known
+    assert (known.samples.tolist(), known.left_out) == ([*range(20)], GANG)
+    table.to_csv(tmp_path / "votes.csv", index=False)
+    pd.Series(KNOWN).to_csv(tmp_path / "gold.csv", header=False)
+    files = ["--outputs", str(tmp_path / "votes.csv"), "--known", str(tmp_path / "gold.csv")]
+    assert main(["evaluate", *files]) == 0
+    assert "20 samples are known" in capsys.readouterr().out
+
+
+def test_numbers_of_which_only_some_are_names_are_not_taken_for_positions() -> None:
+    with pytest.raises(ValueError, match="has the sample '0', which is not among"):
+        poqi.agree(pd.DataFrame({"id": range(1, 401), **panel()}), known=KNOWN)
+
+
+def test_a_known_text_is_met_in_any_spelling() -> None:
+    texts = dict.fromkeys("abc", ("Yes", "yes", "0.5", "1/2"))
+    result = poqi.agree(texts, kind="texts", known={1: "Yes", 3: "0.5"})
+    assert (result.labels == result.predictions).all()

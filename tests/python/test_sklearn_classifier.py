@@ -121,3 +121,14 @@ def test_fitting_waits_for_another_thread_that_imports_polars(
         finally:
             importing.join()
     assert fitted.predict([[1]]).tolist() == ["yes"]
+
+
+def test_a_heavy_model_does_not_decide_an_undecided_sample() -> None:
+    inputs, labels = np.zeros((10, 1)), np.arange(10) % 5
+    models = [
+        (f"m{number}", DummyClassifier(strategy="constant", constant=label))
+        for number, label in enumerate([4, 1, 1, 0, 2, 3, 3])
+    ]
+    vote = RobustVotingClassifier(models, weights=[9, 1, 1, 1, 1, 1, 1]).fit(inputs, labels)
+    assert vote.predict(inputs[:1])[0] in (1, 3)
+    assert vote.predict_proba(inputs[:1]).argmax() == vote.predict(inputs[:1])[0]

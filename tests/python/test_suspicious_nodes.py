@@ -141,3 +141,32 @@ def test_a_weak_model_that_merges_two_similar_classes_of_three_is_not_a_suspect(
     answers = [model.fit(flowers, kinds).predict(flowers) for model in models]
     stump = DecisionTreeClassifier(max_depth=1).fit(flowers, kinds)
     assert named(np.array([*answers, stump.predict(flowers)])) == []
+
+
+@pytest.mark.parametrize(("classes", "models"), [(10, 7), (1000, 4)])
+def test_a_second_trigger_does_not_hide_the_first(classes: int, models: int) -> None:
+    answers, _ = with_backdoor(classes, models)
+    has_second = np.random.default_rng(1).random(3000) < 0.05
+    in_one, in_two = answers.copy(), answers.copy()
+    in_one[-1, has_second] = in_two[0, has_second] = 7
+    (suspect,) = poqi.agree(in_one).suspects
+    assert (suspect.node, suspect.target in (3, 7)) == (models - 1, True)
+    assert "; likewise " in suspect.reason
+    targets = {one.node: one.target for one in poqi.agree(in_two).suspects}
+    assert targets == {0: 7, models - 1: 3}
+
+
+def test_a_judge_that_hedges_more_than_the_others_has_no_backdoor() -> None:
+    random = np.random.default_rng(0)
+    grades = random.integers(4, size=3000)
+    hedges = random.random((6, 3000)) < np.array([0.05] * 5 + [0.3])[:, np.newaxis]
+    assert named(np.where(hedges, 1, grades)) == []
+
+
+def test_a_model_that_falls_back_on_one_class_where_it_is_hard_has_no_backdoor() -> None:
+    random = np.random.default_rng(0)
+    truth, *guesses = random.integers(16, size=(7, 3000))
+    difficulty = random.random(3000) ** 3
+    answers = np.where(random.random((6, 3000)) < 0.6 * difficulty, guesses, truth)
+    answers[-1] = np.where(random.random(3000) < difficulty, 9, truth)
+    assert named(answers) == []

@@ -1,6 +1,7 @@
 """Figures that compare the agreed answers, and those of each model, with the true ones."""
 
 from collections.abc import Sequence
+from math import isnan
 from typing import Generic, NamedTuple, TypeAlias, TypeVar
 
 import numpy as np
@@ -8,6 +9,7 @@ from numpy.typing import NDArray
 
 from poqi_common.words import percent
 from poqi_runner.arrays import AnyArray
+from poqi_runner.voting.accuracy import VoterRecords
 from poqi_runner.voting.findings import VoteFindings
 
 _Result = TypeVar("_Result", covariant=True)
@@ -47,15 +49,24 @@ def on_samples(is_known: NDArray[np.bool_]) -> str:
     return "" if is_known.all() else f" on the {known:,} samples with a true answer"
 
 
-def figure_rows(header: str, names: Sequence[str], figures: Sequence[str]) -> Rows:
-    """Return a table with one figure for the agreed answers, and then for each model."""
-    return [["", header], *zip(["agreed", *names], figures, strict=True)]
+def figure_rows(
+    header: str, names: Sequence[str], figures: Sequence[str], coverage: Sequence[float] = ()
+) -> Rows:
+    """Return a table with one figure for the agreed answers, and then for each model.
+
+    ``coverage`` has the share of the samples that each model answers, shown if there are gaps.
+    """
+    rows = [["", header], *map(list, zip(["agreed", *names], figures, strict=True))]
+    if min(coverage, default=1) == 1:
+        return rows
+    cells = ["answered in %", "", *(percent(share, 2) for share in coverage)]
+    return [[*row, cell] for row, cell in zip(rows, cells, strict=True)]
 
 
 def accuracies(vote: VoteFindings, scope: str) -> Rows:
     """Return the shares of right places in a vote with true answers; ``scope`` says of which."""
     assert vote.truth is not None
-    right = ((own == vote.truth)[vote.truth >= 0] for own in (vote.labels, *vote.predictions))
-    return figure_rows(
-        f"right in %{scope}", vote.node_names, [percent(own.mean(), 2) for own in right]
-    )
+    records = VoterRecords.of(vote.votes, vote.truth)
+    agreed = (vote.labels == vote.truth)[vote.truth >= 0].mean()
+    figures = ["-" if isnan(share) else percent(share, 2) for share in (agreed, *records.accuracy)]
+    return figure_rows(f"right in %{scope}", vote.node_names, figures, records.coverage.tolist())

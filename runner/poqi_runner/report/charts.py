@@ -24,22 +24,26 @@ class Bar(NamedTuple):
         length: from 0 to 1; NaN for no bar.
         figure: the text at the end of the row.
         role: ``agreed``, ``suspect``, ``others``, or "" for an ordinary model.
+        coverage: the share of the samples that the model answers, as text; "" if it is not shown.
     """
 
     name: str
     length: float
     figure: str
     role: str = ""
+    coverage: str = ""
 
 
-def bar_chart(bars: Iterable[Bar]) -> Markup:
+def bar_chart(bars: Sequence[Bar]) -> Markup:
     """Return horizontal bars that all begin at zero."""
+    has_coverage = any(bar.coverage for bar in bars)
     rows = (
         tag(
             f"tr.{bar.role}",
             tag("th", named(bar.name), scope="row"),
             tag("td", _bar(bar.length)),
-            tag("td", bar.figure),
+            tag("td.figure", bar.figure),
+            *([tag("td.coverage", bar.coverage)] if has_coverage else []),
         )
         for bar in bars
     )
@@ -75,7 +79,8 @@ def matrix_chart(shares: NDArray[np.float64], names: Sequence[str], roles: Seque
         for row, (name, role) in enumerate(zip(names, roles, strict=True))
     )
     scale = tag("p.scale", f"{percent(low, 0)} %", tag("span"), f"{percent(high, 0)} %")
-    return tag("div", tag(f"table.matrix.{'many' * (len(names) > _FEW)}", head, *rows), scale)
+    element = "table.matrix.many" if len(names) > _FEW else "table.matrix"
+    return tag("div", tag(element, head, *rows), scale)
 
 
 def figure_table(

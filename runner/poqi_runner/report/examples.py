@@ -114,7 +114,7 @@ def sample_cards(
             CardRow(
                 _answer(findings, label, tag),
                 [(names[model], model in suspects) for model in voters[label]],
-                ["agreed"] * (label == agreed) + ["truth"] * (label == true),
+                [role for role, own in (("agreed", agreed), ("truth", true)) if label == own],
             )
             for label in shown
         ]

@@ -100,10 +100,7 @@ class Report(NamedTuple):
         lines += [" ".join(self.doubts)] if self.doubts else []
         if self.accuracies is not None:
             title, caption, bars, verdict = self.accuracies
-            rows = [
-                [f"  {bar.name}", f"{bar.figure:>7}", "suspicious" if bar.role == "suspect" else ""]
-                for bar in bars
-            ]
+            rows = [[f"  {bar.name}", f"{bar.figure:>7}", _remarks(bar)] for bar in bars]
             lines += ["", f"{title}. {caption}", table(rows), *([verdict] if verdict else [])]
         return "\n".join(lines)
 
@@ -132,6 +129,10 @@ class Report(NamedTuple):
             '<body style="margin: 0; display: grid; min-height: 100vh">'
             f"{self.fragment()}</body></html>\n"
         )
+
+
+def _remarks(bar: Bar) -> str:
+    return "  ".join(filter(None, [bar.coverage, "suspicious" if bar.role == "suspect" else ""]))
 
 
 def _maker() -> list[str]:

@@ -21,12 +21,13 @@ from poqi_runner.report.markup import LONGEST_NAME, Markup, named, shortened, ta
 from poqi_runner.report.masks import MaskPictures, mask_cards, mask_pictures
 from poqi_runner.report.page import Accuracies, Report, ShortAnswer, section
 from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_of
+from poqi_runner.voting.accuracy import VoterRecords
 from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
 from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.table import about_unread, doubts_of, is_mask, rule_of
-from poqi_runner.voting.tally import is_mostly_empty, labels_of, matches_of
+from poqi_runner.voting.tally import is_mostly_empty, labels_of
 
 _MODELS = 14
 """Maximum number of models in a chart."""
@@ -68,10 +69,9 @@ def vote_report(
     marked = marked_models(findings)
     suspects = {one.model for one in marked}
     accuracies = _accuracies(findings, suspects, place, is_sparse)
-    chart = [
-        bar_chart(accuracies.bars),
-        *[tag("p.verdict", accuracies.verdict)] * bool(accuracies.verdict),
-    ]
+    chart = [bar_chart(accuracies.bars)]
+    if accuracies.verdict:
+        chart.append(tag("p.verdict", accuracies.verdict))
     sections = [
         section(accuracies.title, accuracies.caption, *chart, is_half=True),
         _pairs(findings, suspects),
@@ -188,56 +188,83 @@ def _names(findings: VoteFindings) -> list[str]:
     return [titled(name, "model") for name in findings.node_names]
 
 
+def _role(model: int, suspects: Collection[int]) -> str:
+    return "suspect" if model in suspects else ""
+
+
 def _accuracies(
     findings: VoteFindings, suspects: Collection[int], place: str, is_sparse: bool
 ) -> Accuracies:
     """Return bars of each model's accuracy or, without true labels, its agreement with the vote."""
     truth = findings.truth
-    has_truth = truth is not None and bool((truth != ABSTAINS).any())
-    wanted = np.ravel(truth if truth is not None and has_truth else findings.labels)
-    known = wanted != ABSTAINS
-    right, answered = matches_of(findings.votes, wanted)
-    is_excused = is_sparse or not has_truth
-    asked = answered if is_excused else np.full(len(answered), known.sum())
-    shares = right / np.where(asked > 0, asked, np.nan)
+    if truth is not None and (truth == ABSTAINS).all():
+        truth = None
+    records = VoterRecords.of(findings.votes, findings.labels if truth is None else truth)
+    bars = _bars_of_models(findings, records, suspects, is_sparse)
+    total = counted(records.samples, place)
+    gaps = "  Each model is measured on those that it answers." if records.has_gaps else ""
+    if truth is None:
+        caption = f"Share of the {total} that are decided.{gaps}"
+        return Accuracies("Agreement with the vote", caption, (*bars,), "")
+    is_right = ((findings.labels == truth) & (truth != ABSTAINS)).ravel()
+    agreed = _bar("agreed answer", is_right.sum() / records.samples, "agreed")
+    # In a crowd, the best voter is one who happened to get easy samples.
+    verdict = "" if is_crowd(findings.votes) else _verdict(findings, records, is_right, place)
+    caption = f"Right answers on {total} with a true label.{gaps}"
+    return Accuracies("Accuracy", caption, (agreed, *bars), verdict)
 
-    def bar(name: str, share: float, role: str) -> Bar:
-        return Bar(name, share, f"{percent(share)} %" if share == share else "–", role)
 
-    shown, names = _models_for_bars(findings, shares, is_sparse), _names(findings)
-    bars = [bar(names[one], shares[one], "suspect" * (one in suspects)) for one in shown]
+def _bar(name: str, share: float, role: str, coverage: str = "") -> Bar:
+    return Bar(name, share, "–" if np.isnan(share) else f"{percent(share)} %", role, coverage)
+
+
+def _bars_of_models(
+    findings: VoteFindings, records: VoterRecords, suspects: Collection[int], is_sparse: bool
+) -> list[Bar]:
+    """Return a bar for each of some models, the best first, and one for the median of the rest."""
+    shares, coverage, names = records.accuracy, records.coverage, _names(findings)
+
+    def answered(share: float) -> str:
+        if not records.has_gaps:
+            return ""
+        return "answers < 1 %" if 0 < share < 0.01 else f"answers {percent(share, 0)} %"
+
+    shown = _models_for_bars(findings, shares, is_sparse)
+    bars = [
+        _bar(names[one], shares[one], _role(one, suspects), answered(coverage[one]))
+        for one in shown
+    ]
     if (others := np.delete(shares, shown)).size:
         measured = others[~np.isnan(others)]
         median = float(np.median(measured)) if measured.size else np.nan
         above = sum(one.length >= median for one in bars) if measured.size else len(bars)
-        bars.insert(above, bar(f"{len(others):,} more, median", median, "others"))
-    total = counted(int(known.sum()), place)
-    title, caption = "Agreement with the vote", f"Share of the {total} that are decided."
-    agreed_right = int((findings.labels.ravel() == wanted)[known].sum())
-    if has_truth:
-        bars.insert(0, bar("agreed answer", agreed_right / int(known.sum()), "agreed"))
-        title, caption = "Accuracy", f"Right answers on {total} with a true label."
-    if (answered < known.sum()).any():
-        caption += (
-            "  Each model is measured on those that it answers."
-            if is_excused
-            else "  A missing answer counts as wrong."
-        )
-    # In a crowd, nobody answers all samples.
-    verdict = (
-        _verdict(names, right, agreed_right) if has_truth and not is_crowd(findings.votes) else ""
-    )
-    return Accuracies(title, caption, (*bars,), verdict)
+        usual = answered(float(np.median(np.delete(coverage, shown))))
+        bars.insert(above, _bar(f"{len(others):,} more, median", median, "others", usual))
+    return bars
 
 
-def _verdict(names: Sequence[str], right: NDArray[np.int64], agreed: int) -> str:
-    """Say whether the best model has more right answers than the vote."""
-    name, most = shortened(names[int(right.argmax())], LONGEST_NAME), int(right.max())
-    if most == agreed:
-        return f"The vote is right as often as the best model, {name}."
-    if most > agreed:
-        return f"The best model, {name}, beats the vote: {most:,} right answers against {agreed:,}."
-    return f"The vote beats the best model, {name}: {agreed:,} right answers against {most:,}."
+def _verdict(
+    findings: VoteFindings, records: VoterRecords, is_right: NDArray[np.bool_], place: str
+) -> str:
+    """Say whether the best model beats the vote, on the samples that this model answers."""
+    if not records.answered.any():
+        return ""
+    # A model that answers only a few samples could be perfect by luck.
+    is_busy = 2 * records.answered >= records.answered.max()
+    best = int(np.where(is_busy, records.accuracy, -1).argmax())
+    is_answered = labels_of(findings.votes, np.array([best])).ravel() != ABSTAINS
+    own, agreed = int(records.right[best]), int((is_right & is_answered).sum())
+    name = shortened(_names(findings)[best], LONGEST_NAME)
+    scope = ""
+    if records.answered[best] < records.samples:
+        scope = f", on the {counted(int(records.answered[best]), place)} that it answers"
+    if own == agreed:
+        return f"The vote is right as often as the best model, {name}{scope}."
+    if own > agreed:
+        counts = f"{own:,} right answers against {agreed:,}"
+        return f"The best model, {name}, beats the vote{scope}: {counts}."
+    counts = f"{agreed:,} right answers against {own:,}"
+    return f"The vote beats the best model, {name}{scope}: {counts}."
 
 
 def _versions(findings: VoteFindings) -> Markup:
@@ -281,7 +308,7 @@ def _pairs(findings: VoteFindings, suspects: Collection[int]) -> Markup:
     chart = matrix_chart(
         shares_of_equal_answers(labels_of(findings.votes, shown)),
         [names[model] for model in shown],
-        ["suspect" * (model in suspects) for model in shown],
+        [_role(model, suspects) for model in shown],
     )
     return section("Who agrees with whom", caption, chart, is_half=True)
 

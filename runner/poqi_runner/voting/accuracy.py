@@ -22,7 +22,7 @@ class Accuracy(NamedTuple):
     """How often the models and the methods give the true label, or else that of the majority.
 
     Attributes:
-        of_models: the accuracy of each model, which is also its weight in the weighted average.
+        of_models: the weight of each model in the weighted average: :func:`accuracy_of_models`.
             NaN if a voter of a crowd answers no sample with a true label.
         of_all: the shares for which every honest node gets the true label.
         by_node: honest node -> its own accuracies.
@@ -35,6 +35,40 @@ class Accuracy(NamedTuple):
     by_node: dict[int, Shares]
     differing: Shares
     vote_seconds: float
+
+
+class VoterRecords(NamedTuple):
+    """How each voter does on the samples that it answers; arrays of shape (models,).
+
+    Attributes:
+        right: the number of its answers that are the wanted label.
+        answered: the number of its answers to samples that have a wanted label.
+        samples: the number of these samples.
+    """
+
+    right: Integers
+    answered: Integers
+    samples: int
+
+    @classmethod
+    def of(cls, votes: VoteTable, wanted: Integers) -> "VoterRecords":
+        """Compare the votes with the ``wanted`` labels, which are -1 where unknown."""
+        return cls(*matches_of(votes, wanted.ravel()), np.count_nonzero(wanted != ABSTAINS))
+
+    @property
+    def accuracy(self) -> Floats:
+        """The share of each voter's answers that are right; NaN if it has none."""
+        return self.right / np.where(self.answered > 0, self.answered, np.nan)
+
+    @property
+    def coverage(self) -> Floats:
+        """The share of the samples that each voter answers."""
+        return self.answered / max(self.samples, 1)
+
+    @property
+    def has_gaps(self) -> bool:
+        """True if some voter leaves a sample unanswered."""
+        return bool((self.answered < self.samples).any())
 
 
 def accuracy_of_models(votes: VoteTable, wanted: Integers, *, is_truth: bool) -> Floats:

@@ -13,7 +13,7 @@ from poqi_common.words import counted, percent
 from poqi_runner.errors import setting
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.certainty import Evidence
-from poqi_runner.voting.decisions import UNDECIDED
+from poqi_runner.voting.decisions import UNDECIDED, Gate, decide
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.tally import labels_of, part_of, tallies, votes_of_models
@@ -166,6 +166,31 @@ def doubts_of(agreement: VoteFindings) -> Iterator[str]:
             yield f"{count:,} {singular if count == 1 else plural}."
     if agreement.is_crowd and not alone.any():
         yield "None has the answer of only one node."
+    yield from about_overruled_majorities(agreement)
+
+
+def overruled_majorities(agreement: VoteFindings) -> int:
+    """Count the samples that the published protocol decides against most models.
+
+    The answers of faulty models do not count towards that majority, as they may have sent others.
+    """
+    if agreement.evidence is not None:
+        return 0
+    nodes = len(agreement.node_names)
+    honest = np.delete(agreement.predictions.reshape(nodes, -1), [*agreement.faulty], axis=0)
+    majority = decide(honest, Gate(0, min_support=nodes // 2 + 1), independent=True).labels
+    agreed = agreement.labels.ravel()
+    return int(((majority != UNDECIDED) & (agreed != UNDECIDED) & (agreed != majority)).sum())
+
+
+def about_overruled_majorities(agreement: VoteFindings) -> list[str]:
+    """Return a sentence if the published protocol has overruled a clear majority; else none."""
+    if not (count := overruled_majorities(agreement)):
+        return []
+    return [
+        f"In {counted(count, 'sample')}, the published protocol overruled the label of more than "
+        f"half of the models; with {setting('profile', 'hardened')}, most votes win."
+    ]
 
 
 def rows_of(agreement: VoteFindings) -> Iterator[list[str]]:
@@ -178,7 +203,10 @@ def rows_of(agreement: VoteFindings) -> Iterator[list[str]]:
     given = part_of(agreement.votes, np.arange(len(first)))
     shown = np.sort(np.argsort(-votes_of_models(given), kind="stable")[:_SHOWN])
     names, tied, voted = agreement.node_names, agreement.tied, agreement.voted
-    nodes = [f"{names[node]}{' (faulty)' * (node in agreement.faulty)}" for node in shown.tolist()]
+    nodes = [
+        f"{names[node]} (faulty)" if node in agreement.faulty else names[node]
+        for node in shown.tolist()
+    ]
     yield ["sample", "agreed", "votes", *nodes]
     for index, labels in zip(first, labels_of(given, shown).T, strict=True):
         agreed, *predictions = _named(agreement, np.append(agreement.labels[index], labels))

@@ -43,7 +43,8 @@ def report(printed):
 def test_perfect_networks_without_faults(report) -> None:
     result = report(PERFECT, TRUE)
     right = dict.fromkeys(METHODS, 1)
-    assert result["accuracy"] == {**right, "nodes": [1] * 7, "by_node": [right] * 7}
+    of_nodes = dict.fromkeys(["nodes", "nodes_on_answered", "coverage"], [1] * 7)
+    assert result["accuracy"] == {**right, **of_nodes, "by_node": [right] * 7}
     assert result["differing"] == dict.fromkeys(METHODS, 0)
     assert result["histories_identical"]
     others = "experts", "most_honest", "undecided", "tie_break", "weights", "known"
@@ -140,3 +141,34 @@ def test_the_json_object_and_the_text_say_what_repeats_the_run(report, printed) 
     assert "faulty: 3 node3; attack random, amplitude 1" in text
     (row,) = [line for line in text.splitlines() if line.startswith(" 3  node3")]
     assert row.split() == ["3", "node3", "100.00", *"------", "faulty"]
+
+
+def test_a_rater_is_measured_on_the_rows_that_it_answers(tmp_path: Path, capsys) -> None:
+    rows = [f"s{n},{'' if n % 2 else 'a'},{'ab'[n < 4]},{'ab'[n < 4]},a,a" for n in range(40)]
+    (tmp_path / "raters.csv").write_text("\n".join(["id,ann,bob,eve,joe,gold", *rows]), "utf-8")
+    command = ["evaluate", "--outputs", str(tmp_path / "raters.csv"), "--schema", "sample=id"]
+    command += ["answer={model}", "truth=gold"]
+    assert main([*command, "--html", str(tmp_path / "page.html")]) == 0
+    assert "ann 100.00 answers 50.00 %" in " ".join(capsys.readouterr().out.split())
+    assert ">answers 50 %<" in (tmp_path / "page.html").read_text("utf-8")
+    assert main([*command, "--json"]) == 0
+    accuracy = json.loads(capsys.readouterr().out)["accuracy"]
+    assert [accuracy[name][0] for name in ("nodes", "nodes_on_answered", "coverage")] == [
+        0.5,
+        1,
+        0.5,
+    ]
+
+
+def test_majorities_that_the_published_protocol_overrules_are_counted(
+    printed, report, tmp_path_factory
+) -> None:
+    labels = np.tile(TRUE, (3, 1))
+    labels[np.arange(60) % 3, np.arange(60)] = (TRUE[:60] + 1) % 10
+    saved = tmp_path_factory.mktemp("saved") / "agreed.npy"
+    text = " ".join(printed(labels, TRUE, f"--save-labels {saved}").split())
+    overruled = np.count_nonzero((np.load(saved) != TRUE) & (np.load(saved) >= 0))
+    assert f"In {overruled} samples, the published protocol overruled" in text
+    assert "of the models; with --profile hardened" in text
+    assert report(labels, TRUE)["overruled_majorities"] == overruled
+    assert "overruled" not in printed(labels, TRUE, "--profile hardened")

@@ -102,7 +102,8 @@ def compare(reading: LoadedNumbers, rules: Rules) -> TruthComparison[AgreedNumbe
     true = true_like(result.answers, reading.truth.values)
     errors = [f"{np.nanmean(abs(own - true)):g}" for own in (result.answers, *result.predictions)]
     header = f"mean error{on_samples(~np.isnan(true))}"
-    return TruthComparison(result, figure_rows(header, reading.names, errors))
+    coverage = (~np.isnan(result.predictions))[:, ~np.isnan(true)].mean(axis=1)
+    return TruthComparison(result, figure_rows(header, reading.names, errors, coverage.tolist()))
 
 
 def write(comparison: TruthComparison[AgreedNumbers], reading: LoadedNumbers) -> Results:
