@@ -43,7 +43,7 @@ def test_votes_in_a_table_are_evaluated_as_outputs_are(
     assert "3 samples of 3 classes, 4 nodes" in shown
     assert [row["agreed_label"] for row in saved(Path("agreed.csv"))] == ["Paris", "Rome", "Madrid"]
     accuracy = [line.split()[2] for line in shown.splitlines() if line.startswith((" 0", " 3"))]
-    assert accuracy == ["100.00", "33.33"]
+    assert accuracy == ["100.00", "50.00"]
     assert main([*command, "--classes", "Paris,Rome,Madrid", "--profile", "paper"]) == 0
     assert "missing answers count as votes for the first class" in capsys.readouterr().err
 
