@@ -13,7 +13,7 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.assumptions.notes import failure_notes
-from poqi_checker.poqi_protocol.planner.shortest import seconds_for_shortest
+from poqi_checker.poqi_protocol.planner.shortest import work_for_shortest
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
 from poqi_common.fileio import write_file
@@ -188,7 +188,7 @@ def check(
     limits = Limits(
         seconds=max_seconds,
         mebibytes=affordable_mebibytes(),
-        shortest=seconds_for_shortest(nodes),
+        shortest_work=work_for_shortest(nodes),
     )
     found = answer(question, limits)
     if found.exhausted is Resource.CTRL_C:

@@ -24,7 +24,7 @@ from poqi.command_line.options import seconds, whole_number_from
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.assumptions.notes import failure_notes
-from poqi_checker.poqi_protocol.planner.shortest import FEW_NODES, seconds_for_shortest
+from poqi_checker.poqi_protocol.planner.shortest import FEW_NODES, work_for_shortest
 from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import SearchProgress
 from poqi_checker.question import ENGINES, Question
@@ -149,7 +149,7 @@ def limits_of(arguments: argparse.Namespace, *, shows_runs: bool) -> Limits:
         states=arguments.max_states,
         mebibytes=affordable_mebibytes() if memory is None else memory,
         workers=cores() if workers is None else workers,
-        shortest=seconds_for_shortest(arguments.nodes or FEW_NODES),
+        shortest_work=work_for_shortest(arguments.nodes or FEW_NODES),
         shows_runs=shows_runs,
     )
 

@@ -122,6 +122,13 @@ class EvidenceEngine:
         self._known: dict[tuple[int, ...], Finding] = {}
         self._holding: dict[tuple[Instance, tuple[Property, ...]], dict[str, Status]] = {}
 
+    def copy(self) -> "EvidenceEngine":
+        """Return an engine that knows the same, and keeps its further searches to itself."""
+        other = EvidenceEngine()
+        other._known = dict(self._known)
+        other._holding = self._holding
+        return other
+
     def answer(
         self,
         question: Question,
@@ -151,11 +158,15 @@ class EvidenceEngine:
                 return SearchResult({}, states, transitions)
         alike = _with_nodes_sorted(instance), tuple(answerable)
         if alike not in self._holding:
+            # This work is not counted, as it depends on what the process has cached.
+            budget.counts_work = False
             try:
                 with bounded_by(budget):
                     self._holding[alike] = _holding_for_all_evidence(*alike)
             except ExhaustedError:
                 return _unfinished(asked, states, transitions)
+            finally:
+                budget.counts_work = True
         return SearchResult(dict(self._holding[alike]), states, transitions)
 
 

@@ -4,14 +4,14 @@ The length of a run is its number of events.  The bound is the sum of the minimu
 that each view needs.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
-from functools import lru_cache
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain, combinations
+from math import inf
 from typing import TypeAlias
 
-from poqi_checker.budget import check_budget
+from poqi_checker.budget import ExhaustedError, check_budget
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.compositional.engine import ComposedEngine, engine_for
+from poqi_checker.poqi_protocol.compositional.engine import engine_for
 from poqi_checker.poqi_protocol.compositional.nodes import OneSampleViews
 from poqi_checker.poqi_protocol.compositional.search import Ending, EndingPair, OneSampleSearch
 from poqi_checker.poqi_protocol.compositional.view import ExploredView, Participants, State
@@ -25,9 +25,14 @@ Leaving: TypeAlias = tuple[Label | None, ...]
 Each entry is the label that a node has decided, or None if the node has rejected the primary.
 """
 
+_WORK_OF_A_STATE = 60
+"""The work of a state within a view."""
+_WORK_OF_A_PAIR = 20
+"""The work of checking a property on the endings of two nodes."""
+
 
 def can_be_bounded(question: Question) -> bool:
-    """Return whether :func:`least_length` can bound the length of counterexamples to ``question``.
+    """Return whether :class:`LowerBounds` can bound the length of counterexamples to ``question``.
 
     This requires an asynchronous network and a single sample.
     """
@@ -43,11 +48,12 @@ def _ordered(labels: tuple[Label | None, ...]) -> Leaving:
     return tuple(sorted(labels, key=lambda label: -1 if label is None else label))
 
 
-def _least(explored: ExploredView) -> Mapping[Leaving, int]:
+def _least(explored: ExploredView, count: Callable[[int], None]) -> Mapping[Leaving, int]:
     """Map each reachable result of a view to the minimum number of events that lead to it.
 
     A result (:data:`Leaving`) is, for example, that one node decides A and another rejects the
     primary.  Each result describes at most two nodes, since no property compares more than two.
+    ``count`` gets the work.
     """
     found: dict[Leaving, int] = {(): 0}
     costs = {explored.start: 0}
@@ -57,7 +63,7 @@ def _least(explored: ExploredView) -> Mapping[Leaving, int]:
         for state in layers.pop(cost):
             if costs[state] < cost:
                 continue
-            check_budget()
+            count(_WORK_OF_A_STATE)
             left = _left(explored, state)
             for leaving in chain(combinations(left, 1), combinations(left, 2)):
                 found.setdefault(_ordered(leaving), cost)
@@ -82,55 +88,6 @@ def _left(explored: ExploredView, state: State) -> list[Label | None]:
     ]
 
 
-class _LeastLengths:
-    """A cache of the minimum number of events that nodes need to leave each view."""
-
-    def __init__(self, engine: ComposedEngine) -> None:
-        self._explored_views = engine.explored_views
-        self._least: dict[ExploredView, Mapping[Leaving, int]] = {}
-
-    def until(self, instance: Instance, pair: EndingPair) -> int:
-        """Return a lower bound on the number of events in a run that ends as ``pair`` describes.
-
-        ``pair`` says how one or two nodes finish the sample, for example by deciding A and B.
-        """
-        views = OneSampleViews(self._explored_views, instance)
-        everybody = sum(1 << node for node in instance.honest)
-        endings = [ending for ending in (pair.first, pair.second) if ending is not None]
-        total = 0
-        for view_index in range(pair.view_index + 1):
-            # Assume that all nodes enter: extra nodes can stay idle, so the bound remains valid.
-            explored, _ = views.explored(view_index, everybody)
-            if explored not in self._least:
-                self._least[explored] = _least(explored)
-            leaving = tuple(
-                ending.label if ending.rejections == view_index else None
-                for ending in endings
-                if _last_view(ending) >= view_index
-            )
-            total += self._least[explored][_ordered(leaving)]
-        return total
-
-
-@lru_cache(maxsize=8)
-def _lengths_of(engine: ComposedEngine) -> _LeastLengths:
-    return _LeastLengths(engine)
-
-
-def _violating(instance: Instance, entry: Property) -> Iterator[tuple[int, int]]:
-    """Yield ``(view index, length bound)`` for each way to violate the safety property ``entry``.
-
-    The violation occurs in that view, after at least that many events.  Properties about the end of
-    runs, such as termination, are not supported.
-    """
-    engine = engine_for(instance)
-    search = OneSampleSearch(engine.explored_views, instance)
-    for pair in search.ending_pairs():
-        check_budget()
-        if engine.judge(instance, search, pair, entry).breaks:
-            yield pair.view_index, _lengths_of(engine).until(instance, pair)
-
-
 def _first_view(instance: Instance) -> Participants:
     """Count the nodes in the first view by group, such as the validators that predict A."""
     everybody = sum(1 << node for node in instance.honest)
@@ -140,28 +97,82 @@ def _first_view(instance: Instance) -> Participants:
     return explored.participants
 
 
-def least_length(instances: Iterable[Instance], entry: Property) -> int:
-    """Return a lower bound on the length of a counterexample to ``entry`` in ``instances``.
+class LowerBounds:
+    """Lower bounds on the length of counterexamples to safety properties.
 
-    At least one instance must violate ``entry``.  Properties about the end of runs, such as
-    termination, are not supported.
+    Attributes:
+        work: the work so far.  It does not depend on what other searches have cached.
+        most_work: the work at which the methods raise :class:`.ExhaustedError`.
     """
-    return min(length for instance in instances for _, length in _violating(instance, entry))
 
+    def __init__(self) -> None:
+        self.work = 0
+        self.most_work = inf
+        self._least: dict[Participants, Mapping[Leaving, int]] = {}
 
-def with_shortest_runs(instances: Iterable[Instance], entry: Property, most: int) -> list[Instance]:
-    """Select the instances in which a short run might violate the property ``entry``.
+    def least_length(self, instances: Iterable[Instance], entry: Property) -> int:
+        """Return a lower bound on the length of a counterexample to ``entry`` in ``instances``.
 
-    A run is short if its number of events does not exceed ``most``.  An instance can be omitted if
-    an earlier instance has the same short counterexamples, up to renaming of nodes.
-    """
-    found: list[Instance] = []
-    first_views: set[Participants] = set()
-    for instance in instances:
-        ends = {view_index for view_index, length in _violating(instance, entry) if length <= most}
-        # A violation in the first view depends only on the group sizes, so one instance with these
-        # sizes is enough.
-        if ends and (max(ends) > 0 or _first_view(instance) not in first_views):
-            found.append(instance)
-            first_views.add(_first_view(instance))
-    return found
+        At least one instance must violate ``entry``.
+        """
+        return min(length for one in instances for _, length in self._violating(one, entry))
+
+    def with_shortest_runs(
+        self, instances: Iterable[Instance], entry: Property, most: int
+    ) -> list[Instance]:
+        """Select the instances in which a short run might violate the property ``entry``.
+
+        A run is short if its number of events does not exceed ``most``.  An instance can be omitted
+        if an earlier instance has the same short counterexamples, up to renaming of nodes.
+        """
+        found: list[Instance] = []
+        first_views: set[Participants] = set()
+        for instance in instances:
+            ends = {index for index, length in self._violating(instance, entry) if length <= most}
+            # A violation in the first view depends only on the group sizes, so one instance with
+            # these sizes is enough.
+            if ends and (max(ends) > 0 or _first_view(instance) not in first_views):
+                found.append(instance)
+                first_views.add(_first_view(instance))
+        return found
+
+    def _count(self, work: int) -> None:
+        check_budget()
+        self.work += work
+        if self.work > self.most_work:
+            raise ExhaustedError
+
+    def _violating(self, instance: Instance, entry: Property) -> Iterator[tuple[int, int]]:
+        """Yield ``(view index, length bound)`` for each way to violate ``entry``.
+
+        The violation occurs in that view, after at least that many events.
+        """
+        engine = engine_for(instance)
+        search = OneSampleSearch(engine.explored_views, instance)
+        for pair in search.ending_pairs():
+            self._count(_WORK_OF_A_PAIR)
+            if engine.judge(instance, search, pair, entry).breaks:
+                yield pair.view_index, self._until(instance, pair)
+
+    def _until(self, instance: Instance, pair: EndingPair) -> int:
+        """Return a lower bound on the number of events in a run that ends as ``pair`` describes.
+
+        ``pair`` says how one or two nodes finish the sample, for example by deciding A and B.
+        """
+        views = OneSampleViews(engine_for(instance).explored_views, instance)
+        everybody = sum(1 << node for node in instance.honest)
+        endings = [ending for ending in (pair.first, pair.second) if ending is not None]
+        total = 0
+        for view_index in range(pair.view_index + 1):
+            self._count(_WORK_OF_A_PAIR)
+            # Assume that all nodes enter: extra nodes can stay idle, so the bound remains valid.
+            explored, _ = views.explored(view_index, everybody)
+            if explored.participants not in self._least:
+                self._least[explored.participants] = _least(explored, self._count)
+            leaving = tuple(
+                ending.label if ending.rejections == view_index else None
+                for ending in endings
+                if _last_view(ending) >= view_index
+            )
+            total += self._least[explored.participants][_ordered(leaving)]
+        return total

@@ -58,6 +58,18 @@ def obstacle_to_composition(question: Setting) -> str | None:
     return reason
 
 
+def has_independent_views(question: Setting) -> bool:
+    """Return whether a node does the same in every view, whatever the network and the faults."""
+    config = question.config
+    readings_fit = all(is_met for is_met, _ in _conditions_on_readings(question, _READINGS))
+    return (
+        readings_fit
+        and config.quorum >= 2
+        and compares_labels(config)
+        and views_are_independent(config)
+    )
+
+
 def unmet_condition(question: Setting) -> str | None:
     """Return a message naming the option that rules out the ``composed`` engine, or None.
 

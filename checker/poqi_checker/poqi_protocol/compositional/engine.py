@@ -1,6 +1,6 @@
 """Run the ``composed`` engine: chain views into runs, and check these runs."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache, reduce
 from itertools import islice
 from operator import or_
@@ -97,6 +97,7 @@ class ComposedEngine:
 
         ``labels`` is the number of distinct labels that messages can contain.
         """
+        self.labels = labels
         self.explored_views = ExploredViews(config, labels)
         self._undecided = BlockedNodes(self.explored_views)
         self._records: dict[tuple[int, Ending], Record] = {}
@@ -114,6 +115,7 @@ class ComposedEngine:
         properties: Sequence[Property],
         budget: Budget,
         network: str = "asynchronous",
+        must_end: Callable[[int], bool] = lambda states: False,
     ) -> SearchResult:
         """Search ``instance`` for a counterexample to each property, not always a shortest one.
 
@@ -121,9 +123,12 @@ class ComposedEngine:
         property that holds asynchronously also holds in rounds.  A counterexample, however, must be
         confirmed by replaying it in rounds.  A property with only unconfirmed counterexamples is
         omitted from the result, and another engine must check it.
+
+        With several samples, ``must_end`` gets the number of states at fixed intervals, and returns
+        True to leave the search unfinished.
         """
         if len(instance.predicted) > 1:
-            return self._explore_several(instance, properties, budget, network)
+            return self._explore_several(instance, properties, budget, network, must_end)
         always = [entry for entry in properties if not entry.when_stuck]
         found = _Findings(properties, network)
         search = OneSampleSearch(self.explored_views, instance)
@@ -189,7 +194,12 @@ class ComposedEngine:
                 yield ExpandedRun(instance, search.stages(pair)).to_the_end()
 
     def _explore_several(
-        self, instance: Instance, properties: Sequence[Property], budget: Budget, network: str
+        self,
+        instance: Instance,
+        properties: Sequence[Property],
+        budget: Budget,
+        network: str,
+        must_end: Callable[[int], bool],
     ) -> SearchResult:
         """Search an instance with several samples for a counterexample to each property.
 
@@ -197,7 +207,7 @@ class ComposedEngine:
         Properties that depend only on decisions are checked in another, which has fewer states.
         """
         parts = [
-            self._several(instance, group, budget, network)
+            self._several(instance, group, budget, network, must_end)
             for group in (
                 [entry for entry in properties if not entry.facets & FACETS_OF_VIEWS],
                 [entry for entry in properties if entry.facets & FACETS_OF_VIEWS],
@@ -212,7 +222,12 @@ class ComposedEngine:
         )
 
     def _several(
-        self, instance: Instance, properties: Sequence[Property], budget: Budget, network: str
+        self,
+        instance: Instance,
+        properties: Sequence[Property],
+        budget: Budget,
+        network: str,
+        must_end: Callable[[int], bool],
     ) -> SearchResult:
         """Check ``properties`` together in one search of an instance with several samples."""
         facets = reduce(or_, (entry.facets for entry in properties))
@@ -221,7 +236,7 @@ class ComposedEngine:
         complete = True
         try:
             with bounded_by(budget):
-                self._check_several_samples(instance, properties, found, views, budget)
+                self._check_several_samples(instance, properties, found, views, budget, must_end)
         except ExhaustedError:
             complete = False
         return found.result(views.states, views.transitions, complete=complete)
@@ -233,13 +248,14 @@ class ComposedEngine:
         found: _Findings,
         views: SeveralSamplesViews,
         budget: Budget,
+        must_end: Callable[[int], bool],
     ) -> None:
         spent = 0
         for search in views.searches(1 if all(entry.of_one_node for entry in properties) else 2):
             seen: set[tuple[int, ...]] = set()
             for situations in search.reached():
                 if views.states - spent >= _SPEND_EVERY:
-                    if not budget.spend(views.states - spent, 0):
+                    if not budget.spend(views.states - spent, 0) or must_end(views.states):
                         raise ExhaustedError
                     spent = views.states
                 shown = tuple(situation.shown for situation in situations)
@@ -256,7 +272,7 @@ class ComposedEngine:
                     if entry.violation(two, predicted) and entry.violation(by_node, predicted):
                         run = ExpandedRun(instance, search.stages(situations)).run
                         found.note(entry, shorten(run, entry))
-                if found.all_violated(properties):
+                if not any(found.still_searched(properties)):
                     return
 
     def judge(

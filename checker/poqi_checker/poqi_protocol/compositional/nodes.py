@@ -96,9 +96,8 @@ class NumberedResult:
 
         If ``label`` is None, return the entry in which the node rejects the primary.
         """
-        return next(
-            leave for leave in self.options[node] if leave is not None and leave.label == label
-        )
+        fitting = (one for one in self.options[node] if one is not None and one.label == label)
+        return min(fitting, key=repr)  # The order of a set differs from process to process.
 
     def deliveries(self, node: int, label: Label | None) -> int:
         """Return how many events ``node`` needs to leave the view by deciding ``label``.

@@ -22,9 +22,11 @@ from itertools import product
 from operator import itemgetter
 from typing import NamedTuple, TypeAlias
 
+from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.node import Leave, MessageArrival, Role, ViewEvent
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews, Group, Options
+from poqi_core.config import Config
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
@@ -110,7 +112,7 @@ class SituationTable:
         self._ways_out: dict[tuple[int, Group, Leave], _WayOut] = {}
         self._extended: dict[tuple[int, bool, int], Record] = {}
         """``(record ID, watched, id of a way out)`` -> the record after that way out."""
-        self._events: dict[tuple[Group, bool, Leave], tuple[ViewEvent, ...]] = {}
+        self._events: dict[tuple[Group, bool], dict[Leave, tuple[ViewEvent, ...]]] = {}
         self._text: Callable[[int], str] = cache(lambda state: repr(self._states.values[state]))
         """State ID -> a sort key that, unlike the ID, is the same in every search."""
         self._next: dict[tuple[Situation, Options], tuple[Situation, ...]] = {}
@@ -276,6 +278,7 @@ class SituationTable:
         """
         key = number, group, leave
         if key not in self._ways_out:
+            check_budget()
             state, steps = self._states.values[number], []
             for event in self._events_out(state, group, leave):
                 state, outputs = step(self._instance.config, state, event)
@@ -288,30 +291,17 @@ class SituationTable:
         return self._ways_out[key]
 
     def _events_out(self, state: NodeState, group: Group, leave: Leave) -> Iterator[Event]:
-        """Yield concrete events that take a node from ``state`` to the end of its view.
+        """Return concrete events that take a node from ``state`` to the end of its view.
 
         ``leave`` says how the view must end: the node decides a certain label, or rejects the
         primary.
         """
-        config, node, view = self._instance.config, state.node, state.view
-        primary = config.primary(view)
-        others = [peer for peer in range(config.nodes) if peer not in (node, primary)]
-        senders: dict[MessageArrival, Iterator[int]] = {}
-        key = group, primary == node, leave
-        if key not in self._events:
-            role = self._explored_views.role(group, is_primary=primary == node)
-            start = role.classified if group.classified else 0
-            self._events[key] = _events_to_leave(role, start, leave)
-        for event in self._events[key]:
-            match event:
-                case MessageArrival(content, from_primary):
-                    free = senders.setdefault(event, iter([primary] if from_primary else others))
-                    sender = next(free)
-                    yield Received(sender, message_of(content, sender, primary, view))
-                case Sample():
-                    yield Sample(state.sample, group.label)
-                case TimeOut() | CollectionClosed():
-                    yield type(event)(view)
+        config = self._instance.config
+        is_primary = config.primary(state.view) == state.node
+        if (group, is_primary) not in self._events:
+            role = self._explored_views.role(group, is_primary=is_primary)
+            self._events[group, is_primary] = ways_to_leave(role, classified=group.classified)
+        return concrete_events(config, state, group.label, self._events[group, is_primary][leave])
 
     def _record_after(self, before: Situation, left: _WayOut) -> Record:
         key = before.shown, before.watched, id(left)
@@ -324,24 +314,44 @@ class SituationTable:
         return self._extended[key]
 
 
-def _events_to_leave(role: Role, start: int, leave: Leave) -> tuple[ViewEvent, ...]:
-    """Find events that take a node from the state ``start`` to the end of its view.
+def ways_to_leave(role: Role, *, classified: bool) -> dict[Leave, tuple[ViewEvent, ...]]:
+    """Return each way in which a node can leave its view, with events that take it there.
 
-    ``role`` is the node's automaton.  ``leave`` says how the view must end: the node decides a
-    given label, or rejects the primary.  The search assumes that the node can receive any message,
-    whether or not a peer has sent it.
+    ``role`` is the node's automaton, and ``classified`` says in which state it begins.  The search
+    assumes that the node can receive any message, whether or not a peer has sent it.
     """
+    start = role.classified if classified else 0
     paths: dict[int, tuple[ViewEvent, ...]] = {start: ()}
+    ways: dict[Leave, tuple[ViewEvent, ...]] = {}
     queue = [start]
     for here in queue:
         for edge in role.edges[here]:  # The guards of the edges are ignored.
             path = (*paths[here], *edge.events)
-            if edge.leave == leave:
-                return path
-            if edge.leave is None and edge.target not in paths:
+            if edge.leave is not None:
+                ways.setdefault(edge.leave, path)
+            elif edge.target not in paths:
                 paths[edge.target] = path
                 queue.append(edge.target)
-    raise LookupError(f"no event leads from state {start} out of the view with {leave}")
+    return ways
+
+
+def concrete_events(
+    config: Config, state: NodeState, label: Label, events: Iterable[ViewEvent]
+) -> Iterator[Event]:
+    """Yield ``events`` for the view of a node in ``state`` that predicts ``label``."""
+    primary = config.primary(state.view)
+    others = [peer for peer in range(config.nodes) if peer not in (state.node, primary)]
+    senders: dict[MessageArrival, Iterator[int]] = {}
+    for event in events:
+        match event:
+            case MessageArrival(content, from_primary):
+                free = senders.setdefault(event, iter([primary] if from_primary else others))
+                sender = next(free)
+                yield Received(sender, message_of(content, sender, primary, state.view))
+            case Sample():
+                yield Sample(state.sample, label)
+            case TimeOut() | CollectionClosed():
+                yield type(event)(state.view)
 
 
 def _visible_to_others(state: NodeState) -> NodeState:
@@ -371,6 +381,7 @@ def uncovered(
         known: dict[Situations, Situations] = {}
         # Sorting by rank puts a state after those that cover it, unless the covering is mutual.
         for _, parts, state in sorted(group, key=itemgetter(0)):
+            check_budget()
             if not any(all(map(covers, other, parts)) for other in known):
                 known[parts] = state
         kept += known.values()

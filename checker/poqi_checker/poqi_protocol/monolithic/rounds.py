@@ -13,7 +13,7 @@ from functools import cached_property
 from itertools import pairwise, product
 from typing import Generic, NamedTuple, TypeAlias, TypeVar
 
-from poqi_checker.budget import check_budget
+from poqi_checker.budget import check_budget, count_work
 from poqi_checker.engine.search import StateSpace, Successors
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.byzantine import byzantine_messages
@@ -29,6 +29,9 @@ from poqi_core.node.step_outputs import Output
 from poqi_core.protocols.running_timers import TIME_OUTS
 from poqi_core.runs import run as core
 from poqi_core.runs.lock_step_rounds import NodeInRound, RoundRules
+
+_WORK_OF_AN_EVENT = 10
+"""The work of trying one event at a node."""
 
 
 class ObservedNode(NamedTuple):
@@ -138,6 +141,7 @@ class LockStepTables:
         """
         if state not in self._lies:
             effects = [(lie, self.rules.effect(state, lie)) for lie in self._lies_to_try(state)]
+            count_work(_WORK_OF_AN_EVENT * len(effects))
             self._lies[state] = [lie for lie, effect in effects if effect.state != state]
             self._left[state] = [
                 lie
@@ -364,6 +368,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         for here in queue:
             check_budget()
             for event in self._events(here.node, global_state):
+                count_work(_WORK_OF_AN_EVENT)
                 after = self._after(here, event)
                 if after not in paths:
                     queue.append(after)
@@ -371,6 +376,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         ends: dict[ObservedNode, EventPath] = {}
         moments: dict[Moment, EventPath] = {}
         for here in queue:
+            check_budget()
             node, seen = here
             _keep_best(moments, Moment(seen, node.lost), paths[here])
             if not (node.crashed or node.round_over) and rules.can_crash(node.state):
@@ -450,6 +456,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         distances = {end.state: 0}
         queue = [end.state]
         for state in queue:
+            check_budget()
             for event in self._tables.lies(state, signed):
                 effect = self._rules.effect(state, event)
                 if (

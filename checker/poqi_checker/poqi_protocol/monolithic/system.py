@@ -14,6 +14,7 @@ deferred until it can complete one (``docs/design/reductions.md``, section 4).
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
+from poqi_checker.budget import count_work
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.monolithic.observers import (
@@ -54,6 +55,9 @@ from poqi_core.node.early_messages import can_affect, views_that_matter
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
 from poqi_core.step import step
+
+_WORK_OF_A_STEP = 20
+"""The work that a step of PoQI's rules counts beyond that of any protocol's step."""
 
 
 def can_wait(config: Config, faulty: int, state: NodeState, event: Received) -> bool:
@@ -270,6 +274,7 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
         self, process: int, state: NodeState, event: PossibleEvent
     ) -> PoqiOutcome | Ignored | None:
         """Run the protocol's code on ``event``, and convert the result for the search."""
+        count_work(_WORK_OF_A_STEP)
         after, outputs = step(self._config, state, event.event)
         if not self.names_signers:
             after, outputs = anonymous_state(after), tuple(map(anonymous_output, outputs))

@@ -1,40 +1,35 @@
 """The directed search: look for violations where they are likely, beside the exhaustive search.
 
 The exhaustive search explores one instance after another, and each can take hours.  The directed
-search spends a little time on each, with narrower bounds: in the asynchronous network by random
-walks, with fewer ballots and less evidence, and in rounds by short searches of the first sample.
+search spends a little work on each: in the asynchronous network on random walks with fewer ballots
+and less evidence, and in rounds on random runs in which one node falls behind (:mod:`.lagging`).
 
 It can find violations, but cannot show that a property holds, and its counterexamples may not be
 the shortest.  What it tries, and in which order, depends only on the question.
 """
 
-import time
-from collections.abc import Container, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count, islice
 from random import Random
 
-from poqi_checker.budget import Budget, ExhaustedError, Limits, bounded_by
-from poqi_checker.instance import Instance, Pattern
+from poqi_checker.budget import Budget, ExhaustedError, Work, bounded_by, check_budget, count_work
+from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.compositional.conditions import composes
-from poqi_checker.poqi_protocol.planner.counterexamples import violates
 from poqi_checker.poqi_protocol.planner.engines import searched_together
+from poqi_checker.poqi_protocol.planner.lagging import LaggingRun, can_lag
 from poqi_checker.question import Question
 from poqi_core.messages.message_types import Evidence
 from poqi_core.node.state import initial
 from poqi_core.node.step_outputs import Decided
-from poqi_core.properties import VALIDITY, Property
+from poqi_core.properties import Property
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
-from poqi_core.runs.possible_events import DepartureError
 from poqi_core.runs.run import Run
-from poqi_traces.shrink import shortened
+from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.shrink import Shrinker, with_fewest_switches
 
-_BEGINS = 3.0
-"""Seconds for which the exhaustive search runs alone, before the directed search begins."""
-_MOST, _THEN = 30.0, 0.1
-"""The directed search's total time allowance: 30 seconds, plus a tenth of the time elapsed."""
 _STEPS, _WALKS = 4_000, 500
 """Limits at which the directed search moves on from one instance to the next.
 
@@ -47,47 +42,19 @@ _MOST_EVIDENCE = 2_000
 The directed search groups these sets by the label that they lead to, and draws one set from each
 group.  The limit saves time if there are very many possible sets.
 """
+_WORK_OF_A_TURN = 500
+"""The work of a random walk or run, apart from what its steps count."""
 
-_PATTERNS, _STATES = 4, 1_000
-"""How many patterns of the first sample are tried in rounds, and for how many states each."""
 
+def directed_properties(question: Question) -> list[Property]:
+    """Return the properties for the directed search: those that are slow to check exhaustively.
 
-def validity_in_rounds(
-    question: Question, instances: Sequence[Instance], budget: Budget
-) -> tuple[Instance, Run] | None:
-    """Look for a run in rounds that violates validity in the first sample; None if none is found.
-
-    The exhaustive search takes minutes for an instance in which the property holds.  This one gives
-    up early, and lets liars use only two labels.
+    A property is slow if the ``composed`` engine does not check it.
     """
-    is_slow = question.has_faulty_nodes and (len(instances) > 1 or question.samples > 1)
-    in_rounds = (question.engine, question.network) == ("auto", "rounds")
-    if VALIDITY not in question.properties or question.config.uses_evidence:
-        return None
-    if not (is_slow and in_rounds):
-        return None
-    # Lazy import: most questions need no search of all nodes together.
-    from poqi_checker.poqi_protocol.monolithic.engine import explore
-
-    by_pattern = dict[Pattern, Instance]()
-    for instance in instances:
-        by_pattern.setdefault(instance.predicted[0], instance)
-    for pattern, instance in islice(by_pattern.items(), _PATTERNS):
-        narrowed = replace(
-            instance,
-            config=replace(instance.config, samples=1),
-            predicted=(pattern,),
-            adversary_labels=min(2, instance.labels),
-        )
-        part = replace(budget, states=min(_STATES, budget.states or _STATES))
-        (searched,) = explore(question, narrowed, [[VALIDITY]], part, {})
-        found = searched.findings[VALIDITY.name]
-        if isinstance(found, Run):
-            run = instance.run(question.network, found.deliveries)
-            with suppress(DepartureError):  # A second sample can come in between.
-                if violates(run, VALIDITY):
-                    return instance, run
-    return None
+    slow = [entry for entry in question.properties if not composes(question, entry)]
+    if question.engine == "auto" and question.network == "asynchronous":
+        return [entry for entry in slow if entry.of_signed is None]
+    return slow if question.engine == "auto" and can_lag(question) else []
 
 
 class DirectedSearch:
@@ -100,20 +67,56 @@ class DirectedSearch:
         self, question: Question, instances: Sequence[Instance], properties: Sequence[Property]
     ) -> None:
         self.violations: dict[str, tuple[Instance, Run]] = {}
-        self.seconds = 0.0
+        self._work = Work()
         self._question, self._instances = question, instances
-        self._left = [entry for entry in properties if entry.of_signed is None]
+        self._left = list(properties)
         self._random = Random(0)
-        self._search = self._in_turn()
+        self._search = self._in_turn() if question.network == "asynchronous" else self._in_rounds()
 
-    def go_on(self, seconds: float) -> None:
-        """Resume the search for ``seconds``, or until every property has a counterexample."""
-        started = time.monotonic()
-        # Use an unlimited budget, so that the exhaustive search's budget is not consumed.
-        with suppress(ExhaustedError), bounded_by(Budget()):
-            while self._left and time.monotonic() < started + seconds:
-                next(self._search, None)
-        self.seconds += time.monotonic() - started
+    @property
+    def is_looking(self) -> bool:
+        """True while some property has no counterexample."""
+        return bool(self._left)
+
+    def forget(self, name: str) -> None:
+        """Stop looking for a violation of the property ``name``."""
+        self._left = [entry for entry in self._left if entry.name != name]
+
+    def go_on(self, work: int, budget: Callable[[], Budget] = Budget) -> None:
+        """Resume the search until it has done ``work`` in all, or has nothing to look for.
+
+        ``budget`` returns the limits of time and memory, which end the search for good.
+        """
+        if self._work.done >= work:
+            return
+        try:
+            with bounded_by(replace(budget(), work=self._work, states=None, progress=None)):
+                while self._left and self._work.done < work:
+                    check_budget()
+                    count_work(_WORK_OF_A_TURN)
+                    next(self._search)
+        except ExhaustedError:
+            self._left = []
+
+    def _keep(self, entry: Property, instance: Instance, run: Run) -> None:
+        """Keep ``run`` as the counterexample to ``entry``, without its needless events."""
+        shrinker = Shrinker(PoqiRun(run, [entry]), run.deliveries, entry.name)
+        with suppress(ExhaustedError):  # The shortest run so far is kept.
+            shrinker.remove_needless(check_budget)
+            if run.network == "asynchronous":
+                shrinker.steps = with_fewest_switches(run, shrinker.steps, entry)
+        self.violations[entry.name] = instance, replace(run, deliveries=shrinker.steps)
+        self.forget(entry.name)
+
+    def _in_rounds(self) -> Iterator[None]:
+        """Play runs of random instances forever, yielding after each."""
+        while True:
+            instance = self._random.choice(self._instances)
+            asked = [entry for entry in self._left if entry.premise(instance.predicted_by_honest)]
+            found = LaggingRun(instance, self._random).violation(asked) if asked else None
+            if found is not None:
+                self._keep(found[0], instance, found[1])
+            yield
 
     def _in_turn(self) -> Iterator[None]:
         """Visit the instances round-robin forever, yielding after each random walk."""
@@ -145,13 +148,14 @@ class DirectedSearch:
         walks = DirectedWalks(tables, RecordObserver(narrowed, asked), self._random)
         for _ in range(_WALKS):
             found = walks.walk()
-            yield
             if found is not None:
-                run = asynchronous_run(instance, found, names_signers=system.names_signers)
                 (entry,) = (entry for entry in asked if entry.name == found.property_name)
-                self.violations[entry.name] = instance, shortened(run, entry)
-                self._left.remove(entry)
+                if entry in self._left:
+                    run = asynchronous_run(instance, found, names_signers=system.names_signers)
+                    self._keep(entry, instance, run)
+                yield
                 return
+            yield
             if tables.calls > _STEPS << turn:
                 return
 
@@ -178,63 +182,3 @@ def _decided(instance: Instance, sample: int, evidence: Evidence) -> int | None:
     state = initial(instance.config, instance.honest[0], instance.start_view)
     outcome = compute_outcome(instance.config, state.view, state.rewards, sample, evidence)
     return next((fact.label for fact in outcome.facts if isinstance(fact, Decided)), None)
-
-
-class DirectedSearchSchedule:
-    """The schedule by which the exhaustive search pauses for the directed search."""
-
-    def __init__(self, question: Question, instances: Sequence[Instance], limits: Limits) -> None:
-        self._question, self._instances = question, instances
-        self._started, self._least = time.monotonic(), limits.shortest
-        self._search: DirectedSearch | None = None
-
-    @property
-    def violations(self) -> Mapping[str, tuple[Instance, Run]]:
-        """Property name -> ``(instance, counterexample)`` found by the directed search."""
-        return {} if self._search is None else self._search.violations
-
-    def go_on(self, known: Container[str]) -> None:
-        """Resume the directed search until it has used up its share of the time.
-
-        ``known`` names the properties that the exhaustive search has found violated.
-        """
-        passed = time.monotonic() - self._started - _BEGINS
-        if passed < 0 or self._least is None:
-            return
-        if self._search is None:
-            properties = [entry for entry in self._slow_properties() if entry.name not in known]
-            self._search = DirectedSearch(self._question, self._instances, properties)
-        # The directed search gets half of the time at first, and later less.
-        self._search.go_on(min(passed / 2, _MOST + passed * _THEN) - self._search.seconds)
-
-    def _slow_properties(self) -> list[Property]:
-        """Return the properties for the directed search: those that are slow to check exhaustively.
-
-        A property is slow if the ``composed`` engine does not check it.  The list is empty unless
-        the engine is ``auto`` and the network is asynchronous.
-        """
-        question = self._question
-        if (question.engine, question.network) != ("auto", "asynchronous"):
-            return []
-        return [entry for entry in question.properties if not composes(question, entry)]
-
-    def is_settled(self, known: Container[str]) -> bool:
-        """Return whether the directed search's findings let the exhaustive search stop.
-
-        All of these must be true:
-
-        - Every property has a counterexample, from the directed search or from the exhaustive one.
-          ``known`` names the properties that have one from the exhaustive search.
-        - At least one property has a counterexample only from the directed search.
-        - The time for finding shorter counterexamples (:attr:`.Limits.shortest`) is up.
-        """
-        found = self.violations
-        return (
-            bool(found)
-            and self._least is not None
-            and time.monotonic() > self._started + self._least
-            and all(
-                entry.name in found or entry.name in known for entry in self._question.properties
-            )
-            and any(name not in known for name in found)
-        )

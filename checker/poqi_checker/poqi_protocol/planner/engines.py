@@ -9,10 +9,11 @@ leaves the rest to the next.
 """
 
 import gc
-import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
+from enum import Enum
+from functools import partial
 from math import inf
 from typing import NamedTuple
 
@@ -36,28 +37,38 @@ from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Property
 from poqi_core.runs.possible_events import Execution
 
+_STATES_OF_A_GLANCE = 2_000
+"""The states of the ``composed`` engine after which a glance at an instance ends."""
+_WORK_OF_A_COMPOSED_STATE = 50
+"""The work that a state of the ``composed`` engine counts in a search for shorter runs."""
+
+
+class Thoroughness(Enum):
+    """How far the search of an instance goes."""
+
+    GLANCE = "the engine composed explores the first states"
+    DEFERRING = "a property stays open if the runs of the engine composed fail in rounds"
+    WHOLE = "every property gets a result"
+
 
 class InstanceQuestion(NamedTuple):
-    """A task that can be sent to a worker process: answer a question for one instance.
+    """The task to check some properties of a question for one instance.
 
     Attributes:
         limits: property name -> exclusive upper bound on the length of counterexamples to look for.
+        must_end: gets the properties of the running search at fixed intervals of work, and returns
+            True to end that search.
         shortest: True if only shortest counterexamples are wanted.
-        enough_at: property name -> the ``time.monotonic`` at which the search for a run that is
-            shorter than the known one ends.
-        defers: True to leave a property open if its counterexamples from the ``composed`` engine
-            are not confirmed in rounds.
-        settled: the findings of an earlier pass over the instance.
     """
 
     question: Question
     instance: Instance
+    properties: Sequence[Property]
     budget: Budget
-    limits: Mapping[str, int] = {}
-    shortest: bool = False
-    enough_at: Mapping[str, float] = {}
-    defers: bool = False
-    settled: Mapping[str, Finding] = {}
+    limits: Mapping[str, int]
+    must_end: Callable[[Collection[str]], bool]
+    thoroughness: Thoroughness
+    shortest: bool
 
 
 @contextmanager
@@ -76,34 +87,32 @@ def _no_garbage() -> Iterator[None]:
 
 @_no_garbage()
 def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) -> InstanceResult:
-    """Check every property of a question for one instance.
+    """Check the properties of a task.
 
     ``evidence_engine`` is passed in so that instances with the same faulty nodes share its cache.
     """
     question, instance, budget = asked.question, asked.instance, asked.budget
     predicted = instance.predicted_by_honest
     findings: dict[str, Finding] = {
-        entry.name: Status.VACUOUS for entry in question.properties if not entry.premise(predicted)
+        entry.name: Status.VACUOUS for entry in asked.properties if not entry.premise(predicted)
     }
-    findings |= asked.settled
     parts: list[SearchResult] = []
 
     def left() -> list[Property]:
-        return [entry for entry in question.properties if entry.name not in findings]
+        return [entry for entry in asked.properties if entry.name not in findings]
 
     def take(part: SearchResult) -> None:
         findings.update(part.findings)
         parts.append(part)
 
     if evidence_first_applies(question):
-        take(evidence_engine.answer(question, instance, left(), budget))
+        search = partial(evidence_engine.answer, question, instance, left(), budget)
+        take(_in_its_turn(asked, left(), search))
     take(_by_views(asked, left()))
     for entry in left():
         if entry.when_stuck and asked.limits.get(entry.name, inf) <= _first_steps(asked):
             findings[entry.name] = Status.HOLDS
-        elif asked.enough_at.get(entry.name, inf) <= time.monotonic():
-            findings[entry.name] = Status.SKIPPED
-        elif asked.defers and composes(question, entry):
+        elif asked.thoroughness is not Thoroughness.WHOLE and composes(question, entry):
             findings[entry.name] = Status.DEFERRED
     remaining = left()
     if remaining:
@@ -117,7 +126,33 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
         sum(part.transitions for part in parts),
         budget.exhausted,
         min((part.covered for part in parts if part.covered is not None), default=0),
+        budget.work.done,
     )
+
+
+def _in_its_turn(
+    asked: InstanceQuestion, properties: Sequence[Property], search: Callable[[], SearchResult]
+) -> SearchResult:
+    """Run ``search`` until it has a result for ``properties``, or ``asked.must_end`` ends it."""
+    budget, names = asked.budget, [entry.name for entry in properties]
+    if not names:
+        return SearchResult({})
+    budget.is_turn_over = partial(asked.must_end, names)
+    part = search()
+    budget.is_turn_over = None
+    if budget.exhausted is not Resource.PROPERTIES:
+        return part
+    budget.exhausted = None
+    return _with_unfinished_as(part, Status.GIVEN_BACK)
+
+
+def _with_unfinished_as(part: SearchResult, status: Status) -> SearchResult:
+    """Return ``part`` with ``status`` for its unfinished properties, which no limit has stopped."""
+    findings = {
+        name: status if finding is Status.UNFINISHED else finding
+        for name, finding in part.findings.items()
+    }
+    return part._replace(findings=findings, covered=None)
 
 
 def _first_steps(asked: InstanceQuestion) -> int:
@@ -133,33 +168,20 @@ def _all_nodes_together(
     # Lazy import: most questions need no such search.
     from poqi_checker.poqi_protocol.monolithic.engine import explore
 
-    question, instance, budget = asked.question, asked.instance, asked.budget
-    groups = searched_together(question, properties)
-    seconds = max(asked.enough_at.get(entry.name, inf) for entry in properties) - budget.started
-    if seconds >= (inf if budget.seconds is None else budget.seconds):
-        yield from explore(question, instance, groups, budget, asked.limits)
-        return
-    # All these properties are violated already, so running out of time changes no verdict.
-    shorter = replace(budget, seconds=seconds)
-    for part in explore(question, instance, groups, shorter, asked.limits):
-        skipped = {name for name, one in part.findings.items() if one is Status.UNFINISHED}
-        yield part._replace(findings={**part.findings, **dict.fromkeys(skipped, Status.SKIPPED)})
-    if shorter.exhausted is not Resource.SECONDS:
-        budget.exhausted = shorter.exhausted
+    groups = searched_together(asked.question, properties)
+    searches = explore(asked.question, asked.instance, groups, asked.budget, asked.limits)
+    for group in groups:
+        yield _in_its_turn(asked, group, searches.__next__)
 
 
 def _by_views(asked: InstanceQuestion, properties: Sequence[Property]) -> SearchResult:
     """Check those ``properties`` that the ``composed`` engine supports."""
-    question, instance = asked.question, asked.instance
-    composable = [entry for entry in properties if composes(question, entry)]
-    if not composable:
+    question = asked.question
+    wanted = [entry for entry in properties if composes(question, entry)]
+    if not wanted:
         return SearchResult({})
-    # Skip properties that already have a counterexample, unless a shortest one is wanted.
-    wanted = [entry for entry in composable if asked.shortest or entry.name not in asked.limits]
-    part = engine_for(instance).explore(instance, wanted, asked.budget, question.network)
-    findings: dict[str, Finding] = {
-        entry.name: Status.HOLDS for entry in composable if entry not in wanted
-    }
+    part = _explore_views(asked, wanted)
+    findings: dict[str, Finding] = {}
     if question.engine == "composed":
         findings.update({entry.name: Status.UNFINISHED for entry in wanted})
     findings |= {
@@ -168,6 +190,29 @@ def _by_views(asked: InstanceQuestion, properties: Sequence[Property]) -> Search
         if isinstance(finding, Status) or not asked.shortest
     }
     return part._replace(findings=findings)
+
+
+def _explore_views(asked: InstanceQuestion, properties: Sequence[Property]) -> SearchResult:
+    """Run the ``composed`` engine, for a glance or until ``asked.must_end`` ends it.
+
+    Its work depends on what earlier searches have cached, so only its states are counted.
+    """
+    budget, names = asked.budget, [entry.name for entry in properties]
+    own = replace(budget, counts_work=False)
+    is_glance = asked.thoroughness is Thoroughness.GLANCE
+
+    def must_end(states: int) -> bool:
+        if asked.shortest:
+            budget.work.done = states * _WORK_OF_A_COMPOSED_STATE
+            return asked.must_end(names)
+        return is_glance and states > _STATES_OF_A_GLANCE
+
+    engine = engine_for(asked.instance)
+    part = engine.explore(asked.instance, properties, own, asked.question.network, must_end)
+    budget.used, budget.exhausted = own.used, own.exhausted
+    if part.covered is None or own.exhausted is not None:
+        return part
+    return _with_unfinished_as(part, Status.DEFERRED if is_glance else Status.GIVEN_BACK)
 
 
 def searched_together(question: Question, properties: Sequence[Property]) -> list[list[Property]]:

@@ -5,15 +5,12 @@ The ``composed`` engine finds a counterexample quickly, but not always a shortes
 
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 
-from poqi_checker.budget import Budget, ExhaustedError, Limits, bounded_by
+from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.compositional.bounds import (
-    can_be_bounded,
-    least_length,
-    with_shortest_runs,
-)
+from poqi_checker.poqi_protocol.compositional.bounds import LowerBounds, can_be_bounded
 from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult, QuestionResult
@@ -26,9 +23,9 @@ FEW_NODES = 5
 """The maximum number of nodes for which a shortest counterexample is usually found in seconds."""
 
 
-def seconds_for_shortest(nodes: int) -> float:
-    """Return how many seconds to search for a shorter counterexample once one is known."""
-    return 10.0 if nodes <= FEW_NODES else 2.0
+def work_for_shortest(nodes: int) -> int:
+    """Return the work for finding a shorter counterexample once one is known."""
+    return 15_000_000 if nodes <= FEW_NODES else 2_000_000
 
 
 def in_readable_order(question: Question, found: QuestionResult) -> QuestionResult:
@@ -50,9 +47,9 @@ def with_shorter_runs(
 ) -> QuestionResult:
     """Run a second search to shorten the ``composed`` engine's counterexamples in ``found``.
 
-    The search may take :attr:`.Limits.shortest` seconds.  If that limit is None, it runs only for
-    questions with at most :data:`FEW_NODES` nodes.  A slow search is left out if the runs are not
-    shown (:attr:`.Limits.shows_runs`).
+    The search may take :attr:`.Limits.shortest_work` and :attr:`.Limits.shortest`.  Without either,
+    it runs only for questions with at most :data:`FEW_NODES` nodes.  A slow search is left out if
+    the runs are not shown (:attr:`.Limits.shows_runs`).
     """
     lengths = {
         entry: result.steps
@@ -60,82 +57,123 @@ def with_shorter_runs(
         if result.steps is not None and composes(question, entry)
     }
     if not (limits.shows_runs or can_be_bounded(question) or found.instances == 1):
-        # Without a lower bound that picks the instances, the search would only use up its time.
+        # Without a lower bound that picks the instances, the search would only use up its work.
         return found
     few = question.engine == "auto" and question.nodes <= FEW_NODES
-    if lengths and found.exhausted is None and (few or limits.shortest is not None):
+    is_limited = limits.shortest is not None or limits.shortest_work is not None
+    if not lengths or found.exhausted not in (None, Resource.PROPERTIES) or not (few or is_limited):
+        return found
+    shortening = _Shortening(question, found, limits, report)
+    ascending = sorted(lengths, key=lambda entry: lengths[entry])
+    with suppress(ExhaustedError):
+        for some in [ascending] if few else [[entry] for entry in ascending]:
+            shortening.shorten({entry: lengths[entry] for entry in some})
+    return replace(shortening.found, seconds=shortening.seconds)
+
+
+class _Shortening:
+    """The search for shorter counterexamples, within one allowance for all properties.
+
+    Attributes:
+        found: the answer, with the shortest counterexamples so far.
+    """
+
+    def __init__(
+        self,
+        question: Question,
+        found: QuestionResult,
+        limits: Limits,
+        report: Callable[[Progress], None] | None,
+    ) -> None:
+        self.found = found
+        self._question = question
+        self._instances = tuple(question.instances())
+        self._report = report
+        self._started = time.monotonic() - found.seconds
         if limits.shortest is not None:
             ends = found.seconds + limits.shortest
             limits = replace(limits, seconds=min(ends, limits.seconds or ends))
-        ascending = sorted(lengths, key=lambda entry: lengths[entry])
-        for some in [ascending] if few else [[entry] for entry in ascending]:
-            known = {entry: lengths[entry] for entry in some}
-            found = _with_shortest(question, known, found, limits, report)
-    return found
+        self._limits = limits
+        self._bounds = LowerBounds()
+        self._work_of_sweeps = 0
 
+    @property
+    def seconds(self) -> float:
+        """The time of the whole answer so far."""
+        return time.monotonic() - self._started
 
-def _with_shortest(
-    question: Question,
-    known: Mapping[Property, int],
-    found: QuestionResult,
-    limits: Limits,
-    report: Callable[[Progress], None] | None,
-) -> QuestionResult:
-    """Replace the counterexamples in ``found`` by shortest ones, as far as ``limits`` allow.
+    def shorten(self, known: Mapping[Property, int]) -> None:
+        """Replace counterexamples by shortest ones; ``known`` has their present lengths.
 
-    ``known`` maps each violated property to the length of its counterexample in ``found``.
-    """
-    started = time.monotonic() - found.seconds
-    instances = tuple(question.instances())
+        Raises:
+            ExhaustedError: the allowance is used up.
+        """
+        lengths = dict(known)
+        # The lower bound is usually tight, so first look for runs of exactly that length.
+        for by_bound in (True, False):
+            with bounded_by(Budget(seconds=self._left().seconds)):
+                searches = self._searches(lengths, by_bound=by_bound)
+            for among, wanted in searches.items():
+                asked = tuple(entry for entry in lengths if entry.name in wanted)
+                own = replace(self._question, properties=asked, engine="auto")
+                sweep = InstanceSweep(own, among, self._left(), self._tell, wanted)
+                searched = sweep.answer()
+                self._work_of_sweeps += sweep.work
+                shorter = {one.name: one for one in searched.results if one.run is not None}
+                lengths = {
+                    entry: most for entry, most in lengths.items() if entry.name not in shorter
+                }
+                self.found = _with_shorter(self.found, searched, shorter)
 
-    def tell(progress: Progress) -> None:
-        if report is not None:
-            states = found.states + progress.states
-            report(
-                replace(progress, done=found.instances, instances=found.instances, states=states)
-            )
+    def _searches(
+        self, lengths: dict[Property, int], *, by_bound: bool
+    ) -> dict[tuple[Instance, ...], dict[str, int]]:
+        """Return the instances to search, each with the longest runs to look for, by property.
 
-    def left() -> Limits:
-        passed = time.monotonic() - started
+        A property whose run meets the lower bound is removed from ``lengths``.
+        """
+        instances, bounds = self._instances, self._bounds
+        if self._limits.shortest_work is not None:
+            bounds.most_work = self._limits.shortest_work - self._work_of_sweeps
+        searches: dict[tuple[Instance, ...], dict[str, int]] = {}
+        for entry, most in list(lengths.items()):
+            among = instances
+            if can_be_bounded(self._question) and not entry.when_stuck:
+                least = bounds.least_length(instances, entry) if by_bound else 0
+                if least == most:
+                    self.found = _shown_shortest(self.found, entry.name)
+                    del lengths[entry]
+                    continue
+                # With a single instance, the search ends at its first run and needs no bound.
+                most = least or most if len(instances) > 1 else most
+                among = tuple(bounds.with_shortest_runs(instances, entry, most))
+            elif by_bound:
+                continue
+            searches.setdefault(among, {})[entry.name] = most
+        return searches
+
+    def _left(self) -> Limits:
+        """Return what is left of the limits.
+
+        Raises:
+            ExhaustedError: no work is left.
+        """
+        limits, work = self._limits, self._limits.shortest_work
+        if work is not None:
+            work -= self._work_of_sweeps + self._bounds.work
+            if work <= 0:
+                raise ExhaustedError
         return replace(
             limits,
-            seconds=None if limits.seconds is None else max(0.0, limits.seconds - passed),
-            states=None if limits.states is None else max(0, limits.states - found.states),
+            seconds=None if limits.seconds is None else max(0.0, limits.seconds - self.seconds),
+            states=None if limits.states is None else max(0, limits.states - self.found.states),
+            shortest_work=work,
         )
 
-    lengths = dict(known)
-    for by_bound in (True, False):
-        # The lower bound is usually tight, so first look for runs of exactly that length.
-        searches: dict[tuple[Instance, ...], dict[str, int]] = {}
-        try:
-            with bounded_by(Budget(seconds=left().seconds)):
-                for entry, most in list(lengths.items()):
-                    among = instances
-                    if can_be_bounded(question) and not entry.when_stuck:
-                        least = least_length(instances, entry) if by_bound else 0
-                        if least == most:
-                            found = _shown_shortest(found, entry.name)
-                            del lengths[entry]
-                            continue
-                        # With a single instance, the search ends at its first run and needs no
-                        # bound.
-                        most = least or most if len(instances) > 1 else most
-                        among = tuple(with_shortest_runs(instances, entry, most))
-                    elif by_bound:
-                        continue
-                    searches.setdefault(among, {})[entry.name] = most
-        except ExhaustedError:
-            break
-        for among, wanted in searches.items():
-            asked = tuple(entry for entry in lengths if entry.name in wanted)
-            own = replace(question, properties=asked, engine="auto")
-            searched = InstanceSweep(own, among, left(), tell, wanted).answer()
-            shorter = {result.name: result for result in searched.results if result.run is not None}
-            lengths = {
-                entry: length for entry, length in lengths.items() if entry.name not in shorter
-            }
-            found = _with_shorter(found, searched, shorter)
-    return replace(found, seconds=time.monotonic() - started)
+    def _tell(self, progress: Progress) -> None:
+        if self._report is not None:
+            cases, states = self.found.instances, self.found.states + progress.states
+            self._report(replace(progress, done=cases, instances=cases, states=states))
 
 
 def _with_shorter(

@@ -1,7 +1,7 @@
 """Combine search results into verdicts: holds, violated or undetermined."""
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 from typing import NamedTuple, TypeAlias
 
@@ -87,11 +87,11 @@ class Status(Enum):
     VACUOUS = "it holds because it never applies"
     BEYOND = "some run leaves the bounds or may never end, so its result is unknown"
     UNFINISHED = "the search did not finish"
-    SKIPPED = "it is violated in another instance, and no shorter run was looked for"
+    GIVEN_BACK = "the search was ended, as it had had its share of the work"
     DEFERRED = "it needs a slow search, which a violation in another instance would save"
 
 
-UNSETTLED = Status.UNFINISHED, Status.DEFERRED
+UNSETTLED = Status.UNFINISHED, Status.GIVEN_BACK, Status.DEFERRED
 """The statuses that leave a verdict open."""
 
 Finding: TypeAlias = Run | Status
@@ -125,6 +125,7 @@ class InstanceResult:
         exhausted: the limit that ended a search early; None if all searches finished.
         covered: if a search ended early, all runs shorter than this length were checked.  If all
             searches finished, the value is 0 and should be ignored.
+        work: the counted work, without that for results that are cached between instances.
     """
 
     instance: Instance
@@ -134,10 +135,21 @@ class InstanceResult:
     transitions: int
     exhausted: Resource | None
     covered: int
+    work: int
+
+    def after(self, earlier: "InstanceResult") -> "InstanceResult":
+        """Return this result together with that of an ``earlier`` search of the same instance."""
+        return replace(
+            self,
+            findings={**earlier.findings, **self.findings},
+            explored=self.explored | earlier.explored,
+            states=self.states + earlier.states,
+            transitions=self.transitions + earlier.transitions,
+        )
 
     @property
     def finished(self) -> bool:
-        """True if there is a result for every property."""
+        """True if there is a result for every property that was asked."""
         return not any(one in UNSETTLED for one in self.findings.values())
 
 
