@@ -39,8 +39,6 @@ def test_the_commands_print_what_the_readme_shows(tmp_path: Path, monkeypatch, c
     """The commands run in their order on the page, as some read files that earlier ones wrote."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "100")
-    # A slow machine must find the shortest run, too.
-    monkeypatch.setattr("poqi.commands.check.seconds_for_shortest", lambda nodes: 600.0)
     statuses, screens = [], []
     for commands, output in SESSIONS:
         statuses += [main(shlex.split(line)[1:]) for line in commands.splitlines()]

@@ -18,7 +18,6 @@ import z3
 
 from poqi.command_line.options import seconds
 from poqi_checker.poqi_protocol.proofs.solver import (
-    SECONDS_FOR_A_LEMMA,
     LemmaResult,
     ProofVerdict,
     Theorem,
@@ -46,9 +45,8 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--query-seconds",
         type=seconds,
-        default=SECONDS_FOR_A_LEMMA,
         metavar="S",
-        help=f"timeout in seconds for each step of a proof (default: {SECONDS_FOR_A_LEMMA:g})",
+        help="timeout in seconds for each step of a proof (default: a limit of work instead)",
     )
     parser.add_argument("--json", action="store_true", help="print one JSON object")
 

@@ -47,7 +47,7 @@ EVERY_ACTION = {action.name for action in ACTIONS}
     ],
 )
 def test_every_step_of_an_instance_is_admitted(patterns: str, faults: int, ballots: int) -> None:
-    answer = comparison(patterns, faults, ballots).answer(1_200)
+    answer = comparison(patterns, faults, ballots).answer(None)
     assert answer.verdict is ProofVerdict.PROVED
     assert answer.shown is not None
     actions = {name for name in EVERY_ACTION if f" {name} " in answer.shown}

@@ -12,16 +12,13 @@ from poqi_checker.poqi_protocol.proofs.solver import ProofVerdict, Query, worst
 from poqi_checker.poqi_protocol.proofs.theorems import THEOREMS
 from poqi_core.readings import HARDENED
 
-SECONDS = 600.0
-"""The time limit for the proof of a lemma; a proof takes a few seconds at most."""
-
 
 @pytest.mark.parametrize(
     "name", [theorem.name for theorem in THEOREMS if theorem.name != "core-keeps-to-relation"]
 )
 def test_a_theorem_is_proved(name: str) -> None:
     (theorem,) = (each for each in THEOREMS if each.name == name)
-    answers = [lemma.answer(SECONDS) for lemma in theorem.lemmas]
+    answers = [lemma.answer(None) for lemma in theorem.lemmas]
     assert [answer for answer in answers if answer.verdict is not ProofVerdict.PROVED] == []
     assert len({answer.name for answer in answers}) == len(answers) > 0
 
@@ -52,7 +49,7 @@ HARD = Query("hard", (X > 1, Y > 1, Z > 1), X * X * X + Y * Y * Y != Z * Z * Z)
     ],
 )
 def test_a_false_or_vacuous_lemma_is_refuted(query: Query, reason: str) -> None:
-    answer = query.answer(SECONDS)
+    answer = query.answer(None)
     assert (answer.verdict, answer.reason) == (ProofVerdict.REFUTED, reason)
 
 
@@ -61,6 +58,12 @@ def test_a_lemma_is_undetermined_if_z3_runs_out_of_time(valid: bool) -> None:
     answer = replace(HARD, valid=valid).answer(0.2)
     assert answer.verdict is ProofVerdict.UNDETERMINED
     assert answer.reason == "z3 does not know"
+
+
+def test_without_a_timeout_z3_has_a_limit_of_work(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("poqi_checker.poqi_protocol.proofs.solver._RESOURCES_OF_A_QUERY", 10_000)
+    assert HARD.answer(None).verdict is ProofVerdict.UNDETERMINED
+    assert Query("true", (X > 1,), X > 0).answer(None).verdict is ProofVerdict.PROVED
 
 
 def test_the_worst_outcome_of_a_theorem_counts() -> None:
@@ -77,7 +80,7 @@ def test_the_worst_outcome_of_a_theorem_counts() -> None:
 def test_a_protocol_that_does_not_keep_to_the_relation_is_refuted() -> None:
     lemma = comparison("AB", 0, 3)
     without_locks = replace(lemma.question, readings=replace(HARDENED, lock="none"))
-    answer = replace(lemma, question=without_locks).answer(SECONDS)
+    answer = replace(lemma, question=without_locks).answer(None)
     assert answer.verdict is ProofVerdict.REFUTED
     assert answer.reason is not None
     assert answer.reason.startswith("no action of the relation signs EvidencePrepare")

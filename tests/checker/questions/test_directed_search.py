@@ -4,6 +4,7 @@ It runs alongside the exhaustive search, and steers random walks towards likely 
 """
 
 from dataclasses import replace
+from itertools import count
 
 import pytest
 
@@ -34,8 +35,8 @@ BOUNDED = replace(
 def test_a_violation_is_found_where_no_instance_can_be_finished(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.directed._BEGINS", 0.0)
-    found = answer(LIAR_DECIDES, Limits(seconds=600, shortest=0.0))
+    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.effort._BEGINS", 0)
+    found = answer(LIAR_DECIDES, Limits(shortest_work=0))
     (result,) = found.results
     assert (result.verdict.value, result.engine, result.shortest) == ("violated", "directed", False)
     assert (found.finished, found.exhausted.value) == (0, "properties")
@@ -43,12 +44,14 @@ def test_a_violation_is_found_where_no_instance_can_be_finished(
     assert violates(result.run, *LIAR_DECIDES.properties)
 
 
-def test_the_run_that_is_found_does_not_depend_on_how_time_is_divided() -> None:
+def test_the_run_that_is_found_does_not_depend_on_how_work_is_divided() -> None:
     found = []
-    for seconds in 0.01, 60.0:
+    for turn in 1_000, 10**9:
         search = DirectedSearch(BOUNDED, tuple(BOUNDED.instances()), BOUNDED.properties)
-        while not search.violations:
-            search.go_on(seconds)
+        for work in count(turn, turn):
+            search.go_on(work)
+            if search.violations:
+                break
         found.append(search.violations)
     assert found[0] == found[1]
 
@@ -58,6 +61,6 @@ def test_the_exhaustive_search_answers_small_questions_alone(
 ) -> None:
     alone = answer(BOUNDED)
     assert alone.results[0].verdict.value == "violated"
-    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.directed._BEGINS", -1.0)
-    beside = answer(BOUNDED, Limits(shortest=60.0))
+    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.effort._BEGINS", 0)
+    beside = answer(BOUNDED, Limits(shortest_work=10**9))
     assert replace(beside, seconds=0) == replace(alone, seconds=0)

@@ -331,7 +331,7 @@ class Comparison:
     name: str
     question: Question
 
-    def answer(self, seconds: float) -> LemmaResult:
+    def answer(self, seconds: float | None) -> LemmaResult:
         """Explore the instance, and check each step against :mod:`.agreement`."""
         started = time.monotonic()
         (instance,) = self.question.instances()
@@ -345,7 +345,7 @@ class Comparison:
             for before, new in explored.steps():
                 for relation in relations:
                     actions.update(relation.actions_for(before, new))
-                if time.monotonic() - started > seconds:
+                if seconds is not None and time.monotonic() - started > seconds:
                     verdict, reason = ProofVerdict.UNDETERMINED, "the time ran out"
                     break
         except NotAllowedError as error:

@@ -1,11 +1,12 @@
-"""Prove theorems with z3, with a timeout and vacuity check per lemma.
+"""Prove theorems with z3, with a limit of work and a vacuity check per lemma.
 
 A theorem consists of lemmas.  Most lemmas state that premises imply a conclusion.  The other
 lemmas show that a bound is tight: the conclusion no longer follows if the bound is weakened, for
 example by one node.
 
-A lemma is undetermined if z3 times out.  A lemma with contradictory premises is vacuous, and counts
-as refuted.
+A lemma is undetermined if z3 reaches its limit of work, which is the same on every machine, or a
+timeout that the user has set.  A lemma with contradictory premises is vacuous, and counts as
+refuted.
 """
 
 import time
@@ -17,8 +18,11 @@ from typing import Protocol
 
 import z3
 
-SECONDS_FOR_A_LEMMA = 60.0
-"""The default z3 timeout for a lemma, in seconds."""
+_RESOURCES_OF_A_QUERY = 100_000_000
+"""The limit of z3's own count of its work (``rlimit``) for a query without a timeout.
+
+The largest query needs a hundredth of it.
+"""
 
 
 class ProofVerdict(Enum):
@@ -52,8 +56,8 @@ class Lemma(Protocol):
     def name(self) -> str:
         """The name of the lemma within its theorem."""
 
-    def answer(self, seconds: float) -> LemmaResult:
-        """Check the lemma, with a timeout of ``seconds``."""
+    def answer(self, seconds: float | None) -> LemmaResult:
+        """Check the lemma, with a timeout of ``seconds``, unless that is None."""
 
 
 @dataclass(frozen=True)
@@ -76,13 +80,13 @@ class Query:
     least: tuple[z3.ArithRef, ...] = ()
     describe: Callable[[z3.ModelRef], str] | None = None
 
-    def answer(self, seconds: float) -> LemmaResult:
-        """Check the lemma, with a timeout of ``seconds`` for each call to z3."""
+    def answer(self, seconds: float | None) -> LemmaResult:
+        """Check the lemma, with a timeout of ``seconds`` for each call to z3, unless None."""
         started = time.monotonic()
         verdict, shown, reason = self._ask(seconds)
         return LemmaResult(self.name, verdict, time.monotonic() - started, shown, reason)
 
-    def _ask(self, seconds: float) -> tuple[ProofVerdict, str | None, str | None]:
+    def _ask(self, seconds: float | None) -> tuple[ProofVerdict, str | None, str | None]:
         """Return ``(verdict, counterexample as text, reason why the lemma is not proved)``."""
         found, model = self._models(seconds, z3.Not(self.conclusion))
         if found == z3.unknown:
@@ -102,14 +106,17 @@ class Query:
         return ProofVerdict.PROVED, None, None
 
     def _models(
-        self, seconds: float, constraint: z3.BoolRef
+        self, seconds: float | None, constraint: z3.BoolRef
     ) -> tuple[z3.CheckSatResult, z3.ModelRef | None]:
         """Check whether the premises and ``constraint`` are satisfiable together.
 
         Return z3's answer, and a model if the answer is ``sat``.
         """
         solver = z3.Optimize() if self.least else z3.Solver()
-        solver.set("timeout", max(1, int(1000 * seconds)))
+        if seconds is None:
+            solver.set("rlimit", _RESOURCES_OF_A_QUERY)
+        else:
+            solver.set("timeout", max(1, int(1000 * seconds)))
         solver.add(*self.premises, constraint)
         for integer in self.least:
             solver.minimize(integer)
