@@ -3,6 +3,7 @@
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 from pathlib import Path
 
 import numpy as np
@@ -82,52 +83,94 @@ def are_names(
     Raises:
         DataError: one cell of the row looks like a column name, and another like data.
     """
-    indices = range(len(first))
     if not body:
         return not all(is_number_or_missing(cell, decimal) for cell in first), True
     rows = [row for row in body if len(row) == len(first)]
-    below = [{row[index] for row in rows} for index in indices]
-    numeric = [
-        index
-        for index in indices
-        if all(is_number_or_missing(cell, decimal) for cell in below[index])
-        and (below[index] != {""} or first[index])
-    ]
+    below = [{row[index] for row in rows} for index in range(len(first))]
+    numeric = _numeric_columns(first, below, decimal)
     above = [first[index] for index in numeric]
-    # True and False count as class names unless they also occur in the rows below.
-    truths = {"True", "False"}
-    if not truths.isdisjoint(row[index] for row in rows for index in numeric):
-        truths = set()
-    words = [cell for cell in above if cell in truths or not is_number_or_missing(cell, decimal)]
-    parts = [
-        cell for cell in above if cell not in words and not to_number(cell, decimal).is_integer()
-    ]
-    parts = [cell for cell in parts if not has_no_number(cell)]
-    if words and parts:
-        raise DataError(
-            f"{path} has both text ({words[0]!r}) and numbers ({parts[0]}) in its first row; "
-            f"correct the cell, or add {setting('header', 0)} if the row is a header"
-        )
-    if words or parts:
-        return not parts, True
-    # pandas and R write nothing above the row names; but a first model can also have no answer.
-    if not first[0] and "" not in below[0] and len({*first} - {""}) == sum(map(bool, first)):
+    numbers = [[row[index] for index in numeric] for row in rows]
+    if (has_words := _has_words(above, numbers, decimal, path)) is not None:
+        return has_words, True
+    if _is_above_row_names(first, below[0]):
         return True, True
     if not numeric:
-        # One model of many can answer its own name, so the columns of labels decide together.
-        again = sum(bool(first[index]) and first[index] in below[index] for index in indices)
-        return 3 * again < max(sum(len(cells) < len(rows) for cells in below), 1), False
+        return _are_names_of_labels(first, below, len(rows)), False
+    return _are_names_of_numbers(above, numbers, decimal)
+
+
+def _numeric_columns(first: Sequence[str], below: Sequence[set[str]], decimal: str) -> list[int]:
+    """Return the columns with only numbers below the first row, unless they are wholly empty."""
+    return [
+        index
+        for index, cells in enumerate(below)
+        if all(is_number_or_missing(cell, decimal) for cell in cells)
+        and (cells != {""} or first[index])
+    ]
+
+
+def _has_words(
+    above: Sequence[str], numbers: Sequence[Sequence[str]], decimal: str, path: Path
+) -> bool | None:
+    """Return True if words stand above the ``numbers``, False if fractions do, and else None.
+
+    Raises:
+        DataError: both do.
+    """
+    # True and False count as class names unless they also occur in the rows below.
+    truths = {"True", "False"}
+    if not truths.isdisjoint(chain.from_iterable(numbers)):
+        truths = set()
+    words, fractions = [], []
+    for cell in above:
+        if cell in truths or not is_number_or_missing(cell, decimal):
+            words.append(cell)
+        elif not to_number(cell, decimal).is_integer() and not has_no_number(cell):
+            fractions.append(cell)
+    if words and fractions:
+        raise DataError(
+            f"{path} has both text ({words[0]!r}) and numbers ({fractions[0]}) in its first row; "
+            f"correct the cell, or add {setting('header', 0)} if the row is a header"
+        )
+    return bool(words) if words or fractions else None
+
+
+def _is_above_row_names(first: Sequence[str], first_column: set[str]) -> bool:
+    """Return whether a row is a header of pandas or R, which write nothing above the row names.
+
+    A first model can also have no answer.  But then it has other gaps, or the row has equal votes.
+    """
+    filled = [*filter(None, first)]
+    return not first[0] and "" not in first_column and len({*filled}) == len(filled)
+
+
+def _are_names_of_labels(first: Sequence[str], below: Sequence[set[str]], rows: int) -> bool:
+    """Return whether few cells of a row occur again below it, as labels would."""
+    # One model of many can answer its own name, so the columns of labels decide together.
+    again = sum(bool(cell) and cell in cells for cell, cells in zip(first, below, strict=True))
+    columns_of_labels = sum(len(cells) < rows for cells in below)
+    return 3 * again < max(columns_of_labels, 1)
+
+
+def _are_names_of_numbers(
+    above: Sequence[str], numbers: Sequence[Sequence[str]], decimal: str
+) -> tuple[bool, bool]:
+    """Decide as :func:`are_names` does for whole numbers above columns of numbers."""
     if len({*above}) < len(above):
         return False, True
-    if not all(re.fullmatch(r"[+-]?\d+", cell) for cell in above):
+    if not _are_integers(above):
         # Names have no decimals, unless a spreadsheet has converted them: 0.0, 1.0, 2.0.
         steps = np.diff([to_number(cell, decimal) for cell in above])
         return len(steps) > 1 and bool((steps == 1).all()), True
-    whole = [row for row in rows if all(re.fullmatch(r"[+-]?\d+", row[n]) for n in numeric)]
-    if not whole:
-        return True, True
-    values = [float(row[index]) for row in whole for index in numeric]
-    return not all(min(values) <= float(cell) <= max(values) for cell in above), False
+    values = [float(cell) for row in numbers if _are_integers(row) for cell in row]
+    if not values:
+        return True, True  # No sample is written like this row.
+    least, greatest = min(values), max(values)
+    return not all(least <= float(cell) <= greatest for cell in above), False
+
+
+def _are_integers(cells: Iterable[str]) -> bool:
+    return all(re.fullmatch(r"[+-]?\d+", cell) for cell in cells)
 
 
 HEAD = 1000
@@ -230,32 +273,22 @@ def names_and_rows(
     for index, row in enumerate(head[:_MOST_TITLES]):
         if options.names and {*options.names} <= {*row}:
             return row, [one for one in head[index + 1 :] if one != row], False
-    filled = [sum(map(bool, row)) for row in head[:_MOST_TITLES]]
-    captions = next((index for index, count in enumerate(filled) if count > 1), 0)
-    if captions and filled[captions] >= max(width - 1, 3) and not head[0][0].startswith("#"):
-        if are_names(head[captions], head[captions + 1 :], decimal, path)[0]:
-            head = head[captions:]
-    below = [row for row in head[-max(len(head) // 2, 1) :] if len(row) == width]
+    return _detected_names_and_rows(
+        path, _without_captions(path, head, width, decimal), width, decimal
+    )
 
-    def is_filled(cell: str) -> bool:
-        return not has_no_number(cell) and is_number_or_missing(cell, decimal)
 
-    numeric_columns = [
-        n for n in range(width) if 2 * sum(is_filled(row[n]) for row in below) > len(below)
-    ]
-    titles: list[list[str]] = []
-    for row in head if numeric_columns else ():
-        if len(row) == width and any(is_filled(row[index]) for index in numeric_columns):
-            break
-        if len(numeric_columns) == 1 and len(titles) == 1 and sum(map(bool, titles[0])) > 1:
-            break  # A second row without a number is a malformed sample, not more header.
-        titles.append(row)
-    body = [*head[len(titles) :]]
+def _detected_names_and_rows(
+    path: Path, head: Sequence[list[str]], width: int, decimal: str
+) -> tuple[list[str], list[list[str]], bool]:
+    """Split rows as :func:`names_and_rows` does, if only their cells can show the header."""
+    count = _rows_above_numbers(head, width, decimal)
+    body = [*head[count:]]
     if not body:
         return [], [], False
-    titles = [_without_mark_of_comment(row, width) for row in titles]
+    titles = [_without_mark_of_comment(row, width) for row in head[:count]]
     titles = [row for row in titles if len(row) == width]
-    while len(titles) > 1 and sum(map(bool, titles[0])) == 1:
+    while len(titles) > 1 and _filled(titles[0]) == 1:
         titles.pop(0)  # A row with one filled cell is a caption above the table.
     if titles:
         # In concatenated files the header recurs between the data rows, so drop those copies.
@@ -263,6 +296,41 @@ def names_and_rows(
     first = _without_mark_of_comment(body[0], width)
     is_names, is_sure = are_names(first, body[1:], decimal, path)
     return (first, body[1:], not is_sure) if is_names else ([], body, not is_sure)
+
+
+def _filled(row: Sequence[str]) -> int:
+    return sum(map(bool, row))
+
+
+def _without_captions(
+    path: Path, head: Sequence[list[str]], width: int, decimal: str
+) -> Sequence[list[str]]:
+    """Drop the first rows that have at most one cell, if a full header follows them."""
+    captions = next((n for n, row in enumerate(head[:_MOST_TITLES]) if _filled(row) > 1), 0)
+    # After "#", numpy.savetxt writes the header itself.
+    if not captions or _filled(head[captions]) < max(width - 1, 3) or head[0][0].startswith("#"):
+        return head
+    is_header, _ = are_names(head[captions], head[captions + 1 :], decimal, path)
+    return head[captions:] if is_header else head
+
+
+def _rows_above_numbers(head: Sequence[list[str]], width: int, decimal: str) -> int:
+    """Count the rows before the first with a number in a column that mostly has numbers."""
+
+    def is_number(cell: str) -> bool:
+        return not has_no_number(cell) and is_number_or_missing(cell, decimal)
+
+    # The lower half is surely below the header.
+    below = [row for row in head[-max(len(head) // 2, 1) :] if len(row) == width]
+    numeric = [n for n in range(width) if 2 * sum(is_number(row[n]) for row in below) > len(below)]
+    if not numeric:
+        return 0
+    for count, row in enumerate(head):
+        if len(row) == width and any(is_number(row[index]) for index in numeric):
+            return count
+        if count == len(numeric) == 1 and _filled(head[0]) > 1:
+            return count  # A second row without a number is a malformed sample, not more header.
+    return len(head)
 
 
 def _joined(titles: Sequence[Sequence[str]]) -> list[str]:

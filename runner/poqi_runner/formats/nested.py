@@ -10,7 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from itertools import islice
+from itertools import chain, islice
 from numbers import Real
 from pathlib import PurePath
 from typing import cast
@@ -318,36 +318,42 @@ def _labelled_scores(cell: object) -> list[tuple[Hashable, float]]:
     """
     if _is_list(cell):
         cells = cast("Sequence[object]", cell)
-        if not len(cells) or not all(isinstance(one, Mapping) for one in cells):
+        if not all(isinstance(one, Mapping) for one in cells):
             return []
-        found = [_labelled_scores(one) for one in cells]
-        return [pair for pairs in found for pair in pairs] if all(found) else []
+        found = [*map(_labelled_scores, cells)]
+        return [*chain.from_iterable(found)] if all(found) else []
     if not isinstance(cell, Mapping):
         return []
-    lists = [cast("Sequence[object]", one) for one in cell.values() if _is_list(one)]
-    scores = [one for one in lists if len(one) and isinstance(one[0], float)]
-    names = [one for one in lists if scores and one is not scores[0] and len(one) == len(scores[0])]
     try:
-        if names and all(map(is_scalar, names[0])):
-            # Prefer words to numeric ids as labels.
-            labels = min(names, key=lambda one: str(one[0]).isdigit())
-            return [
-                *zip(
-                    map(plain_value, labels),
-                    map(float, cast("list[float]", scores[0])),
-                    strict=True,
-                )
-            ]
-        if not all(map(is_scalar, cell.values())):
-            return []
-        texts = [value for value in cell.values() if isinstance(value, str)]
-        numbers = {key: float(value) for key, value in cell.items() if _is_number(value)}
+        if all(map(is_scalar, cell.values())):
+            return _pairs_of_scalars(cell)
+        return _pairs_of_lists(cell)
     except (TypeError, ValueError, OverflowError):
         return []
+
+
+def _pairs_of_lists(cell: Mapping[object, object]) -> list[tuple[Hashable, float]]:
+    """Pair the first list of floats in a dict with a list of labels of the same length."""
+    lists = [cast("Sequence[object]", one) for one in cell.values() if _is_list(one)]
+    scores = next((one for one in lists if len(one) and isinstance(one[0], float)), None)
+    if scores is None:
+        return []
+    names = [one for one in lists if one is not scores and len(one) == len(scores)]
+    if not names or not all(map(is_scalar, names[0])):
+        return []
+    labels = min(names, key=lambda one: str(one[0]).isdigit())  # Prefer words to numeric ids.
+    return [*zip(map(plain_value, labels), map(float, cast("list[float]", scores)), strict=True)]
+
+
+def _pairs_of_scalars(cell: Mapping[object, object]) -> list[tuple[Hashable, float]]:
+    """Read a dict that has one label with its score, or a score under each label."""
+    texts = [value for value in cell.values() if isinstance(value, str)]
+    numbers = {key: float(cast("float", one)) for key, one in cell.items() if _is_number(one)}
     called = [number for key, number in numbers.items() if _SCORE.fullmatch(str(key))]
     if len(called) == 1 and (len(texts) == 1 or "label" in cell):
         return [(plain_value(cell.get("label", next(iter(texts), None))), called[0])]
     if len(texts) == len(numbers) == 1 and len(cell) == 2 and "label" in cell:
         return [(cleaned(texts[0]), next(iter(numbers.values())))]
+    # Whole numbers alone are rather the votes of several models, such as {"ann": 1, "bob": 0}.
     is_scores = len(numbers) == len(cell) and any(isinstance(one, float) for one in cell.values())
     return [*numbers.items()] if is_scores else []

@@ -36,7 +36,9 @@ def coded_columns(
         text = lines.replace("\r\n", "\n") if "\r" in lines else lines
         if '"' in text or "\0" in text or "\r" in text:
             return None
-        chunk = text.encode() + b"\n" * (not text.endswith("\n")) + bytes(_LONGEST_CELL)
+        if not text.endswith("\n"):
+            text += "\n"
+        chunk = text.encode() + bytes(_LONGEST_CELL)
         chars = np.frombuffer(chunk, np.uint8)
         ends = np.flatnonzero((chars == ord(mark)) | (chars == ord("\n")))
         if len(ends) % width or ((chars[ends].reshape(-1, width) == ord("\n")) != is_last).any():

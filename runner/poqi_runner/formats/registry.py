@@ -45,10 +45,8 @@ def read_tables(
     """
     ending = ending_of(path)
     if ending not in _READERS:
-        raise DataError(
-            f"{path}: {f'{ending} files are' if ending else 'a file without an ending is'} not "
-            "supported; save it as .csv, .parquet or .npy"
-        )
+        what = f"{ending} files are" if ending else "a file without an extension is"
+        raise DataError(f"{path}: {what} not supported; save it as .csv, .parquet or .npy")
     return [*_READERS[ending](path, options, progress)]
 
 

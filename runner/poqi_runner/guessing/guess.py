@@ -67,21 +67,16 @@ def first_samples(reading: LoadedAnswers) -> list[str]:
     answers, truth = reading.answers, reading.truth
     count = min(_SAMPLES, reading.samples)
     cells = dict(_first_answers(reading, count))
-    more = len(reading.sources) - len(cells)
-    rows = [
-        [
-            "sample",
-            *_short_names([*cells]),
-            *["truth"] * (truth is not None),
-            *[f"{more:,} more"] * (more > 0),
-        ]
-    ]
-    for sample in range(count):
-        true = [] if truth is None else [_named(reading, truth.values[sample])]
-        name = answers.samples[sample] if answers.samples else sample
-        rows.append(
-            [text_of(name), *(own[sample] for own in cells.values()), *true, *["..."] * (more > 0)]
-        )
+    names = answers.samples[:count] if answers.samples else range(count)
+    columns = [["sample", *map(text_of, names)]]
+    columns += (
+        [name, *own] for name, own in zip(_short_names([*cells]), cells.values(), strict=True)
+    )
+    if truth is not None:
+        columns.append(["truth", *(_named(reading, label) for label in truth.values[:count])])
+    if (more := len(reading.sources) - len(cells)) > 0:
+        columns.append([f"{more:,} more", *["..."] * count])
+    rows = zip(*columns, strict=True)
     return table([[printable(shortened(cell)) for cell in row] for row in rows]).splitlines()
 
 

@@ -1,19 +1,19 @@
 """Choose the likeliest layout of tables with the same columns, ask, or explain why none fits."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 import numpy as np
 
 from poqi_common.words import first_of
 from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import as_numbers, as_text
-from poqi_runner.formats.coded import Coded
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.json import excess_of
-from poqi_runner.formats.table import Column, Rows, Table, some_rows, thinned
-from poqi_runner.guessing.groups import ALL_USED, Grouping, groupings
+from poqi_runner.formats.table import Column, Table, some_rows, thinned
+from poqi_runner.guessing.groups import ALL_USED
 from poqi_runner.guessing.layout import (
     LayoutError,
     SharedColumns,
@@ -26,6 +26,7 @@ from poqi_runner.guessing.long import (
     layouts_with_number_in_each_row,
     layouts_with_row_for_each_class,
 )
+from poqi_runner.guessing.score_columns import numbers_of_all_tables, with_groupings
 from poqi_runner.guessing.statistics import (
     are_ranks,
     constant_sum,
@@ -33,7 +34,7 @@ from poqi_runner.guessing.statistics import (
     kind_of_cells,
     rows_of,
 )
-from poqi_runner.guessing.votes import have_votes, layouts_of_labels
+from poqi_runner.guessing.votes import layouts_of_labels
 from poqi_runner.guessing.wide import (
     layouts_of_arrays,
     layouts_with_column_for_each_sample,
@@ -41,17 +42,12 @@ from poqi_runner.guessing.wide import (
 )
 from poqi_runner.reading.answers import usual
 from poqi_runner.reading.names import (
-    COSTS,
-    TRUE_ROLES,
     called_true,
-    has_answers,
     is_model,
     names_samples,
-    role_by_name,
-    words_of,
 )
 from poqi_runner.reading.schema import Schema
-from poqi_runner.reading.spelling import are_consecutive, without_common_parts
+from poqi_runner.reading.spelling import are_consecutive
 
 _MOST_TABLES = 50
 """Maximum number of tables with the same columns that are examined."""
@@ -67,7 +63,7 @@ def chosen_layout(shared: SharedColumns) -> TableLayout:
         DataError: no layout fits.
         LayoutError: equally likely layouts lead to different labels.
     """
-    shared = _with_groupings(replace(shared, group=_typical(shared.group[:_MOST_TABLES])))
+    shared = with_groupings(replace(shared, group=_typical(shared.group[:_MOST_TABLES])))
     models_in, first = shared.options.models_in, shared.group[0]
     wanted = models_in if models_in in ("columns", "rows") else ""
     found: dict[object, list[TableLayout]] = {}
@@ -207,74 +203,124 @@ def _layouts_of_votes_in_lists(
 
 def _layouts_of_numbers_or_tags(table: Table, shared: SharedColumns) -> Iterator[TableLayout]:
     """Yield the layouts of numbers or of tags, which take all columns without another purpose."""
-    options, are_tags = shared.options, shared.options.kind == "multilabel"
-    names = [one.name for one in table.columns]
-    others = {options.index_col, options.label_col, options.models_in}
-    free = [
-        one
-        for one in table.columns
-        if one.name not in others
-        and not (is_model(one.name) or (one.name and names_samples(one.name)))
-        and not (is_unnamed(one.name) and table.has_names and one.name and one is table.columns[0])
-    ]
-    true = [] if are_tags else called_true([column.name for column in free])
-    if len(true) < len(free) or not any(map(is_model, names)):
-        free = [one for one in free if one.name not in true]
-    free = [one for one in table.columns if one.name in options.usecols] or free
+    options = shared.options
+    free = _free_columns(table, shared)
     numeric = [
         one.name
         for one in free
         if shared.cell_kinds.get(one.name) in ("fraction", "whole", "binary")
         or _is_mostly_numbers(one)
     ]
-    lists = [one.name for one in free if one.name not in table.scalars]
-    counters = [
-        name
-        for name in numeric
-        if table.rows > 2
-        and name not in options.usecols
-        and are_consecutive(as_text(table.scalars[name].cells))
-    ]
-    is_wide = shared.tables == 1 and not (options.model_col or any(map(is_model, names)))
-    if are_tags:
-        if is_wide and not lists and len(numeric) > 1:
-            raise LayoutError(
-                f"{table.path} has tags of only one model; give a file for each model", table
-            )
-        paths, ignore = pattern_for(
-            [name for name in numeric if name not in counters], table, "class"
-        )
-        if paths:
-            yield TableLayout("a column for each tag", (Schema(tags=paths, ignore=ignore),), "tags")
-        elif is_wide and len(lists) > 1:
-            schema = with_model_in_each("tags", lists, table)
-            yield TableLayout("a column for each model", (schema,))
-        else:
-            yield from (
-                TableLayout("a list for each sample", (Schema(tags=paths_of(n)),), n) for n in lists
-            )
+    columns = _ValueColumns(
+        numeric,
+        lists=[one.name for one in free if one.name not in table.scalars],
+        counters=[name for name in numeric if _counts_rows(table, name, shared)],
+    )
+    names_models = options.model_col or any(is_model(one.name) for one in table.columns)
+    is_wide = shared.tables == 1 and not names_models
+    if options.kind == "multilabel":
+        yield from _layouts_of_tags(table, columns, is_wide=is_wide)
     elif is_wide and len(numeric) > 1:
-        for own in dict.fromkeys([(*numeric,), tuple(n for n in numeric if n not in counters)]):
-            what = "a column for each model" + (
-                f" but {counters[0]}" if len(own) < len(numeric) else ""
-            )
-            paths, ignore = pattern_for(own, table, "model")
-            # Row numbers that no model comes near are not answers.
-            hints = len(own) < len(numeric) and not _is_near_others(table, counters[0], own)
-            if own:
-                yield TableLayout(
-                    what,
-                    (Schema(number=paths, ignore=ignore),),
-                    own,
-                    hints=hints,
-                    models_in="columns",
-                )
+        yield from _with_numbers_of_each_model(table, columns)
     else:
-        varying = [name for name in numeric if name not in (*shared.equal_columns, *counters)]
-        for name in varying or numeric or lists:
-            yield TableLayout(
-                f"the numbers in {name or 'an array'}", (Schema(number=paths_of(name)),), name
-            )
+        yield from _with_numbers_in_one_column(columns, shared)
+
+
+class _ValueColumns(NamedTuple):
+    """Columns that can have numbers or tags.
+
+    Attributes:
+        numeric: those with a number in each cell.
+        lists: those with a list in each cell.
+        counters: those of ``numeric`` that count up, as row numbers do.
+    """
+
+    numeric: list[str]
+    lists: list[str]
+    counters: list[str]
+
+    @property
+    def without_counters(self) -> list[str]:
+        """The numeric columns that cannot be row numbers."""
+        return [name for name in self.numeric if name not in self.counters]
+
+
+def _free_columns(table: Table, shared: SharedColumns) -> list[Column]:
+    """Return the columns that name neither samples nor models, nor have the true values."""
+    options = shared.options
+    if chosen := [one for one in table.columns if one.name in options.usecols]:
+        return chosen
+    said = {options.index_col, options.label_col, options.models_in}
+    free = [one for one in table.columns if one.name not in said and not _is_key(one, table)]
+    # A tag can have any name, even "target".
+    true = [] if options.kind == "multilabel" else called_true([one.name for one in free])
+    if len(true) == len(free) and any(is_model(one.name) for one in table.columns):
+        return free  # In a long table, the only column left has the answers, even as "label".
+    return [one for one in free if one.name not in true]
+
+
+def _is_key(column: Column, table: Table) -> bool:
+    """Return whether a column names the models or the samples, judging by its header."""
+    if not column.name:
+        return False
+    is_index = is_unnamed(column.name) and table.has_names and column is table.columns[0]
+    return is_index or is_model(column.name) or names_samples(column.name)
+
+
+def _counts_rows(table: Table, name: str, shared: SharedColumns) -> bool:
+    if table.rows <= 2 or name in shared.options.usecols:
+        return False
+    return are_consecutive(as_text(table.scalars[name].cells))
+
+
+def _layouts_of_tags(
+    table: Table, columns: _ValueColumns, *, is_wide: bool
+) -> Iterator[TableLayout]:
+    """Yield the layouts of tags; ``is_wide`` if the table must have all models side by side.
+
+    Raises:
+        LayoutError: it has only one model.
+    """
+    if is_wide and not columns.lists and len(columns.numeric) > 1:
+        raise LayoutError(
+            f"{table.path} has tags of only one model; give a file for each model", table
+        )
+    paths, ignore = pattern_for(columns.without_counters, table, "class")
+    if paths:
+        yield TableLayout("a column for each tag", (Schema(tags=paths, ignore=ignore),), "tags")
+    elif is_wide and len(columns.lists) > 1:
+        schema = with_model_in_each("tags", columns.lists, table)
+        yield TableLayout("a column for each model", (schema,))
+    else:
+        for name in columns.lists:
+            yield TableLayout("a list for each sample", (Schema(tags=paths_of(name)),), name)
+
+
+def _with_numbers_of_each_model(table: Table, columns: _ValueColumns) -> Iterator[TableLayout]:
+    """Yield the layouts with a column for each model: with those that count up, and without."""
+
+    def layout(what: str, names: Sequence[str], hints: int = 0) -> TableLayout:
+        paths, ignore = pattern_for(names, table, "model")
+        schema = Schema(number=paths, ignore=ignore)
+        return TableLayout(what, (schema,), (*names,), hints=hints, models_in="columns")
+
+    yield layout("a column for each model", columns.numeric)
+    if columns.counters and (others := columns.without_counters):
+        counter = columns.counters[0]
+        # Row numbers that no model comes near are not answers.
+        hints = not _is_near_others(table, counter, others)
+        yield layout(f"a column for each model but {counter}", others, hints)
+
+
+def _with_numbers_in_one_column(
+    columns: _ValueColumns, shared: SharedColumns
+) -> Iterator[TableLayout]:
+    """Yield a layout for each column that can have all the numbers."""
+    # What is equal in all files, or counts up, is an answer only if nothing else is there.
+    varying = [name for name in columns.without_counters if name not in shared.equal_columns]
+    for name in varying or columns.numeric or columns.lists:
+        what = f"the numbers in {name or 'an array'}"
+        yield TableLayout(what, (Schema(number=paths_of(name)),), name)
 
 
 def _is_mostly_numbers(column: Column) -> bool:
@@ -288,134 +334,12 @@ def _is_near_others(table: Table, name: str, others: Sequence[str]) -> bool:
     return bool((abs(rows[:, 1:] - rows[:, :1]) < 1).any(axis=1).mean() > 0.5)
 
 
-def _with_groupings(shared: SharedColumns) -> SharedColumns:
-    """Find the possible ways to group the columns by model; return ``shared`` with them added.
-
-    The result also says what each column contains, such as text, integers or fractions.
-    """
-    tables = [table.scalars for table in shared.group]
-    columns = [*tables[0].values()]
-    cell_kinds = {one.name: kind_of_cells([each[one.name] for each in tables]) for one in columns}
-    if shared.options.kind in ("votes", "texts", "numbers", "multilabel"):
-        return replace(shared, cell_kinds=cell_kinds)
-    for name, cell_kind in cell_kinds.items():
-        if cell_kind == "fraction" and has_answers(name) and _few_have_fractions(tables[0], name):
-            cell_kinds[name] = "whole"
-    options, are_named = shared.options, not all(is_unnamed(one.name) for one in columns)
-    excluded = {options.index_col, options.label_col}
-    written = [
-        name
-        for name, cell_kind in cell_kinds.items()
-        if cell_kind not in ("text", "nothing") and _has_decimals(tables[0][name])
-    ]
-    if len(written) < 2 or constant_sum(_numbers_of_all_tables(tables, written)) != 1:
-        # If all columns sum up to 1, they are classes, even those that are equal in all files.
-        excluded |= shared.equal_columns
-    chosen = {cell_kinds[name] for name in options.usecols if name in cell_kinds}
-    # A single integer column contains labels, but several can be scores for the classes.
-    are_numbers = "fraction" in chosen or (
-        len(options.usecols) > 1 and options.models_in != "columns"
-    )
-    numbers, fractional = [], []
-    for name, cell_kind in cell_kinds.items():
-        if name not in options.usecols if options.usecols else name in excluded:
-            continue
-        # A column of only 1.0 and 0.0 can still be scores, of a fully confident network.
-        is_sure = cell_kind == "binary" and name in written and role_by_name(name) is None
-        is_sure &= "fraction" in cell_kinds.values()
-        # pandas also writes the votes 0 and 1 so, if a column has gaps.
-        is_sure = is_sure and (shared.tables > 1 or "" not in tables[0][name].texts.values)
-        if cell_kind == "fraction" or is_sure or (are_numbers and cell_kind in ("whole", "binary")):
-            numbers.append(name)
-            fractional.append(name)
-        elif cell_kind in ("whole", "binary") and not chosen and role_by_name(name) is None:
-            is_key = is_model(name) or names_samples(name) or (are_named and is_unnamed(name))
-            numbers += [] if is_key else [name]
-    if len(fractional) == 1 and not chosen and COSTS.search(words_of(fractional[0])):
-        if any(cell_kinds[column.name] == "text" and not column.is_distinct for column in columns):
-            numbers, fractional = [], []  # The fractions are a time or price, not scores.
-    if fractional and not chosen and _describe_votes(columns, cell_kinds, fractional, shared):
-        numbers, fractional = [], []  # The fractions describe the samples, such as a latitude.
-    if len(fractional) > 1 and not chosen:
-        answers = [
-            one.name
-            for one in columns
-            if cell_kinds[one.name] == "text" and 2 * len(one.texts.values) <= one.shape[0]
-        ]
-        is_ranking = is_descending(_numbers_of_all_tables(tables, fractional), few=True)
-        if (
-            sorted(without_common_parts(answers)) == sorted(without_common_parts(fractional))
-            and not is_ranking
-        ):
-            # Each model has a column of answers and one of confidences; only the answers count.
-            numbers, fractional = [], []
-    if fractional:  # Drop counts, written as 0, but keep an all-zero class, written as 0.0.
-        numbers = [name for name in numbers if name in written or name in fractional]
-    shared = replace(shared, cell_kinds=cell_kinds, fractional=tuple(fractional))
-    if len(numbers) < 2:
-        return shared
-    rows = _numbers_of_all_tables(tables, numbers)
-    is_alone = shared.tables < 2 and not any(map(is_model, {*cell_kinds} - {*numbers}))
-    found = [*groupings(tuple(numbers), tuple(fractional), rows, shared.label_count, is_alone)]
-    if options.usecols:  # The user has named exactly the columns of the classes.
-        whole = [one for one in found if sum(map(len, one.groups)) == len(numbers)]
-        found = whole or [Grouping((tuple(numbers),))]
-    return replace(shared, groupings=tuple(found))
-
-
-def _few_have_fractions(columns: Mapping[str, Column], name: str) -> bool:
-    """Return whether in a table that names each row's model, most have only whole numbers."""
-    models = next((one.texts for key, one in columns.items() if is_model(key)), None)
-    values = as_numbers(columns[name].cells) if models else np.zeros(0)
-    is_fraction = np.isinf(values) | (np.nan_to_num(values) % 1 > 0)
-    return models is not None and 2 * len(models.take(is_fraction.nonzero()[0]).used) < len(
-        models.values
-    )
-
-
-def _describe_votes(
-    columns: Sequence[Column],
-    kinds: Mapping[str, str],
-    fractional: Sequence[str],
-    shared: SharedColumns,
-) -> bool:
-    """Return whether other columns have votes, so that the fractions are not scores."""
-    if have_votes([one for one in columns if kinds[one.name] == "text"], 3):
-        return True
-    whole = [
-        one
-        for one in columns
-        if kinds[one.name] in ("whole", "binary") and role_by_name(one.name) not in TRUE_ROLES
-    ]
-    # Class numbers count only if they are the most columns, as scores can be whole by chance.
-    return shared.tables == len(fractional) == 1 and have_votes(whole, 3)
-
-
-def _has_decimals(column: Column) -> bool:
-    held = column.held
-    return (
-        "." in str(held.values[held.codes[0]])
-        if isinstance(held, Coded)
-        else held.dtype.kind == "f"
-    )
-
-
-def _numbers_of_all_tables(tables: Sequence[Mapping[str, Column]], names: Sequence[str]) -> Rows:
-    """Stack up to 1,000 rows of each table into one array with the numeric columns ``names``.
-
-    Rows with a missing value are dropped.  If none would remain, missing values become 0 instead.
-    """
-    rows = np.concatenate([rows_of(columns[name] for name in names) for columns in tables])
-    sound = rows[~np.isnan(rows).any(axis=1)]
-    return np.asarray(sound if len(sound) else np.nan_to_num(rows))
-
-
 def _columns_of_ranks(table: Table, shared: SharedColumns) -> list[str]:
     """Return the columns in which each row is a permutation of 1, 2, 3, ...; or an empty list."""
     whole = [name for name, kind in shared.cell_kinds.items() if kind == "whole"]
     if len(whole) < 3 or table.rows < 2 or not shared.groupings:
         return []
-    return whole if are_ranks(_numbers_of_all_tables([table.scalars], whole)) else []
+    return whole if are_ranks(numbers_of_all_tables([table.scalars], whole)) else []
 
 
 def _no_layout_error(table: Table, shared: SharedColumns) -> DataError:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
+from typing import NamedTuple
 
 import numpy as np
 
@@ -15,8 +16,16 @@ from poqi_runner.guessing.statistics import agreement_of_models, kind_of_cells, 
 from poqi_runner.kinds.checks import SIGNIFICANT
 from poqi_runner.reading.answers import ModelAnswers, most
 from poqi_runner.reading.fields import select
-from poqi_runner.reading.names import ColumnRole, is_model, is_name, names_samples, role_by_name
+from poqi_runner.reading.names import (
+    ALL_LABELS,
+    ColumnRole,
+    is_model,
+    is_name,
+    names_samples,
+    role_by_name,
+)
 from poqi_runner.reading.paths import path_of
+from poqi_runner.reading.schema import Schema
 from poqi_runner.reading.spelling import are_consecutive, are_consecutive_in_any_order, file_stem
 
 _MANY = 8
@@ -58,53 +67,91 @@ def with_model_column(
         DataError: the tables of several models seem to be stacked without their names.
     """
     schema, *others = layout.schemas
-
-    def by(name: str) -> TableLayout:
-        path = path_of(name)
-        sample = tuple(one for one in schema.sample if one != path)
-        return layout._replace(schemas=(schema._replace(model=(path,), sample=sample),))
-
+    name: str | None
     if hints.model_col in table.scalars and not others:
-        return by(hints.model_col)
-    if (
-        hints.models_in
-        or layout.models_in
-        or layout.is_one_sample
-        or "{" in "".join(schema.values).replace("{class}", "")
-    ):
+        name = hints.model_col
+    elif hints.models_in or _says_where_models_are(layout):
+        name = None
+    else:
+        name = _model_column(schema, table, is_alone=is_alone)
+    if name is None:
         return layout
+    path = path_of(name)
+    sample = tuple(one for one in schema.sample if one != path)
+    return layout._replace(schemas=(schema._replace(model=(path,), sample=sample),))
+
+
+def _says_where_models_are(layout: TableLayout) -> bool:
+    has_placeholder = "{" in "".join(layout.schemas[0].values).replace("{class}", "")
+    return bool(layout.models_in) or layout.is_one_sample or has_placeholder
+
+
+def _model_column(schema: Schema, table: Table, *, is_alone: bool) -> str | None:
+    """Return the column that names the models, among those that ``schema`` leaves unused."""
     selected = select([schema._replace(name="one")], [table])
     whole = selected.models[0]
-    cells = {name: whole.field(name) for name in key_columns(table, selected.columns)}
-    keys = {name: one for name, one in cells.items() if one is not None and not whole.fault}
+    keys = _cells_of_keys(whole, key_columns(table, selected.columns))
     counts = {name: len(one.used) for name, one in keys.items()}
     repeating = [name for name, count in counts.items() if 1 < count < whole.rows]
-    named = [name for name in repeating if is_model(name)]
-    if named and any(map(names_samples, repeating)) and len(named) == 1:
-        return by(named[0])
+    named = [*filter(is_model, repeating)]
+    if len(named) == 1 and any(map(names_samples, repeating)):
+        return named[0]  # The headers say it all, as with "worker" and "task".
     again = [name for name in repeating if _repeats_samples(name, keys, counts, is_alone)]
-    if named and (found := [name for name in named if name in again]):
-        return by(found[0])
-    if any(
-        count == whole.rows and not are_consecutive(texts_of(keys[name]))
-        for name, count in counts.items()
-    ):
-        return layout  # Each row is another sample, so no column names models.
+    if confirmed := [name for name in named if name in again]:
+        return confirmed[0]
+    if _has_own_sample_in_each_row(keys, counts, whole.rows):
+        return None
     if named:
-        return by(named[0])
+        return named[0]
+    return _unmarked_model_column(whole, table, keys, repeating, again)
+
+
+def _cells_of_keys(model: ModelAnswers, names: Sequence[str]) -> dict[str, Coded]:
+    if model.fault:
+        return {}
+    return {name: cells for name in names if (cells := model.field(name)) is not None}
+
+
+def _has_own_sample_in_each_row(
+    keys: Mapping[str, Coded], counts: Mapping[str, int], rows: int
+) -> bool:
+    # Row numbers differ in each row of any table, so they show nothing.
+    return any(counts[name] == rows and not are_consecutive(texts_of(keys[name])) for name in keys)
+
+
+def _unmarked_model_column(
+    whole: ModelAnswers,
+    table: Table,
+    keys: Mapping[str, Coded],
+    repeating: Sequence[str],
+    again: Sequence[str],
+) -> str | None:
+    """Look for names of models in the columns ``repeating``, whose headers say nothing.
+
+    ``whole`` has all rows as one model.  ``again`` has the columns that tell apart the rows of a
+    sample.
+
+    Raises:
+        LayoutError: such a column can name models, or something else such as epochs.
+    """
     scores = scores_of([whole])[0]
+    counts = {name: len(keys[name].used) for name in repeating}
     agreed = {
-        name: _agreement(scores, name, keys) for name in repeating if counts[name] <= _MOST_MODELS
+        name: agreement
+        for name in repeating
+        if counts[name] <= _MOST_MODELS
+        and (agreement := _agreement(scores, name, keys)) is not None
     }
     # Sample names repeat just like model names, but only a split by model gives parts that agree.
-    sure = [name for name, one in agreed.items() if one is not None and one > SIGNIFICANT]
-    again = [name for name in again if agreed.get(name) is not None or whole.role == "answer"]
-    if not sure and not again:
+    sure = [name for name, agreement in agreed.items() if agreement > SIGNIFICANT]
+    # Networks score all samples, but the voters of a crowd need not answer equally many.
+    possible = [name for name in again if name in agreed or whole.role == "answer"]
+    if not sure and not possible:
         _check_row_numbers(scores, keys, table)
-        return layout
-    best = max(sure or again, key=lambda name: (agreed.get(name) or 0, -counts[name]))
+        return None
+    best = max(sure or possible, key=lambda name: (agreed.get(name, 0), -counts[name]))
     if best in sure and is_unnamed(best) and not texts_of(keys[best])[0].isdigit():
-        return by(best)
+        return best  # pandas.concat(tables, keys=names) writes this.
     raise LayoutError(
         f"{table.path} has several rows for one sample, one for each {best}; if these are not "
         "models, keep only the rows that you need",
@@ -194,69 +241,116 @@ def sample_columns(
     Raises:
         DataError: there are scores, and the column that names the samples repeats them.
     """
-    own = [one for one in own if not one.fault]
-    own = sorted(own, key=lambda one: -one.rows)[:_EXAMINED]
+    own = sorted((one for one in own if not one.fault), key=lambda one: -one.rows)[:_EXAMINED]
     if not own:
         return ()
-    are_votes = own[0].role != "scores"
-
-    def is_called(name: str) -> bool:
-        return names_samples(name) if are_votes else role_by_name(name) is ColumnRole.SAMPLE
-
     unique = [possible_samples(one, names) for one in own]
-    ranked = []
-    for name in names:
-        columns = [one[name] for one in unique if name in one]
-        if 2 * len(columns) <= len(own) or (is_model(name) and len(own) > 1):
-            continue
-        heads = [texts_of(one, _MOST_NAMES) for one in columns]
-        is_index = is_unnamed(name) or is_name(name)
-        are_rows = most(
-            are_consecutive(texts) or (is_index and are_consecutive_in_any_order(texts))
-            for texts in heads
-        )
-        is_shared = _is_shared(columns, [[*one.values()] for one in others])
-        # Row numbers name nothing if the files count differently, or skip different samples.
-        starts = {texts[0] for texts in heads}
-        is_even = len({len(one.codes) for one in columns}) == 1
-        is_apart = len({id(one.values) for one in columns}) > 1
-        if are_rows and starts <= {"0", "1"} and most(map(are_consecutive, heads)):
-            if (
-                (len(starts) > 1 and is_even and is_apart)
-                or not is_shared
-                or (is_index and not is_even)
-            ):
-                continue
-        are_rows = are_rows and (is_index or starts <= {"0", "1"})
-        is_text = role_by_name(name) is not ColumnRole.SAMPLE
-        is_label = role_by_name(name) in (ColumnRole.TRUTH, ColumnRole.LABEL, ColumnRole.PREDICTION)
-        if not is_label or (own[0].rows > _MANY and is_shared):
-            ranked.append(
-                ((not is_shared, is_label, are_rows, not is_called(name), is_index, is_text), name)
-            )
-    best = min(ranked, key=lambda one: one[0], default=None)
+    ranks = {name: rank for name in names if (rank := _rank_of(name, own, unique, others))}
     repeated = [
-        name for name in names if is_called(name) and not any(name == one for _, one in ranked)
+        name
+        for name in names
+        if _is_called_sample(name, own[0]) and not most(name in one for one in unique)
     ]
-    repeated = [name for name in repeated if not most(name in one for one in unique)]
-    if best is not None and not (best[0][0] and repeated and are_votes):
-        return paths_of(best[1])
+    if ranks:
+        best = min(ranks, key=ranks.__getitem__)
+        # Beside a "question" that repeats, names that the models do not share only number answers.
+        if not (ranks[best].is_unshared and repeated and own[0].role != "scores"):
+            return paths_of(best)
     if joint := next(_joint_columns(own, names), None):
         return paths_of(*joint)
-    counts = {name: len(cells.used) for name in repeated if (cells := own[0].field(name))}
-    for name in sorted(counts, key=counts.__getitem__, reverse=True):
-        cells = own[0].field(name)
-        few = 0 if cells and texts_of(cells, 1)[0].isdigit() else max(len(own[0].classes), 2)
-        is_long = (
-            cells is not None
-            and len(cells.codes) < len(cells.values) * 2
-            and len(cells.values) > counts[name]
-        )
-        if are_votes and (2 * counts[name] > own[0].rows or is_long):
-            return paths_of(name)  # A question can be asked twice.
-        if not are_votes and counts[name] > few:
+    return _repeated_key(own[0], repeated)
+
+
+class _Rank(NamedTuple):
+    """What speaks against a column as the names of the samples, the weightiest reason first."""
+
+    is_unshared: bool
+    is_label: bool
+    counts_rows: bool
+    has_other_name: bool
+    is_index: bool
+    is_text: bool
+
+
+def _is_called_sample(name: str, model: ModelAnswers) -> bool:
+    # Beside scores, "question" or "text" can be the name of a class.
+    if model.role == "scores":
+        return role_by_name(name) is ColumnRole.SAMPLE
+    return names_samples(name)
+
+
+def _rank_of(
+    name: str,
+    own: Sequence[ModelAnswers],
+    unique: Sequence[Mapping[str, Coded]],
+    others: Sequence[Mapping[str, Coded]],
+) -> _Rank | None:
+    """Judge a column as the names of the samples; None if it cannot have them.
+
+    ``unique`` has the :func:`possible_samples` of each model in ``own``.
+    """
+    columns = [one[name] for one in unique if name in one]
+    if 2 * len(columns) <= len(own) or (is_model(name) and len(own) > 1):
+        return None
+    is_index = is_unnamed(name) or is_name(name)
+    is_shared = _is_shared(columns, [[*one.values()] for one in others])
+    heads = [texts_of(one, _MOST_NAMES) for one in columns]
+    if _are_row_numbers(heads) and not (is_shared and _count_alike(columns, heads, is_index)):
+        return None
+    role = role_by_name(name)
+    is_label = role in ALL_LABELS
+    # In a short table, labels can all differ by chance.
+    if is_label and not (own[0].rows > _MANY and is_shared):
+        return None
+    return _Rank(
+        is_unshared=not is_shared,
+        is_label=is_label,
+        counts_rows=_counts_rows(heads, is_index=is_index),
+        has_other_name=not _is_called_sample(name, own[0]),
+        is_index=is_index,
+        is_text=role is not ColumnRole.SAMPLE,
+    )
+
+
+def _are_row_numbers(heads: Sequence[Sequence[str]]) -> bool:
+    """Return whether the first cells of several models count up from 0 or 1."""
+    return {texts[0] for texts in heads} <= {"0", "1"} and most(map(are_consecutive, heads))
+
+
+def _counts_rows(heads: Sequence[Sequence[str]], *, is_index: bool) -> bool:
+    """Return whether cells are row numbers; an index keeps them when its rows are shuffled."""
+    if not is_index:
+        return _are_row_numbers(heads)
+    return most(are_consecutive(texts) or are_consecutive_in_any_order(texts) for texts in heads)
+
+
+def _count_alike(columns: Sequence[Coded], heads: Sequence[Sequence[str]], is_index: bool) -> bool:
+    """Return whether equal row numbers of several models can stand for the same sample."""
+    if len({len(one.codes) for one in columns}) > 1:
+        return not is_index  # Files that skip different samples still number their rows 0, 1, 2.
+    # Files of equal length that start at 0 and at 1 have the same samples under other numbers.
+    are_several_tables = len({id(one.values) for one in columns}) > 1
+    return not (are_several_tables and len({texts[0] for texts in heads}) > 1)
+
+
+def _repeated_key(model: ModelAnswers, names: Sequence[str]) -> tuple[str, ...]:
+    """Choose among columns that are called like samples, though their values repeat.
+
+    Raises:
+        DataError: the model has several rows of scores for one sample.
+    """
+    keys = _cells_of_keys(model, names)
+    for name, cells in sorted(keys.items(), key=lambda item: -len(item[1].used)):
+        count = len(cells.used)
+        if model.role != "scores":
+            # In a long table, the other models have further samples.
+            is_long = len(cells.codes) < 2 * len(cells.values) and len(cells.values) > count
+            if 2 * count > model.rows or is_long:
+                return paths_of(name)  # A question can be asked twice.
+        # No more words than there are classes can be labels, in a column such as "name".
+        elif texts_of(cells, 1)[0].isdigit() or count > max(len(model.classes), 2):
             raise DataError(
-                f"{own[0].title} has several rows for one {name}; there must be one for each"
+                f"{model.title} has several rows for one {name}; there must be one for each"
             )
     return ()
 

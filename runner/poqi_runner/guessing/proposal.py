@@ -1,7 +1,7 @@
 """Propose a schema for tables whose meaning the user has not said, or ask her."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple, cast
 
@@ -163,44 +163,73 @@ def _groups(
     Raises:
         DataError: half of the tables have no layout.
     """
+    shared = SharedColumns(hints, (), len(tables), *_labels_in(files.truth), _equal_columns(tables))
+    groups, failed = [], []
+    for own in _with_same_columns(tables):
+        try:
+            groups.append(_Group(own, _layout_of(replace(shared, group=own), settings, choice)))
+        except DataError as error:
+            failed += [(table, error) for table in own]
+    for group in _legends(groups):
+        groups.remove(group)
+        failed += [(table, DataError("it has no scores")) for table in group.tables]
+    _sort_out_failed(failed, [table for group in groups for table in group.tables], files)
+    return groups
+
+
+def _with_same_columns(tables: Sequence[Table]) -> Iterable[list[Table]]:
     alike: dict[tuple[object, ...], list[Table]] = {}
     for table in tables:
         names = tuple((one.name, len(one.shape), one.is_nested) for one in table.columns)
+        # Lone arrays have no names, so only their type tells scores from labels.
         is_float = len(names) == 1 and table.columns[0].cells.dtype.kind == "f"
         alike.setdefault((names, is_float), []).append(table)
-    shared = SharedColumns(hints, (), len(tables), *_labels_in(files.truth), _equal_columns(tables))
-    groups, failed = [], []
-    for own in alike.values():
-        try:
-            if choice is not None and any(choice.table is table for table in own):
-                layout = choice.layout
-            else:
-                layout = chosen_layout(replace(shared, group=own))
-            if not settings.model and layout.schemas[0].model == ():
-                layout = _with_model_column(layout, own, hints, is_alone=len(tables) < 2)
-            groups.append(_Group(own, layout))
-        except DataError as error:
-            failed += [(table, error) for table in own]
+    return alike.values()
+
+
+def _layout_of(shared: SharedColumns, settings: Schema, choice: Choice | None) -> TableLayout:
+    """Return the layout of the tables ``shared.group``, with the column that names the models."""
+    if choice is not None and any(choice.table is table for table in shared.group):
+        layout = choice.layout
+    else:
+        layout = chosen_layout(shared)
+    if settings.model or layout.schemas[0].model:
+        return layout
+    return _with_model_column(layout, shared.group, shared.options, is_alone=shared.tables < 2)
+
+
+def _legends(groups: Sequence[_Group]) -> list[_Group]:
+    """Return the sheets that have only labels, in workbooks whose other sheets have scores."""
     scored = {
         one.path for group in groups if group.layout.schemas[0].scores for one in group.tables
     }
-    for group in [group for group in groups if group.layout.schemas[0].role == "answer"]:
-        if all(one.sheet and one.path in scored for one in group.tables):  # A legend beside scores.
-            groups.remove(group)
-            failed += [(table, DataError("it has no scores")) for table in group.tables]
-    read = [table for group in groups for table in group.tables]
-    models = []
+    return [
+        group
+        for group in groups
+        if group.layout.schemas[0].role == "answer"
+        and all(one.sheet and one.path in scored for one in group.tables)
+    ]
+
+
+def _sort_out_failed(
+    failed: Sequence[tuple[Table, DataError]], read: Sequence[Table], files: GivenFiles
+) -> None:
+    """Leave out the tables without a layout that are no models; the others become failed models.
+
+    Raises:
+        DataError: half of the models have failed.
+    """
+    faults = []
     for table, fault in failed:
         if table.sheet and any(table.path == one.path for one in read):
             files.warnings.append(f"{table.path}: the sheet {table.sheet} is left out")
         elif read and files.in_folder and not _is_like(table, read):
-            files.leave_out(table.path, str(fault))
+            files.leave_out(table.path, str(fault))  # A folder also has logs and settings.
         else:
-            models.append(fault)
+            faults.append(fault)
             files.failed[table.place] = fault
-    if models and len(files.failed) >= len({table.place for table in read}):
-        raise models[0]
-    return groups
+    if faults and len(files.failed) >= len({table.place for table in read}):
+        raise faults[0]
 
 
 def _with_model_column(
@@ -372,55 +401,112 @@ def _with_files(
     Raises:
         LayoutError: it is unclear whether the files are models, or parts of the same models.
     """
-    names = {id(table): name for name, own in files.models.items() for table in own}
     if not groups[0].tables[0].is_file:
-        for group in groups:
-            if group.has_models and len(files.models) > 1:
-                raise _several_in_each(group)
-            own = tuple(table.place for table in group.tables) if len(groups) > 1 else ()
-            yield from ((group, one._replace(files=own)) for one in group.layout.schemas)
+        yield from _with_places_of_objects(groups, files)
         return
-    folder = files.root.absolute().name
+    inner, model_of = _roles_of_files(groups, files, hints)
+    for group in groups:
+        keys = _keys_of_files(group, files, hints, inner, model_of)
+        keys = keys._replace(sheet=_sheets(group, groups))
+        for schema in group.layout.schemas:
+            yield group, keys.over(schema)._replace(ignore=(*schema.ignore, *keys.ignore))
+
+
+def _with_places_of_objects(
+    groups: Sequence[_Group], files: GivenFiles
+) -> Iterator[tuple[_Group, Schema]]:
+    """Yield the schemas of tables from Python, where ``files`` has the names of the models."""
+    for group in groups:
+        if group.has_models and len(files.models) > 1:
+            raise _several_in_each(group)
+        own = tuple(table.place for table in group.tables) if len(groups) > 1 else ()
+        yield from ((group, one._replace(files=own)) for one in group.layout.schemas)
+
+
+def _roles_of_files(
+    groups: Sequence[_Group], files: GivenFiles, hints: Hints
+) -> tuple[str, dict[int, str]]:
+    """Decide whether files are models, or parts of one.
+
+    Returns:
+        What a file's stem stands for within a model, ``*`` or ``{class}``; and the name of the
+        model by the ``id`` of each table, which is "" if all files are one model.
+    """
     singles = _single_models(groups, files) if hints.models_in in (None, "folder") else {}
     inner, joined = "*", shards(singles)
     if len(singles) == len(files.models) and are_classes([one for one, _ in singles.values()]):
         inner = "{class}"
     elif hints.models_in == "folder":
         joined = dict.fromkeys(files.models, "")
-    for group in groups:
-        tables, own_inner, keys = group.tables, inner, Schema()
-        if group.layout.is_one_sample:
-            is_parts = tables[0].place in files.folders or hints.models_in == "folder"
-            if is_parts or (len(tables) >= _MANY_FILES and hints.models_in is None):
-                own_inner = "{sample}"
-            elif len(tables) > 1 and hints.models_in is None:
-                raise LayoutError(
-                    f"{tables[0].path} and the other files have a row for each class, but no "
-                    f"samples; if each file is one sample, add {setting('models_in', 'folder')}",
-                    tables[0],
-                )
-            else:
-                keys = Schema(width=tables[0].rows)
-        called = [joined.get(names[id(table)], names[id(table)]) for table in tables]
-        if group.has_models and hints.models_in == "columns":
-            called = [""] * len(tables)
-        elif group.has_models and len({table.place for table in tables} - files.folders) > 1:
-            if len({tuple(one.name for one in _tried(group, table)) for table in tables[:3]}) == 1:
-                if len(_tried(group, tables[0])) > 1 and not hints.usecols:
-                    raise _several_in_each(group)
-        elif own_inner != "*" or "" in called:
-            keys = keys._replace(name=None if tables[0].place in files.folders else folder)
-        patterns = [
-            pattern_of(t, name, files, own_inner) for t, name in zip(tables, called, strict=True)
-        ]
-        if len(files.models) == 1 and own_inner == "*" and (group.has_models or not files.folders):
-            patterns = [
-                table.place if not files.folders else f"*/*{table.path.suffix}" for table in tables
-            ]
-        paths, ignore = with_ignored(tuple(dict.fromkeys(patterns)), tables, files)
-        keys = keys._replace(files=paths, sheet=_sheets(group, groups))
-        for schema in group.layout.schemas:
-            yield group, keys.over(schema)._replace(ignore=(*schema.ignore, *ignore))
+    return inner, {
+        id(table): joined.get(name, name) for name, own in files.models.items() for table in own
+    }
+
+
+def _keys_of_files(
+    group: _Group, files: GivenFiles, hints: Hints, inner: str, model_of: Mapping[int, str]
+) -> Schema:
+    """Return the keys that select a group's files; see :func:`_roles_of_files` for the last two."""
+    tables, keys = group.tables, Schema()
+    if group.layout.is_one_sample and _are_samples(tables, files, hints):
+        inner = "{sample}"
+    elif group.layout.is_one_sample:
+        keys = Schema(width=tables[0].rows)
+    called = [model_of[id(table)] for table in tables]
+    if group.has_models and hints.models_in == "columns":
+        called = [""] * len(tables)  # The columns alone name the models, so the files are parts.
+    elif group.has_models and len({table.place for table in tables} - files.folders) > 1:
+        _check_names_in_files(group, hints)
+    elif (inner != "*" or "" in called) and tables[0].place not in files.folders:
+        keys = keys._replace(name=files.root.absolute().name)  # All files are one model.
+    paths, ignore = with_ignored(_patterns(group, called, files, inner), tables, files)
+    return keys._replace(files=paths, ignore=ignore)
+
+
+def _are_samples(tables: Sequence[Table], files: GivenFiles, hints: Hints) -> bool:
+    """Return whether files with a row for each class are the samples of a model, and not models.
+
+    Raises:
+        LayoutError: there are a few such files, which can be either.
+    """
+    if tables[0].place in files.folders or hints.models_in == "folder":
+        return True
+    if hints.models_in is not None or len(tables) == 1:
+        return False
+    if len(tables) >= _MANY_FILES:
+        return True
+    raise LayoutError(
+        f"{tables[0].path} and the other files have a row for each class, but no samples; if each "
+        f"file is one sample, add {setting('models_in', 'folder')}",
+        tables[0],
+    )
+
+
+def _check_names_in_files(group: _Group, hints: Hints) -> None:
+    """Check that files with several models each do not all have the same.
+
+    Raises:
+        LayoutError: they do, so these may be tags or questions, or the files may be parts.
+    """
+    names = {tuple(one.name for one in _tried(group, table)) for table in group.tables[:3]}
+    if len(names) == 1 and len(names.pop()) > 1 and not hints.usecols:
+        raise _several_in_each(group)
+
+
+def _patterns(
+    group: _Group, called: Sequence[str], files: GivenFiles, inner: str
+) -> tuple[str, ...]:
+    """Return the patterns of a group's files; ``called`` has the model of each table."""
+    tables = group.tables
+    is_alone = len(files.models) == 1 and inner == "*"
+    if is_alone and not files.folders:
+        patterns = [table.place for table in tables]
+    elif is_alone and group.has_models:
+        patterns = [f"*/*{table.path.suffix}" for table in tables]
+    else:
+        pairs = zip(tables, called, strict=True)
+        patterns = [pattern_of(table, name, files, inner) for table, name in pairs]
+    return tuple(dict.fromkeys(patterns))
 
 
 def _several_in_each(group: _Group) -> LayoutError:

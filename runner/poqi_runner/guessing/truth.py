@@ -1,5 +1,6 @@
 """Look for true labels that the user has not named: beside the answers, or in a file nearby."""
 
+from collections.abc import Sequence
 from contextlib import suppress
 
 from poqi_runner.errors import DataError
@@ -37,36 +38,51 @@ def _labels_beside(search: TruthSearch, known: Known) -> TrueLabels | None:
     """
     unused = sorted(name for name, key in search.used.items() if not key)
     if not known.are_votes:
-        for role in TRUE_ROLES:
-            for name in (name for name in unused if role_by_name(name) is role):
-                if found := labels_in_column(
-                    name, name, search, known, is_doubtful=role is ColumnRole.LABEL
-                ):
-                    return found
+        return _labels_by_name(unused, search, known)
+    candidates = [name for name in unused if _has_classes_of_models(name, search, known)]
+    name = next(iter(called_true(candidates)), None)
+    if name is None:
+        name = _equal_in_all_files(candidates, search, known)
+    if name is None:
         return None
-    labels, alike = (
-        {name.casefold() for name in known.classes or map(str, range(min(known.size, 1 << 16)))},
-        [],
-    )
-    for name in unused:
-        cells = search.models[0].field(name)
-        own = (
-            set() if cells is None else {text_of(value).casefold() for value in cells.values} - {""}
-        )
-        if own and (
-            known.are_texts
-            or are_shared(own, own & labels)
-            or (own & labels and role_by_name(name) is ColumnRole.TRUTH)
-        ):
-            alike.append(name)
-    for name in called_true(alike):
-        return labels_in_column(name, name, search, known, is_doubtful=False)
-    for name in (
-        alike if len({one.path for one in search.models}) > 1 and not known.are_texts else ()
-    ):
-        beside = column_beside(search.models, search.axis, name)
-        if beside and not beside[1] and len(beside[0].used) > 1:
-            return labels_in_column(name, name, search, known, is_doubtful=False)
+    return labels_in_column(name, name, search, known, is_doubtful=False)
+
+
+def _labels_by_name(names: Sequence[str], search: TruthSearch, known: Known) -> TrueLabels | None:
+    """Find true labels beside scores, with which a column's values cannot be compared."""
+    for role in TRUE_ROLES:
+        for name in names:
+            if role_by_name(name) is not role:
+                continue
+            is_doubtful = role is ColumnRole.LABEL  # "label" can also be the model's own answer.
+            if found := labels_in_column(name, name, search, known, is_doubtful=is_doubtful):
+                return found
+    return None
+
+
+def _has_classes_of_models(name: str, search: TruthSearch, known: Known) -> bool:
+    cells = search.models[0].field(name)
+    if cells is None:
+        return False
+    values = {text_of(value).casefold() for value in cells.values} - {""}
+    if known.are_texts:
+        return bool(values)  # Free text has no list of classes to compare with.
+    classes = known.classes or map(str, range(min(known.size, 1 << 16)))
+    shared = values & {label.casefold() for label in classes}
+    if role_by_name(name) is ColumnRole.TRUTH:
+        return bool(shared)  # With a name such as "truth", one common class is enough.
+    return are_shared(values, shared)
+
+
+def _equal_in_all_files(names: Sequence[str], search: TruthSearch, known: Known) -> str | None:
+    """Return the first column that varies, but not between files, as predictions would."""
+    if len({one.path for one in search.models}) < 2 or known.are_texts:
+        return None
+    for name in names:
+        if beside := column_beside(search.models, search.axis, name):
+            cells, differing = beside
+            if not differing and len(cells.used) > 1:
+                return name
     return None
 
 

@@ -190,64 +190,121 @@ def layouts_of_labels(
     Raises:
         LayoutError: it is unclear which columns vote.
     """
-    options, columns = shared.options, table.scalars
+    options = shared.options
     if options.models_in == "rows":
-        yield _with_rows_of_models(
-            table, options.usecols or _samples_in_columns(table, shared), shared
-        )
+        samples = options.usecols or _samples_in_columns(table, shared)
+        yield _with_rows_of_models(table, samples, shared)
         return
     if options.usecols:
-        yield _in_columns(table, [name for name in columns if name in options.usecols])
+        yield _in_columns(table, [name for name in table.scalars if name in options.usecols])
         return
     compared = {name: _compared_columns(name, shared) for name in names}
-    truths = called_true(names)
-    candidates = [
-        name
-        for name in names
-        if name not in (options.label_col, options.index_col, options.models_in)
-        and not (compared[name] or has_options(name) or shared.cell_kinds[name] == "nothing")
-        and (name in truths or not marks_right_answers(name))
-        and not (names_samples(name) and (table.has_names or not is_unnamed(name)))
-        and not (is_unnamed(name) and table.has_names and name == table.columns[0].name)
-    ]
-    candidates = [*names] if len(columns) == 1 else candidates
+    candidates = _candidates(table, compared, shared)
     whole = [name for name in candidates if shared.cell_kinds[name] != "fraction"]
-    is_long = options.model_col or _has_row_for_each_answer(table)
-    groups = [] if is_long else _models_in_columns(table, whole, candidates, shared)
-    voters = [name for group in groups for name in group]
-    if options.model_col is not None or any(is_model(one) and one not in voters for one in columns):
-        groups = []
-    elif len(voters) > table.rows:
-        groups = [voters]  # Each row can be a model, and each column a sample.
-    is_single = not groups
+    groups = _groups_of_voters(table, whole, candidates, shared)
+    may_be_one_column = not groups
     for group in groups:
-        true = true_columns(group) or [name for name in group if name in shared.equal_columns]
-        models = [name for name in group if name not in true] or group
-        if not (true or options.label_col or shared.label_count):
-            _ask_for_true_labels(table, group, compared)
-        known = frozenset[str]().union(*map(shared.texts, group))
-        is_full = len(models) > _MOST_MODELS and "" not in _cells(columns[models[0]])
-        if is_full and len(known) > _MOST_MODELS and options.kind is None and table.is_file:
-            continue  # These are measurements, such as the pixels of pictures.
-        hints = (
-            (_are_words(known, table) or _are_often_equal(table, models))
-            + bool(true)
-            + all(is_model(re.sub(r"\d", "", n)) for n in models)
-        )
-        layout = _in_columns(table, models)._replace(hints=hints)
-        if len(models) > 1:
-            if (
-                agreement_of_models(one_hot([votes_in(columns[n]) for n in models[:40]]))
-                > SIGNIFICANT
-            ):
-                layout = layout._replace(facts=frozenset({"models agree"}))
-            if shared.tables == 1 and options.models_in is None:
-                yield from _alternatives(table, models, layout, shared)
-            # Either of two columns may be the true labels, so also try each on its own.
-            is_single |= len(models) == 2 and not (true or layout.facts or not table.is_file)
-        yield layout
-    if is_single:
+        true = _true_among(group, table, compared, shared)
+        layout = _layout_of_group(table, group, true, shared)
+        if layout is None:
+            continue
+        yield from _with_alternatives(table, layout, shared)
+        # Either of two columns may be the true labels, so also try each on its own.
+        if len(layout.voters) == 2 and table.is_file and not (true or layout.facts):
+            may_be_one_column = True
+    if may_be_one_column:
         yield from _in_one_column(table, whole or candidates, shared)
+
+
+def _candidates(
+    table: Table, compared: Mapping[str, Sequence[str]], shared: SharedColumns
+) -> list[str]:
+    """Return those keys of ``compared`` that can be votes or true labels."""
+    if len(table.scalars) == 1:
+        return [*compared]
+    options = shared.options
+    said = (options.label_col, options.index_col, options.models_in)
+    # "correct" is mostly a flag, but "correct answer" has the true labels.
+    flags = {*filter(marks_right_answers, compared)} - {*called_true(compared)}
+    return [
+        name
+        for name, pair in compared.items()
+        if name not in said and name not in flags and not pair
+        if shared.cell_kinds[name] != "nothing" and not has_options(name)
+        if not _is_sample_key(name, table)
+    ]
+
+
+def _is_sample_key(name: str, table: Table) -> bool:
+    """Return whether a column's header, or the lack of one among others, marks sample names."""
+    if not is_unnamed(name):
+        return names_samples(name)
+    return table.has_names and (names_samples(name) or name == table.columns[0].name)
+
+
+def _groups_of_voters(
+    table: Table, whole: Sequence[str], candidates: Sequence[str], shared: SharedColumns
+) -> list[list[str]]:
+    """Return the groups of columns that can each be all models; none for a long table."""
+    if shared.options.model_col is not None or _has_row_for_each_answer(table):
+        return []
+    groups = _models_in_columns(table, whole, candidates, shared)
+    voters = [name for group in groups for name in group]
+    # A column such as "judge" names the models, unless it votes like the others.
+    if any(is_model(name) and name not in voters for name in table.scalars):
+        return []
+    if len(voters) > table.rows:
+        return [voters]  # Each row can be a model, and each column a sample.
+    return groups
+
+
+def _true_among(
+    group: Sequence[str], table: Table, compared: Mapping[str, Sequence[str]], shared: SharedColumns
+) -> list[str]:
+    """Return the columns of a group that have the true labels: by name, or as equal in all files.
+
+    Raises:
+        LayoutError: one of them has the true labels, and it is unclear which.
+    """
+    true = true_columns(group) or [name for name in group if name in shared.equal_columns]
+    if not (true or shared.options.label_col or shared.label_count):
+        _ask_for_true_labels(table, group, compared)
+    return true
+
+
+def _layout_of_group(
+    table: Table, group: Sequence[str], true: Sequence[str], shared: SharedColumns
+) -> TableLayout | None:
+    """Return the layout in which a group's columns vote; None if they are measurements."""
+    columns = table.scalars
+    models = [name for name in group if name not in true] or group
+    labels = frozenset[str]().union(*map(shared.texts, group))
+    # Hundreds of full columns with hundreds of values are rather pixels than a crowd.
+    is_large = min(len(models), len(labels)) > _MOST_MODELS
+    if is_large and shared.options.kind is None and table.is_file:
+        if "" not in _cells(columns[models[0]]):
+            return None
+    look_like_votes = _are_words(labels, table) or _are_often_equal(table, models)
+    are_called_models = all(is_model(re.sub(r"\d", "", name)) for name in models)
+    layout = _in_columns(table, models)._replace(
+        hints=look_like_votes + bool(true) + are_called_models
+    )
+    if len(models) > 1 and _do_agree([columns[name] for name in models[:40]]):
+        return layout._replace(facts=frozenset({"models agree"}))
+    return layout
+
+
+def _do_agree(columns: Sequence[Column]) -> bool:
+    return agreement_of_models(one_hot([*map(votes_in, columns)])) > SIGNIFICANT
+
+
+def _with_alternatives(
+    table: Table, layout: TableLayout, shared: SharedColumns
+) -> Iterator[TableLayout]:
+    """Yield a layout, after its rivals if a lone table must show by itself where the models are."""
+    if layout.voters and shared.tables == 1 and shared.options.models_in is None:
+        yield from _alternatives(table, layout.voters, layout, shared)
+    yield layout
 
 
 def _has_row_for_each_answer(table: Table) -> bool:
@@ -316,43 +373,57 @@ def _models_in_columns(
 
     ``whole`` has those of the ``candidates`` that contain no fractions.
     """
-    options, columns = shared.options, table.scalars
-    are_free = options.kind == "texts" or bool(options.labels)
+    options = shared.options
     texts = {name: shared.texts(name) for name in (candidates if options.kind else whole)}
     groups = [_without_ids(group, table) for group in columns_that_vote(texts)]
-    if shared.tables == 1 and (are_free or not groups):
+    if shared.tables > 1:
+        return groups
+    if options.kind == "texts" or options.labels or not groups:
+        # Any two texts share some words, so it takes three to make a group.
         alike = columns_that_vote(texts, are_free=True)
         groups = [group for group in alike if len(group) > 2] or groups
-    is_wide = shared.tables == 1 and len(texts) > 1 and not any(map(is_model, columns))
-    if is_wide and not groups and (options.kind or not table.is_file):
+    if not groups and _are_voters_by_default(texts, table, shared):
         return [[*texts]]
-    if len(groups) != 1 or shared.tables > 1:
+    if len(groups) != 1:
         return groups
-    # A model with many answers of its own still agrees with another one in some rows.
-    rows = [
-        {*row} - {""} for row in zip(*(_cells(columns[n]) for n in groups[0][:_MANY]), strict=True)
-    ]
-    chance = {
-        name: sum(
-            cell in row
-            for cell, row in zip(_cells(columns[name]), rows[1:] + rows[:1], strict=True)
-        )
-        for name in candidates
-        if name not in groups[0]
-    }
-    agreeing = {
-        name
-        for name, by_chance in chance.items()
-        if 4 * (sum(map(set.__contains__, rows, _cells(columns[name]))) - by_chance) >= len(rows)
-        and (len(rows) <= 3 or not are_consecutive(_cells(columns[name])))
-    }
-    if options.kind == "votes" and not table.is_file and shared.cell_kinds[groups[0][0]] != "text":
-        agreeing |= {
-            name
-            for name in chance
-            if shared.cell_kinds[name] != "text" and not are_consecutive(_cells(columns[name]))
-        }
-    return [[name for name in candidates if name in agreeing or name not in chance]]
+    voters = {*groups[0], *_further_voters(table, groups[0], candidates, shared)}
+    return [[name for name in candidates if name in voters]]
+
+
+def _are_voters_by_default(names: Collection[str], table: Table, shared: SharedColumns) -> bool:
+    """Return whether columns vote without common answers: in a data frame, or with a kind."""
+    is_wide = len(names) > 1 and not any(map(is_model, table.scalars))
+    return is_wide and (shared.options.kind is not None or not table.is_file)
+
+
+def _further_voters(
+    table: Table, group: Sequence[str], candidates: Sequence[str], shared: SharedColumns
+) -> Iterator[str]:
+    """Yield the candidates that vote like the columns ``group``, though with other answers."""
+    columns, kinds = table.scalars, shared.cell_kinds
+    said = [{*row} - {""} for row in zip(*(_cells(columns[n]) for n in group[:_MANY]), strict=True)]
+    # If the user says that the numbers in a data frame are votes, all of them are.
+    takes_numbers = shared.options.kind == "votes" and not table.is_file
+    takes_numbers = takes_numbers and kinds[group[0]] != "text"
+    for name in candidates:
+        if name in group:
+            continue
+        cells = _cells(columns[name])
+        counts_rows = are_consecutive(cells)
+        if (takes_numbers and kinds[name] != "text" and not counts_rows) or (
+            _often_agrees(cells, said) and (len(said) <= 3 or not counts_rows)
+        ):
+            yield name
+
+
+def _often_agrees(cells: Sequence[str], said: list[set[str]]) -> bool:
+    """Return whether a column has an answer of the others in a quarter more rows than by chance.
+
+    A model with many answers of its own still does so.  The next row stands in for chance.
+    """
+    in_own_row = sum(map(set.__contains__, said, cells))
+    in_next_row = sum(map(set.__contains__, said[1:] + said[:1], cells))
+    return 4 * (in_own_row - in_next_row) >= len(said)
 
 
 def _without_ids(group: list[str], table: Table) -> list[str]:

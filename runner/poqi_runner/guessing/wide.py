@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import combinations
 
 import numpy as np
 
@@ -200,49 +201,62 @@ def layouts_of_arrays(
 
     An array has the shape (samples, classes) or (models, samples, classes).
     """
-    lists = [
-        one for one in lists if one.name in shared.options.usecols or not shared.options.usecols
-    ]
+    if shared.options.usecols:
+        lists = [one for one in lists if one.name in shared.options.usecols]
     if labelled := [one for one in lists if one.labels is not None and _varies(one.cells)]:
         yield from _with_labels_in_cells(table, labelled)
         return
     found: dict[str, TableLayout] = {}
     for one in lists:
-        if len(one.shape) > 3:
-            raise DataError(
-                f"{table.path} has shape {one.shape}, and outputs have at most three dimensions: "
-                "(nodes, samples, classes)"
-            )
-        if len(one.shape) == 3:
+        if len(one.shape) > 2:
             yield _models_in_array(table, one, shared)
-        elif one.cells.dtype.kind == "f" or (one.cells.dtype.kind in "biu" and len(lists) == 1):
+        elif _can_be_scores(one, is_alone=len(lists) == 1):
             if layout := _classes_in_array(table, one, other_columns, shared):
                 found[one.name] = layout
-    found = {
+    yield from _one_or_all_arrays(table, lists, _best_supported(found))
+
+
+def _can_be_scores(column: Column, *, is_alone: bool) -> bool:
+    # Beside other arrays, whole numbers are rather labels or indices.
+    return column.cells.dtype.kind == "f" or (is_alone and column.cells.dtype.kind in "biu")
+
+
+def _best_supported(found: Mapping[str, TableLayout]) -> dict[str, TableLayout]:
+    """Drop a less supported array only if its width differs; at equal width either may be meant."""
+    return {
         name: one
         for name, one in found.items()
-        # Drop a less supported array only if its width differs; at equal width either may be meant.
         if not any(one.facts < each.facts and one.width != each.width for each in found.values())
     }
+
+
+def _one_or_all_arrays(
+    table: Table, lists: Sequence[Column], found: Mapping[str, TableLayout]
+) -> Iterator[TableLayout]:
+    """Yield the layout in which each array is a model, and those in which one has the scores."""
     facts = frozenset[str]().union(*(one.facts for one in found.values()))
     rows = {one.name: some_rows(one.cells) for one in lists if one.name in found}
-    kinds = [name for name in found if KINDS_OF_NUMBERS.fullmatch(words_of(name))]
-    # The logits and the probabilities of one model are the same answers.
-    copies = {
-        b for n, a in enumerate(kinds) for b in kinds[n + 1 :] if rank_alike(rows[a], rows[b])
-    }
-    names = [name for name in found if name not in copies]
-    is_generic = any(KINDS_OF_NUMBERS.fullmatch(words_of(n)) for n in without_common_parts(names))
-    if (
-        len(names) > 1
-        and not is_generic
-        and (len(names) > 2 or len({found[n].width for n in names}) == 1)
-    ):
+    names = _without_copies(rows)
+    if _can_be_models({name: found[name].width for name in names}):
         schema = with_model_in_each("scores", names, table)
-        yield TableLayout.of_scores(
-            "an array for each model", schema, [rows[n] for n in names], facts, 1
-        )
+        scores = [rows[name] for name in names]
+        yield TableLayout.of_scores("an array for each model", schema, scores, facts, 1)
     yield from (found[name]._replace(facts=facts) for name in names)
+
+
+def _without_copies(rows: Mapping[str, Rows]) -> list[str]:
+    """Return the names of arrays, with only the first of one model's logits and probabilities."""
+    kinds = [name for name in rows if KINDS_OF_NUMBERS.fullmatch(words_of(name))]
+    copies = {other for one, other in combinations(kinds, 2) if rank_alike(rows[one], rows[other])}
+    return [name for name in rows if name not in copies]
+
+
+def _can_be_models(widths: Mapping[str, int]) -> bool:
+    """Return whether arrays, given by name and number of columns, can each be a model."""
+    if any(KINDS_OF_NUMBERS.fullmatch(words_of(name)) for name in without_common_parts([*widths])):
+        return False  # A name such as "embeddings" says what an array has, not whose it is.
+    # Among three or more, one with other classes is outvoted; of two, nobody knows which is right.
+    return len(widths) > 2 or (len(widths) == 2 and len({*widths.values()}) == 1)
 
 
 def _with_labels_in_cells(table: Table, columns: Sequence[Column]) -> Iterator[TableLayout]:
@@ -287,8 +301,13 @@ def _models_in_array(table: Table, column: Column, shared: SharedColumns) -> Tab
     """Return the layout of an array of shape (models, samples, classes), or of batches.
 
     Raises:
-        DataError: the axes seem to be in another order.
+        DataError: there are more axes, or they seem to be in another order.
     """
+    if len(column.shape) > 3:
+        raise DataError(
+            f"{table.path} has shape {column.shape}, and outputs have at most three dimensions: "
+            "(nodes, samples, classes)"
+        )
     cells = column.cells
     nodes, samples, _ = cells.shape
     if nodes > max(samples, 100):

@@ -277,8 +277,9 @@ def _without_strays(
                 "names for all models",
             )
         elif is_alone.any() and is_dense and faults:
+            who = f"{one.name} or a few more" if few > 1 else one.name
             complaints.warn(
-                f"only {one.name}{' or a few more' * (few > 1)} has the sample "
+                f"only {who} has the sample "
                 f"{text_of(names[own[is_alone][0]])!r}, and {is_alone.sum():,} such samples in "
                 "all; they are left out"
             )

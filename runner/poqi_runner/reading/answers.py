@@ -146,9 +146,12 @@ class Complaints:
     ) -> None:
         """Note that the ``names`` of all classes, tags or samples come from a few of the models."""
         option = setting("samples" if what == "samples" else "classes")
+        shown = ", ".join(str(name)[:40] for name in names[:3])
+        if len(names) > 3:
+            shown += " ..."
         self.warn(
-            f"the names of the {what} ({', '.join(str(name)[:40] for name in names[:3])}"
-            f"{' ...' * (len(names) > 3)}) come only from {', '.join(one.name for one in naming)}, "
+            f"the names of the {what} ({shown}) come only from "
+            f"{', '.join(one.name for one in naming)}, "
             f"so no guarantee covers them; confirm them with {option}"
         )
 

@@ -387,57 +387,92 @@ class _Reader:
         self, found: _Rows, fields: Sequence[MatchedField], labels: Sequence[MatchedField]
     ) -> _Rows:
         """Fill in the values of one group of columns."""
-        first, role = fields[0].column, found.role
-        count = first.shape[0]
+        first = fields[0].column
         found = self._with_records(found)
-        if role == "answer" and first.labels is None:
+        if found.role == "answer" and first.labels is None:
             if first.is_nested:
-                raise DataError(
-                    f"{self._table.path} "
-                    + (first.problem or "has lists or sets of labels where one answer must be")
-                )
+                problem = first.problem or "has lists or sets of labels where one answer must be"
+                raise DataError(f"{self._table.path} {problem}")
             return replace(found, values=self._votes(first))
-        classes = self._key("class", count)
-        if role == "tags" and len(fields) == 1 and not fields[0].captured.get("class"):
-            if classes is None and (sets := self._sets(first)):
-                return replace(found, values=sets)
-        if role == "number" and self._schema.has_replies:
-            fields = [MatchedField(Column(first.name, self._extracted(first, "number")), {})]
-        parts = [self._numbers(one.column) for one in fields]
-        problem = next(filter(None, [found.problem, *(problem for _, problem in parts)]), "")
-        arrays = [array for array, _ in parts]
-        found = replace(found, problem=problem, role="scores" if role == "answer" else role)
-        if role == "number":
-            return replace(
-                found, values=arrays[0][:, 0] if arrays[0].shape[1:] == (1,) else arrays[0]
-            )
-        values = _side_by_side(arrays)
-        if first.labels is not None:
+        classes = self._key("class", first.shape[0])
+        is_one_field = len(fields) == 1 and not fields[0].captured.get("class")
+        if (
+            found.role == "tags"
+            and is_one_field
+            and classes is None
+            and (sets := self._sets(first))
+        ):
+            return replace(found, values=sets)
+        found = self._with_numbers(found, fields)
+        if found.role == "number":
+            return found
+        classes = self._classes_of_scores(found.array, fields, labels, classes)
+        if classes is None:
+            return replace(found, classes=self._class_names(fields, found.array))
+        return self._with_labels(found, classes)
+
+    def _with_numbers(self, found: _Rows, fields: Sequence[MatchedField]) -> _Rows:
+        """Fill in plain numbers, or the scores of all ``fields`` side by side."""
+        columns = [one.column for one in fields]
+        if found.role == "number" and self._schema.has_replies:
+            columns = [Column(columns[0].name, self._extracted(columns[0], "number"))]
+        arrays, problems = zip(*map(self._numbers, columns), strict=True)
+        found = replace(found, problem=next(filter(None, [found.problem, *problems]), ""))
+        if found.role == "number":
+            numbers = arrays[0]
+            return replace(found, values=numbers[:, 0] if numbers.shape[1:] == (1,) else numbers)
+        # Answers get here if their cells have scores, as in "cat:0.9 dog:0.1".
+        role = "scores" if found.role == "answer" else found.role
+        return replace(found, role=role, values=_side_by_side(arrays))
+
+    def _classes_of_scores(
+        self,
+        scores: AnyArray,
+        fields: Sequence[MatchedField],
+        labels: Sequence[MatchedField],
+        of_rows: Coded | None,
+    ) -> Coded | None:
+        """Return the class of each score; None if each column is one class.
+
+        The class can stand in the score's cell, in the fields ``labels``, or in the place of its
+        row (``of_rows``), or follow from the order of the rows.
+        """
+        count, width = fields[0].column.shape[0], self._schema.width
+        if fields[0].column.labels is not None:
             cells = [one.column.labels for one in fields if one.column.labels is not None]
-            classes = Coded.of(np.hstack(cells)) if len(cells) == len(fields) else None
-        elif labels:
+            return Coded.of(np.hstack(cells)) if len(cells) == len(fields) else None
+        if labels:
             named = [self._extracted(one.column, "answer") for one in labels]
             flat = Coded.joined([Coded(one.values, one.codes.T.ravel()) for one in named])
-            classes = Coded(flat.values, flat.codes.reshape(-1, count).T)
-        elif classes is None and self._schema.width and values.shape[1] == 1:
-            classes = Coded(range(self._schema.width), np.arange(count) % self._schema.width)
-        if classes is None:
-            return replace(found, values=values, classes=self._class_names(fields, values))
+            return Coded(flat.values, flat.codes.reshape(-1, count).T)
+        if of_rows is None and width and scores.shape[1] == 1:
+            return Coded(range(width), np.arange(count) % width)
+        return of_rows
+
+    def _with_labels(self, found: _Rows, classes: Coded) -> _Rows:
+        """Fill in the class of each score, and say which rows are one sample if no field does.
+
+        Raises:
+            DataError: a row has more or fewer classes than scores.
+        """
+        count = found.rows
         classes = Coded(classes.values, classes.codes.reshape(count, -1))
-        if classes.codes.shape != values.shape:
+        if classes.codes.shape != found.array.shape:
             raise DataError(
-                f"{self._table.path} has {values.shape[1]} scores in a row, but "
+                f"{self._table.path} has {found.array.shape[1]} scores in a row, but "
                 f"{classes.codes.shape[1]} classes for them"
             )
+        found = replace(found, labels=classes)
         if "class" in self._place and found.samples is None:
-            return replace(found, values=values, labels=classes, numbers=np.arange(count))
-        if self._schema.width:
-            keys = [Coded(classes.values, classes.codes[:, 0])]
-            keys += filter(None, (self._key("model", count), found.samples))
-            before = Coded.of(occurrences(Coded.together(keys).codes))
-            numbered = Coded.together([*filter(None, [found.samples]), before])
-            found = replace(found, samples=None, numbers=numbered.codes)
-        return replace(found, values=values, labels=classes)
+            return replace(found, numbers=np.arange(count))  # A file for each class.
+        if not self._schema.width:
+            return found
+        # The second row for a class belongs to the second sample, and so on.
+        keys = [Coded(classes.values, classes.codes[:, 0])]
+        keys += filter(None, (self._key("model", count), found.samples))
+        before = Coded.of(occurrences(Coded.together(keys).codes))
+        numbered = Coded.together([*filter(None, [found.samples]), before])
+        return replace(found, samples=None, numbers=numbered.codes)
 
     def _class_names(
         self, fields: Sequence[MatchedField], values: AnyArray

@@ -271,52 +271,83 @@ def unfolded(table: Table, schema: Schema) -> Table:
     if len(schema.values) > 1 and not table.columns and (excess := excess_of(document)):
         raise DataError(f"{table.path} {excess}")
     steps = max(schema.values, key=is_pattern).split("/")
-    # The walk pauses where the sample is known, since a sample without answers is still one.
+    rows = [*_matches(document, steps, schema)]
+    columns = _columns_of_matches([match for _, match in rows], steps, schema)
+    if not columns:
+        return table
+    skipped: tuple[str, ...] = ()
+    if isinstance(document, list):
+        columns.append(Column(ROW, np.array([number for number, _ in rows])))
+        skipped = _unreached(table, schema)
+    return table._replace(columns=tuple(columns), skipped=skipped, document=None)
+
+
+def _matches(
+    document: object, steps: Sequence[str], schema: Schema
+) -> Iterator[tuple[int, _Match]]:
+    """Yield the places to which ``steps`` lead, each after the number of its record.
+
+    A sample without answers is still one, and gets a match that ends at the sample.
+    """
     pause = next((n + 1 for n, step in enumerate(steps) if "{sample}" in step), 0)
-    rows: list[tuple[int, _Match]] = []
+    at = "".join(f"{step}/" for step in steps[:pause])
     for number, record in enumerate(document if isinstance(document, list) else [document]):
         for sample in _walk(_Match((record,), {}), steps[:pause], "", schema):
-            at = "".join(f"{step}/" for step in steps[:pause])
-            rows += [
-                (number, one) for one in [*_walk(sample, steps[pause:], at, schema)] or [sample]
-            ]
-    whole = next((match for _, match in rows if len(match.nodes) > len(steps)), None)
+            for match in [*_walk(sample, steps[pause:], at, schema)] or [sample]:
+                yield number, match
+
+
+def _columns_of_matches(
+    matches: Sequence[_Match], steps: Sequence[str], schema: Schema
+) -> list[Column]:
+    """Return a column for each placeholder and each path; none if no match reaches a value."""
+    whole = next((match for match in matches if len(match.nodes) > len(steps)), None)
     if whole is None:
-        return table
+        return []
     # A sample without answers counts as one that the first model has not answered.
     matches = [
         match
         if len(match.nodes) > len(steps)
         else match._replace(captured={**whole.captured, **match.captured})
-        for _, match in rows
+        for match in matches
     ]
     columns = [
         Column(column_of(name), Coded.of(match.captured[name] for match in matches))
-        for name in whole.captured
-        if name
+        for name in filter(None, whole.captured)
     ]
     for path in dict.fromkeys((*schema.values, *schema.keys)):
-        cells = [_beside(match, steps, path.split("/")) for match in matches]
-        if path in schema.model:
-            first = _beside(whole, steps, path.split("/"))
-            cells = [
-                c if len(m.nodes) > len(steps) else first
-                for c, m in zip(cells, matches, strict=True)
-            ]
-        if any(cell is not _NOTHING for cell in cells):
-            columns.append(column_of_objects(path, [None if c is _NOTHING else c for c in cells]))
-    if isinstance(document, list):
-        columns.append(Column(ROW, np.array([number for number, _ in rows])))
+        stand_in = whole if path in schema.model else None
+        if column := _column_at(path, matches, steps, stand_in):
+            columns.append(column)
+    return columns
+
+
+def _column_at(
+    path: str, matches: Sequence[_Match], steps: Sequence[str], stand_in: _Match | None
+) -> Column | None:
+    """Collect the values at a path beside each match; None if there are none.
+
+    ``stand_in`` gives the value for the samples without answers, if they need one.
+    """
+    own = path.split("/")
+    if stand_in is not None:
+        matches = [match if len(match.nodes) > len(steps) else stand_in for match in matches]
+    cells = [_beside(match, steps, own) for match in matches]
+    if all(cell is _NOTHING for cell in cells):
+        return None
+    return column_of_objects(path, [None if cell is _NOTHING else cell for cell in cells])
+
+
+def _unreached(table: Table, schema: Schema) -> tuple[str, ...]:
+    """Return the columns of a flat table that the paths of a schema do not reach."""
     paths = (*schema.values, *schema.keys)
-    names = (*(one.name for one in table.columns), *table.skipped)
-    ends = [(path, path.split("/")[0], path.split("/")[-1]) for path in paths]
-    # A column of the flat table is called by its path, or by the first or the last key in it.
-    skipped = tuple(
+    # Such a column is called by its path, or by the first or the last key in it.
+    ends = {path.split("/")[end] for path in paths for end in (0, -1)}
+    return tuple(
         name
-        for name in (names if isinstance(document, list) else ())
-        if all(captured(path, name) is None and name not in keys for path, *keys in ends)
+        for name in (*(one.name for one in table.columns), *table.skipped)
+        if name not in ends and all(captured(path, name) is None for path in paths)
     )
-    return table._replace(columns=tuple(columns), skipped=skipped, document=None)
 
 
 def _beside(match: _Match, steps: Sequence[str], own: Sequence[str]) -> object:

@@ -262,7 +262,8 @@ def _value(key: str, value: object) -> object:
         return word == "true"
     cells = value if isinstance(value, list | tuple) and default == () else [value]
     if not all(isinstance(cell, str | int | float | PathLike) for cell in cells):
-        raise ValueError(f"{key} must be a text{' or a list of texts' * (default == ())}")
+        wanted = "a text or a list of texts" if default == () else "a text"
+        raise ValueError(f"{key} must be {wanted}")
     texts = tuple(map(str, cells))
     if key == "kind" and texts[0] not in (*KINDS, *FORMS):
         raise ValueError(f"there is no kind {value!r}; the kinds are {', '.join(KINDS)}")
