@@ -14,13 +14,13 @@ from typing import TypeAlias, cast
 
 from numpy.typing import ArrayLike
 
-from poqi_runner.errors import DataError, setting
+from poqi_runner.errors import DataError
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.table import Table
 from poqi_runner.guessing.attempts import guessed
 from poqi_runner.guessing.entries import descriptions_among, table_of_entries
 from poqi_runner.guessing.parts import pattern_of, with_ignored
-from poqi_runner.kinds.assembly import Found, assembled
+from poqi_runner.kinds.assembly import Found, assembled, no_vote_for
 from poqi_runner.kinds.boxes.tables import has_boxes
 from poqi_runner.kinds.checks import check_size_of_tables
 from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
@@ -164,10 +164,7 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
     is_open = request.kind in (None, "votes") and request.faults is None and not request.has_voters
     if is_open and (silent := descriptions_among(tables)):
         files.models = {name: own for name, own in files.models.items() if name not in silent}
-        files.warnings.append(
-            f"no vote for {', '.join(silent)}; if these are models, list all with "
-            f"{setting('answer')}"
-        )
+        files.warnings.append(no_vote_for(silent))
     return _read_tables(files, request)
 
 

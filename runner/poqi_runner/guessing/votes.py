@@ -410,9 +410,10 @@ def _further_voters(
             continue
         cells = _cells(columns[name])
         counts_rows = are_consecutive(cells)
-        if (takes_numbers and kinds[name] != "text" and not counts_rows) or (
-            _often_agrees(cells, said) and (len(said) <= 3 or not counts_rows)
-        ):
+        is_said = takes_numbers and kinds[name] != "text" and not counts_rows
+        # Three votes can count up by chance.
+        agrees = _often_agrees(cells, said) and (len(said) <= 3 or not counts_rows)
+        if is_said or agrees:
             yield name
 
 

@@ -1,7 +1,7 @@
 """Bring the selected answers of all models together: choose and align them for their kind."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
@@ -73,18 +73,8 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     chosen = _chosen(selected, request)
     models = [turned(model, len(classes)) for model in chosen]
     complaints = Complaints(models)
-    axis = align(complaints.usable(models), complaints, are_named=bool(request.samples))
-    axis = _with_names(axis, request, selected.unread)
-    if selected.is_guess and not axis.names:
-        axis = _with_usual_numbers(axis, models, selected.used, complaints)
-    if selected.unread and (
-        any(at is not None for at in axis.positions.values()) or models[0].role != "scores"
-    ):
-        raise DataError("all rows are needed")
-    total = axis.size + selected.unread
-    count = total if request.first is None else request.first
-    if not 1 <= count <= axis.size:
-        raise DataError(f"--samples must be from 1 to {total}, not {count}")
+    axis = _axis(selected, request, models, complaints)
+    count = _count_of_samples(request, axis, selected.unread)
     if request.needs_table:
         check_table(len(models), count)
     kind = request.kind or KIND_OF_ROLE.get(complaints.usable(models)[0].role)
@@ -108,71 +98,131 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
         selected.find_truth,
         complaints.usable(models),
         axis,
-        total + len(files.later),
+        axis.size + selected.unread + len(files.later),
         selected.used,
     )
-    name = "tags" if usual_role(job) == "tags" else "classes"
-    reader = ANSWER_KINDS[kind if kind in ("numbers", "texts") else name]
+    reader = ANSWER_KINDS[_name_of_reader(job, kind)]
     reading = _first(reader.read(AlignedAnswers(job, search, bool(selected.schemas))), count)
-    used, schemas, truth = {**selected.used}, selected.schemas, reading.truth
-    if truth is not None and selected.is_files:
-        is_beside = any(truth.path == model.path for model in models)
-        if is_beside:
-            used[truth.column] = "truth"
-        labels = None if is_beside else files.place_of(truth.path)
-        column = path_of(truth.column) if is_beside or schema.truth else None
-        schemas = tuple(
-            part._replace(
-                truth=column, labels=labels, ignore=tuple(p for p in part.ignore if p != column)
-            )
-            for part in schemas
-        )
-    elif (
-        selected.is_guess
-        and not selected.is_files
-        and schema.role == "answer"
-        and len(files.models) == 1
-        and not schema.model
-    ):
-        if silent := [name for name, key in used.items() if not key]:
-            complaints.warn(
-                f"no vote for {', '.join(silent)}; if these are models, list all with "
-                f"{setting('answer')}"
-            )
-    complaints.warn(
-        *(
-            f"extract matches different parts in {model.doubtful:,} of the texts of {model.name}, "
-            "and the first counts; for the last, begin the regex with (?s).*"
-            for model in models
-            if model.doubtful
-        )
+    reading = _with_origin(reading, selected, chosen, schema)
+    complaints.warn(*_warnings_about_fields(selected, models, schema))
+    return _with_findings(reading, selected, models, search, complaints)
+
+
+def _axis(
+    selected: Found, request: ReadRequest, models: Sequence[ModelAnswers], complaints: Complaints
+) -> SampleAxis:
+    """Bring the samples of all models into one order, and name them.
+
+    Raises:
+        DataError: rows were skipped, although they may belong to the first samples.
+    """
+    axis = align(complaints.usable(models), complaints, are_named=bool(request.samples))
+    axis = _with_names(axis, request, selected.unread)
+    if selected.is_guess and not axis.names:
+        axis = _with_usual_numbers(axis, models, selected.used, complaints)
+    is_reordered = any(at is not None for at in axis.positions.values())
+    # The classes of votes are known only after the last row.
+    if selected.unread and (is_reordered or models[0].role != "scores"):
+        raise DataError("all rows are needed")
+    return axis
+
+
+def _count_of_samples(request: ReadRequest, axis: SampleAxis, unread: int) -> int:
+    """Return how many samples the user wants.
+
+    Raises:
+        DataError: there are not so many.
+    """
+    total = axis.size + unread
+    count = total if request.first is None else request.first
+    if not 1 <= count <= axis.size:
+        raise DataError(f"--samples must be from 1 to {total}, not {count}")
+    return count
+
+
+def _name_of_reader(job: Encoding, kind: str | None) -> str:
+    if kind in ("numbers", "texts"):
+        return kind
+    return "tags" if usual_role(job) == "tags" else "classes"
+
+
+def _with_origin(
+    reading: LoadedAnswers, selected: Found, chosen: Sequence[ModelAnswers], schema: Schema
+) -> LoadedAnswers:
+    """Record by which schemas the answers were read, and which fields and files are left out."""
+    files = selected.files
+    taking_part = {*chosen}
+    left_out = [model.name for model in selected.models if model not in taking_part]
+    reading = replace(
+        reading,
+        schemas=selected.schemas,
+        used={**selected.used},
+        left_out=(*files.left_out, *left_out),
+        other_files=tuple(files.others),
+        layouts=selected.layouts,
+        is_guess=selected.is_guess,
     )
+    truth = reading.truth
+    if truth is None or not selected.is_files:
+        return reading
+    # The printed schemas must find the true labels again, without a guess.
+    is_beside = any(truth.path == model.path for model in chosen)
+    labels = None if is_beside else files.place_of(truth.path)
+    column = path_of(truth.column) if is_beside or schema.truth else None
+    schemas = tuple(
+        part._replace(
+            truth=column, labels=labels, ignore=tuple(p for p in part.ignore if p != column)
+        )
+        for part in selected.schemas
+    )
+    used = {**selected.used, truth.column: "truth"} if is_beside else reading.used
+    return replace(reading, schemas=schemas, used=used)
+
+
+def _warnings_about_fields(
+    selected: Found, models: Sequence[ModelAnswers], schema: Schema
+) -> Iterator[str]:
+    """Yield what the user may not expect of the columns that were skipped, and of ``extract``."""
+    # In Python, nobody need ever print the guess, which lists the unused columns.
+    is_unseen = selected.is_guess and not selected.is_files
+    is_wide = schema.role == "answer" and len(selected.files.models) == 1 and not schema.model
+    silent = [name for name, key in selected.used.items() if not key]
+    if is_unseen and is_wide and silent:
+        yield no_vote_for(silent)
+    for model in models:
+        if model.doubtful:
+            yield (
+                f"extract matches different parts in {model.doubtful:,} of the texts of "
+                f"{model.name}, and the first counts; for the last, begin the regex with (?s).*"
+            )
+
+
+def no_vote_for(columns: Sequence[str]) -> str:
+    """Return the warning about columns that were not taken for models."""
+    return (
+        f"no vote for {', '.join(columns)}; if these are models, list all with {setting('answer')}"
+    )
+
+
+def _with_findings(
+    reading: LoadedAnswers,
+    selected: Found,
+    models: Sequence[ModelAnswers],
+    search: TruthSearch,
+    complaints: Complaints,
+) -> LoadedAnswers:
+    """Add all warnings, the count of unreadable texts, and whether the models may be a crowd."""
+    files = selected.files
     # A model was asked about a sample if its own list or file has a place for it.
-    were_asked = most(at is None for at in axis.positions.values())
-    may_be_crowd = len(files.tables) < len(selected.models) or not were_asked
+    were_asked = most(at is None for at in search.axis.positions.values())
     authors = {model.name: files.authors.get(model.name, []) for model in search.models}
     caveats = (*warnings_about_authors(authors),)
     answers = reading.answers._replace(
         warnings=(*caveats, *files.warnings, *complaints.warnings, *reading.answers.warnings),
-        may_be_crowd=may_be_crowd,
+        may_be_crowd=len(files.tables) < len(selected.models) or not were_asked,
         unreadable=reading.answers.unreadable + sum(model.unread for model in models),
     )
-    left_out = (
-        [*files.left_out, *(model.name for model in selected.models if model not in chosen)]
-        if len(models) < len(selected.models)
-        else files.left_out
-    )
-    return replace(
-        reading,
-        answers=answers,
-        schemas=schemas,
-        used=used,
-        left_out=tuple(left_out),
-        other_files=tuple(files.others),
-        layouts=selected.layouts,
-        is_guess=selected.is_guess,
-        caveats=caveats,
-    )
+    return replace(reading, answers=answers, caveats=caveats)
 
 
 def _has_header_as_row(truth: Table, used: Mapping[str, str]) -> bool:
