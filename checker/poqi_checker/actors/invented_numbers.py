@@ -41,7 +41,8 @@ def with_invented_numbers(
     is_complete = False
     # A property need not be written for values that only an invented number brings about.
     with suppress(ModelError, ExhaustedError, TooManyLiesError):
-        is_complete = all(_is_searched(runs, engine, own) for runs in choices)
+        searched = [_is_searched(runs, engine, own) for runs in choices if own.exhausted is None]
+        is_complete = all(searched) and own.exhausted is None
     violated = {name: own.violated[name] for name in holding.intersection(own.violated)}
     budget.violated.update(violated)
     results = tuple(
@@ -59,4 +60,8 @@ def _is_searched(runs: ProtocolRuns[Kind], engine: str, budget: Budget) -> bool:
         lies = runs.lies.told_by(runs.faults.lying)
         ordinary = cast("LiesWithNumbers", runs.lies).ordinary.told_by(runs.faults.lying)
     has_numbers = len(lies) > len(ordinary)
-    return not has_numbers or runs.check(engine, budget).complete
+    if not has_numbers:
+        return True
+    found = runs.check(engine, budget)
+    # Such a number can lead out of the bounds, which leaves a liveness property undetermined.
+    return found.complete and all(it.verdict is not Verdict.UNDETERMINED for it in found.results)

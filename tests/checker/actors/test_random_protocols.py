@@ -22,13 +22,15 @@ from typing import Any
 
 import pytest
 from plain_network import Environment
-from plain_protocol import PlainSearch, TooManyStatesError, lies_from, signatures
-from plain_verdicts import expected, plain_searches
+from plain_protocol import Actor, PlainSearch, TooManyStatesError, lies_from, signatures
+from plain_verdicts import expected, plain_searches, with_invented_numbers
 from random_protocols import VALUES, RandomProtocol, draw, draw_for_proof
 
 from poqi import Process, Protocol, timer
 from poqi_checker import budget
 from poqi_checker.actors import explore, order, scheduler, turns
+from poqi_checker.actors.freeze import freeze
+from poqi_checker.actors.literals import literal
 from poqi_checker.actors.network import delivery
 from poqi_checker.actors.network.terms import Term
 from poqi_checker.actors.proof.values import Values
@@ -39,6 +41,7 @@ from poqi_checker.engine.compiled import search as compiled_search
 from poqi_checker.engine.compiled.symmetry import SymmetricStore
 from poqi_checker.model import Findings
 from poqi_checker.verdict import Verdict
+from poqi_traces.custom.trace import ToldRun
 
 WAYS = ("auto", "full", "fast", "dropping", "in parts", "by splitting")
 """Three engines, ``fast`` with dead messages dropped, a saved search, and a proof by splitting."""
@@ -177,6 +180,28 @@ def features(drawn: RandomProtocol, searches: list[PlainSearch]) -> Iterator[str
                 yield "dicts" if one.container.can_drop_order else "other containers"
 
 
+def has_other_lies(run: ToldRun, searches: list[PlainSearch]) -> bool:
+    """Return whether a run has a lie that the plain search lacks, as random runs tell them."""
+    lies = {literal(freeze(Actor.messages[lie])) for search in searches for lie in search.lies}
+    return any(step.liars and step.message not in lies for step in run.every)
+
+
+def missed_with_numbers(
+    drawn: RandomProtocol, searches: list[PlainSearch], found: Findings
+) -> list[str]:
+    """Return what is said to hold against invented numbers, but is violated in a plain search."""
+    if "or with a number" not in found.scope.partition("only random runs")[0]:
+        return []
+    try:
+        repeated = with_invented_numbers(drawn, searches)
+    except TooManyStatesError:
+        return []
+    covered["invented numbers"] += bool(repeated)
+    wanted = expected(drawn, repeated)
+    holding = [result.name for result in found.results if result.verdict is Verdict.HOLDS]
+    return [name for name in holding if wanted[name][0] != "holds"]
+
+
 def difference(seed: int) -> str | None:
     """Describe how the checker's results on a random protocol differ from those of a plain search.
 
@@ -229,10 +254,15 @@ def difference(seed: int) -> str | None:
             return f"{way}: {found.states} states were counted in place of {states}"
         has |= {"fewer states"} if found.states < states else set()
     covered.update(has | used - {"dropping"})
+    if missed := missed_with_numbers(drawn, searches, found):
+        return f"{way}: {', '.join(missed)} does not hold with invented numbers"
     for result in found.results:
         verdict, steps = wanted.pop(result.name, ("holds", set()))
         if result.run is not None:
             protocol.replay(result.run, result.name)
+            if has_other_lies(result.run, searches):
+                covered["violated by other lies"] += 1
+                continue
             if covers_more and all(result.length <= length for length in steps):
                 continue
         if result.verdict.value != verdict:

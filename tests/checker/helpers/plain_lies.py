@@ -23,6 +23,18 @@ def signatures(message: Any) -> list[Signed]:
     return [message] if type(message) is Signed else certificate_in(message) or []
 
 
+def with_other_numbers(lie: Any, sent: Collection[Any]) -> Iterator[Any]:
+    """Yield an unsigned tuple with one number above or below all that its field has in ``sent``."""
+    if not isinstance(lie, tuple) or type(lie) is Signed or signatures(lie):
+        return
+    for index, part in enumerate(lie):
+        alike = [one[index] for one in sent if type(one) is type(lie)]
+        numbers = [number for number in alike if type(number) is int]
+        for number in (max(numbers) + 1, min(numbers) - 1) if type(part) is int else ():
+            parts = [*lie[:index], number, *lie[index + 1 :]]
+            yield getattr(lie, "_make", tuple)(parts)
+
+
 def _renamed(message: Any, liar: int) -> Iterator[Any]:
     """Yield the messages in which ``liar`` signs in place of one signer, or of all."""
     signers = {one.signer for one in signatures(message)}

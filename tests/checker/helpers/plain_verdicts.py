@@ -3,8 +3,9 @@
 from functools import partial
 from itertools import combinations
 
+from plain_lies import with_other_numbers
 from plain_network import PlainNetworkSearch
-from plain_protocol import PlainSearch, ShortestRun, lies_from
+from plain_protocol import Actor, PlainSearch, ShortestRun, lies_from
 from random_protocols import RandomProtocol
 
 
@@ -29,6 +30,25 @@ def plain_searches(drawn: RandomProtocol) -> list[PlainSearch]:
         ]
         lies = set[str]().union(*(search.messages_sent() for search in searches))
     return searches
+
+
+def with_invented_numbers(drawn: RandomProtocol, searches: list[PlainSearch]) -> list[PlainSearch]:
+    """Repeat the searches with liars, who now also claim numbers that nobody sends."""
+    sent = [Actor.messages[words] for search in searches for words in search.messages_sent()]
+    repeated = []
+    for search in searches:
+        known = [Actor.messages[words] for words in search.lies]
+        invented = {repr(it): it for lie in known for it in with_other_numbers(lie, sent)}
+        if invented:
+            Actor.messages.update(invented)
+            lies = dict.fromkeys(invented, True) | dict(search.lies)
+            arguments = search.kinds, search.crashing, search.lying, lies, search.within
+            repeated.append(
+                PlainSearch(*arguments)
+                if drawn.environment is None
+                else PlainNetworkSearch(*arguments, drawn.environment)
+            )
+    return repeated
 
 
 def expected(drawn: RandomProtocol, searches: list[PlainSearch]) -> dict[str, tuple[str, set[int]]]:

@@ -230,6 +230,10 @@ def _kind(random: Random, number: int, processes: int, theme: str) -> type[Drawn
         rules["'restart'", random.choice(VALUES)] = _actions(random, processes, theme)
     if theme == "certificates":
         rules = {**dict(list(rules.items())[:3]), **_certifying(random, processes)}
+    if theme in WITH_LIARS and random.random() < 0.5:  # Only a liar sends these numbers.
+        invented = Ask(2), Vote(0), ("pair", 3, random.choice(VALUES)), ("pair", 1, -1)
+        for message in random.sample(invented, 2):
+            rules[repr(message), random.choice(VALUES)] = _actions(random, processes, theme)
     keeps = random.choice(((), ("x",), ("log", "waiting"), ("box",)))
     container = CONTAINERS[random.choice([*CONTAINERS, "dict", "dict", "dict"])]
     return type(
