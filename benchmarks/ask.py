@@ -87,7 +87,7 @@ def main() -> None:
         loop = processor_seconds(["-c", LOOP, *MODELS], "\n".join(map(str, files)))
         first, again = processor_seconds(command), processor_seconds(command)
         own = own_microseconds(Path(scratch))
-    print(f"{len(MODELS)} models, {len(files)} pictures     cpu  ratio")
+    print(f"{len(MODELS)} models, {len(files)} images       cpu  ratio")
     for title, seconds in (
         ("plain loop", loop),
         ("poqi evaluate", first),

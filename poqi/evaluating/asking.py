@@ -63,7 +63,9 @@ def add_model_options(parser: argparse.ArgumentParser) -> None:
         help="images for torch and ONNX, such as resize=32 crop=none mean=0.5 std=0.25",
     )
     models.add_argument(
-        "--device", metavar="NAME", help="cpu, cuda, cuda:1 or mps (a GPU, if torch finds one)"
+        "--device",
+        metavar="NAME",
+        help="cpu, cuda, cuda:1 or mps (default: a GPU, if torch finds one)",
     )
     models.add_argument(
         "--fresh",
@@ -72,13 +74,16 @@ def add_model_options(parser: argparse.ArgumentParser) -> None:
         help="run the models again, whatever the cache has",
     )
     models.add_argument(
-        "--cache", metavar="DIR", type=Path, help=f"folder for the models' outputs ({CACHE})"
+        "--cache",
+        metavar="DIR",
+        type=Path,
+        help=f"folder for the models' outputs (default: {CACHE})",
     )
     models.add_argument(
         "--batch-size",
         metavar="K",
         type=whole_number_from(1),
-        help="inputs in one call of a model (grows while calls are quick)",
+        help="inputs in one call of a model (default: grows while calls are quick)",
     )
 
 

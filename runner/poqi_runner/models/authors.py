@@ -1,4 +1,4 @@
-"""Who has answered: the model that a server names in its reply, whichever one was asked for.
+"""The author of an answer: the model that a reply names, whichever one was asked for.
 
 Some local servers answer every name with the one model that is loaded, and gateways fall back on
 other models.

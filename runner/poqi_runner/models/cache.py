@@ -22,7 +22,7 @@ from poqi_runner.formats.table import column_of_text
 from poqi_runner.models.authors import AUTHORS
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.inputs import HASH_BYTES, InputSet
-from poqi_runner.models.names import answering_part
+from poqi_runner.models.names import answering_part, form_of
 from poqi_runner.models.reads import Dependencies
 from poqi_runner.provenance import FORMAT, Note, check_format
 
@@ -78,11 +78,8 @@ class CachedAnswers:
             note, arrays = _read(file)
             if identity is None:
                 continue
-            change = (
-                dependencies.change_since(note)
-                if _is_same(note["model"], identity)
-                else "the model"
-            )
+            is_same = _is_same(note, identity)
+            change = dependencies.change_since(note) if is_same else "the model"
             self.change = change and f"{change} has changed"
             if change:
                 continue
@@ -167,11 +164,17 @@ class CachedAnswers:
                 np.savez(file, **arrays)  # type: ignore[arg-type]
 
 
-def _is_same(saved: object, identity: Note) -> bool:
+def _is_same(note: Note, identity: Note) -> bool:
     """Return whether a file's note describes this model, apart from what changes no answer."""
-    if not isinstance(saved, dict) or {**saved, "name": ""} != {**identity, "name": ""}:
+    saved, about = note["model"], note.get("about")
+    if not isinstance(saved, dict):
         return False
-    return answering_part(str(saved.get("name"))) == answering_part(str(identity["name"]))
+    name = str(identity["name"])
+    ignored = {"name": ""}
+    if form_of(name) == "function" and isinstance(about, dict) and about.get("preparation") == "":
+        ignored["prepare"] = ""  # The model has turned out not to be a network.
+    is_named_alike = answering_part(str(saved.get("name"))) == answering_part(name)
+    return is_named_alike and {**saved, **ignored} == {**identity, **ignored}
 
 
 def _read(path: Path) -> tuple[Note, dict[str, AnyArray]]:

@@ -13,6 +13,8 @@ _REPEATED = 0.1
 If all labels differ, as the answers to questions do, every column of different texts matches them.
 """
 
+_BINARY = ("yes", "no", "true", "false")
+
 
 class Leaks(NamedTuple):
     """Columns that are withheld from the models, and what the user should know about them."""
@@ -37,7 +39,7 @@ def leaks_among(
     """
     if len(columns) < 2:
         return Leaks()
-    names = {name.casefold() for name in classes}
+    names = {*map(_spelled, classes)}
     of_classes = [name for name, cells in columns.items() if _has_only(cells, names)]
     if truth:
         found = [
@@ -59,13 +61,21 @@ def leaks_among(
             f"no model gets {listed(found)}, which gives the true labels away; {advice}"
         )
     rest = [name for name in columns if name not in found]
-    doubtful = [*called_true(rest), *(() if truth else of_classes)]
-    if rest[1:] and (doubtful := [name for name in rest if name in doubtful]):
-        warnings.append(
-            f"the inputs include {listed(doubtful)}, which may give the true labels away; name the "
-            f"inputs with {setting('usecols')}"
-        )
+    # Beside known labels, a column of 0 and 1, or of yes and no, is an ordinary feature.
+    are_features = bool(truth) and all(name.isdecimal() or name in _BINARY for name in names)
+    warnings += _doubts_about(rest, [] if are_features else of_classes)
     return Leaks((*found,), (*warnings,))
+
+
+def _doubts_about(inputs: list[str], of_classes: list[str]) -> list[str]:
+    """Warn of inputs that look like true labels, although nothing shows that they are."""
+    doubtful = [name for name in inputs if name in of_classes or name in called_true([name])]
+    if len(inputs) < 2 or not doubtful:
+        return []
+    return [
+        f"the inputs include {listed(doubtful)}, which may give the true labels away; name the "
+        f"inputs with {setting('usecols')}"
+    ]
 
 
 def _copies_of_classes(columns: Mapping[str, Iterable[str]], of_classes: list[str]) -> list[str]:
@@ -86,12 +96,12 @@ def _copies_of_classes(columns: Mapping[str, Iterable[str]], of_classes: list[st
     return [first, *others] if {*of_classes} <= {first, *others} else []
 
 
+def _spelled(cell: str) -> str:
+    return cell.strip().casefold()
+
+
 def _has_only(cells: Iterable[str], classes: set[str]) -> bool:
-    return (
-        bool(classes)
-        and any(cells)
-        and all(cell.strip().casefold() in classes for cell in cells if cell)
-    )
+    return bool(classes) and any(cells) and all(_spelled(cell) in classes for cell in cells if cell)
 
 
 def _is_kin(name: str, truth_column: str) -> bool:
@@ -108,7 +118,7 @@ def _is_copy(cells: Iterable[str], truth: Sequence[str], *, is_likely: bool) -> 
     label_of: dict[str, str] = {}
     cell_of: dict[str, str] = {}
     rows = 0
-    for cell, label in zip(cells, truth, strict=True):
+    for cell, label in zip(map(_spelled, cells), map(_spelled, truth), strict=True):
         if not cell or not label:
             continue
         if label_of.setdefault(cell, label) != label or cell_of.setdefault(label, cell) != cell:
@@ -116,6 +126,6 @@ def _is_copy(cells: Iterable[str], truth: Sequence[str], *, is_likely: bool) -> 
         rows += 1
     if not rows:
         return False
-    if is_likely or all(cell.casefold() == label.casefold() for cell, label in label_of.items()):
+    if is_likely or all(cell == label for cell, label in label_of.items()):
         return True
     return len(label_of) > 1 and rows - len(label_of) >= _REPEATED * len(truth)

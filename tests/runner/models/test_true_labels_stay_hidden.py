@@ -58,6 +58,14 @@ def test_a_column_of_classes_is_withheld_whatever_its_name() -> None:
     assert "'mood', 'code', which gives the true labels away; to measure accuracy, use" in said
 
 
+def test_a_sloppy_copy_is_withheld_or_warned_of() -> None:
+    table = REVIEWS.assign(label=[0, 1] * 3)
+    table.loc[0, "mood"] = "Negative "
+    assert received(table)[0] == [*REVIEWS["review"]]
+    table.loc[0, "mood"] = "positive"
+    assert "the inputs include 'mood'" in received(table, classes=CLASSES)[1]
+
+
 def test_columns_that_match_only_because_all_labels_differ_stay() -> None:
     table = pd.DataFrame({"q": ["a?", "b?"], "hint": ["x", "y"], "label": [0, 1]})
     assert received(table)[0][0] == {"q": "a?", "hint": "x"}

@@ -78,3 +78,10 @@ def test_the_files_of_a_run_are_not_weights() -> None:
         assert main(command) == 0
         poqi.ask([list], ["other"], cache=f"other{rows}")
     assert Path("calls.log").stat().st_size == 21
+
+
+def test_the_preparation_of_other_models_does_not_run_a_function_again() -> None:
+    Path("mine.py").write_text(MODEL.format(answer="text"))
+    ask()
+    with pytest.warns(UserWarning, match="does not use prepare"):
+        assert poqi.ask(["mine:answer"], TEXTS, prepare={"resize": 8}).cached == {"mine.answer": 30}
