@@ -61,8 +61,8 @@ def identity_of(model: object, options: RunOptions) -> Note | None:
             kind = kind_in(hub.configuration)
             is_plain = kind == "classes" and not hub.has_one_output
             return identity if is_plain else identity | {"head": kind}
-        if form == "chat" and "{classes}" in prompt_of(ModelAddress.of_chat(model)[1], options):
-            identity["classes"] = [*options.classes]
+        if form == "chat":
+            identity |= _identity_of_chat(ModelAddress.of_chat(model)[1], options)
     if form in ("onnx", "joblib"):
         identity["rules"] = _OWN_DECISION
     if form == "onnx" and ModelAddress.of(model).options:
@@ -78,6 +78,13 @@ def identity_of(model: object, options: RunOptions) -> Note | None:
         if is_surely_missing(model, file):
             raise no_function(model, f"{file.name} does not have it")
     return identity | {"digest": digest_of(model, options)}
+
+
+def _identity_of_chat(address: ModelAddress, options: RunOptions) -> Note:
+    from poqi_runner.models.http import pacer_for  # Only servers need tenacity.
+
+    pacer_for(address)  # An invalid deadline is refused even if all answers are cached.
+    return {"classes": [*options.classes]} if "{classes}" in prompt_of(address, options) else {}
 
 
 def outlook_of(name: str, model: object, inputs: InputSet, options: RunOptions) -> Outlook:

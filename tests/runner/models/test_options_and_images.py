@@ -98,7 +98,7 @@ def save_models(kind: str) -> None:
 
 AFTER_THE_NAME = [
     *("?resize=48", "?crop=32", "?interpolation=nearest", "?scale=2", "?mean=0.1", "?std=0.5"),
-    *("?fields=b,a", "#other", "?prompt=own.txt", "?key=PATH", "?max_tokens=3", "?typo=1"),
+    *("?fields=b,a", "#other", "?prompt=own.txt", "?key=CHAT_KEY", "?max_tokens=3", "?typo=1"),
     *("?seconds=-1", "?parallel=0"),  # These change no answer, but whoever reads them refuses.
 ]
 FOR_ALL = [
@@ -114,7 +114,9 @@ FOR_ALL = [
     "kind",
     [pytest.param(one, marks=[pytest.mark.long] if one in SLOW else []) for one in KINDS],
 )
-def test_each_option_has_an_effect_on_each_kind_of_model_or_a_message(kind: str) -> None:
+def test_each_option_has_an_effect_on_each_kind_of_model_or_a_message(
+    kind: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def received(model: str, inputs: object, **options: object) -> bytes | None:
         """Return the answers; None if there is a message."""
         options = {"prompt": "{a} {b}"} | options if model.startswith("chat:") else options
@@ -128,19 +130,21 @@ def test_each_option_has_an_effect_on_each_kind_of_model_or_a_message(kind: str)
         return arrays.get("scores", arrays.get("answers")).tobytes()
 
     save_models(kind)
+    monkeypatch.setenv("CHAT_KEY", "secret")
     model, inputs = KINDS[kind]
     with chat_server(echo) as (api, _):
         model = model.replace("HOST", api.removesuffix("/v1"))
         usual = received(model, inputs)
         assert usual is not None
-        # All runs share a cache, so an option that is not in its key counts as ignored too.
         for option in (*AFTER_THE_NAME, *FOR_ALL):
-            if isinstance(option, str):
-                found = received(model + option, inputs)
-            else:
-                found = received(model, inputs, fresh="device" in option, **option)
+            name = model + option if isinstance(option, str) else model
+            options = {} if isinstance(option, str) else option
+            # All runs share a cache, so an option that its key lacks counts as ignored too.
+            # Only these two rightly are not in it.
+            fresh = "key=" in name or "device" in options
+            found = received(name, inputs, fresh=fresh, **options)
             assert found != usual, option
-            assert found is None or received(model, inputs) == usual, option
+            assert found is None or received(model, inputs, fresh=fresh) == usual, option
 
 
 def deep_png(path: str, pixels: np.ndarray) -> None:

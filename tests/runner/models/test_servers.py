@@ -45,8 +45,9 @@ def test_one_model_under_several_names_is_named_beside_the_guarantees(
         (line,) = [one for one in capsys.readouterr().out.split("\n") if "if one lies" in one]
         assert warning in line
         assert "loaded<1b>" not in Path("a.html").read_text("utf-8")
-        assert main(["robustness", *options, "--json"]) == 0
-        assert warning in json.loads(capsys.readouterr().out)["warnings"][0]
+        for command in (["robustness"], ["certify", "-f1", "--profile=hardened", "--workers=1"]):
+            assert main([*command, *options, "--json"]) == 0
+            assert warning in json.loads(capsys.readouterr().out)["warnings"][0]
         assert main(["evaluate", *options, "--nodes=c,d"]) == 0
         assert "one model," not in "".join(capsys.readouterr())
     with pytest.warns(UserWarning, match=warning):
