@@ -38,6 +38,9 @@ NOTHING_RETURNS = "no call ever returns"
 
 VACUOUS = NOTHING_RECORDED, NEVER_CHANGES, TRUE_AT_FIRST, CAUSE_NEVER_TRUE, NOTHING_RETURNS
 
+_LOADS_CONSTANT = "LOAD_CONST", "LOAD_COMMON_CONSTANT"
+"""The instructions that load None or False; Python 3.15 uses the second."""
+
 
 def check_conditions(argument: str, given: object) -> None:
     """Validate an argument of :class:`.Protocol` that defines properties, such as ``never``.
@@ -54,12 +57,15 @@ def check_conditions(argument: str, given: object) -> None:
     """
     pairs = argument == "leads_to"
     form = '{"a name": (function, function)}' if pairs else '{"a name": function}'
-    values = given.values() if isinstance(given, Mapping) else [None] * (given is not None)
-    for value in values:
+    if given is None:
+        return
+    if not isinstance(given, Mapping):
+        raise ModelError(f"{argument} must have the form {form}")
+    for value in given.values():
         functions = value if pairs and isinstance(value, tuple) and len(value) == 2 else [value]
         if len(functions) != 1 + pairs or not all(map(callable, functions)):
             raise ModelError(f"{argument} must have the form {form}")
-    for name, value in given.items() if isinstance(given, Mapping) else ():
+    for name, value in given.items():
         for function in value if pairs else [value]:
             check_return(f"the property {name!r}", function)
 
@@ -100,7 +106,7 @@ def _answers(code: CodeType) -> list[object]:
         if one.opname == "RETURN_CONST":
             answers.append(one.argval)
         elif one.opname == "RETURN_VALUE":
-            is_constant = before is not None and before.opname == "LOAD_CONST"
+            is_constant = before is not None and before.opname in _LOADS_CONSTANT
             answers.append(before.argval if before is not None and is_constant else one)
         before = one
     return answers
