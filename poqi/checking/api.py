@@ -8,7 +8,7 @@ from html import escape
 from pathlib import Path
 
 import poqi_traces
-from poqi.checking.scope import scope_of
+from poqi.checking.scope import scope_of, table_of_scope
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import QuestionError, parse_patterns
@@ -90,6 +90,7 @@ class CheckResult:
         vacuous: the properties that hold only because their premise never occurs.
         scope: which runs were searched, in one sentence.
         notes: how the search was adapted to the user's edits of the protocol's code, if any.
+        scope_table: the scope as a table.
     """
 
     verdicts: Mapping[str, str]
@@ -97,6 +98,7 @@ class CheckResult:
     vacuous: tuple[str, ...]
     scope: str
     notes: tuple[str, ...] = ()
+    scope_table: str = ""
 
     @property
     def holds(self) -> bool | None:
@@ -115,7 +117,9 @@ class CheckResult:
         for name, verdict in self.verdicts.items():
             rows.append([name, f"{verdict} (vacuously)" if name in self.vacuous else verdict])
         notes = [line for note in self.notes for line in PLAIN.wrapped("", "", f"Note: {note}.")]
-        return "\n".join([table(rows), *notes, *PLAIN.wrapped("", "", self.scope)])
+        # A result that an earlier release has pickled has only the sentence.
+        scope = [self.scope_table] if self.scope_table else PLAIN.wrapped("", "", self.scope)
+        return "\n".join([table(rows), *notes, *scope])
 
     def _repr_html_(self) -> str:
         picture = "" if self.counterexample is None else self.counterexample._repr_html_()
@@ -205,6 +209,7 @@ def check(
         },
         vacuous=tuple(result.name for result in found.results if result.vacuous),
         scope=scope,
+        scope_table=table_of_scope(profile, question, found),
         notes=tuple(failure_notes(question, found)),
     )
 

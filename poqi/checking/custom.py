@@ -9,6 +9,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import nullcontext, redirect_stdout
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from poqi.checking.loading import load_protocol, run_as_json, this_command
 from poqi.checking.members import changes_of, protocol_name
 from poqi.checking.options import other_options
 from poqi.checking.printing import CheckReport, report_of_search
+from poqi.checking.scope_table import scope_table
 from poqi.command_line.options import readings_of
 from poqi_checker.actors.scheduler import advice_on_speed
 from poqi_checker.actors.user_files import noting_files
@@ -89,13 +91,32 @@ def counts_as_text(handled: Counter[str]) -> Iterator[str]:
 
 def scope_of(findings: Findings) -> str:
     """Return a sentence that says which runs were searched."""
-    extent = ""
-    if findings.exhausted is not None:
-        extent = (
-            f"{findings.finished} of {counted(findings.instances, 'case')} finished when "
-            f"{STOP_REASONS[findings.exhausted]}, of "
-        )
+    extent = _progress(findings) and f"{_progress(findings)}, of "
     return f"Scope: {extent}{findings.scope}."
+
+
+def _table_of_scope(findings: Findings) -> str:
+    """Return what :func:`scope_of` says as a table; empty if the scope has no parts."""
+    if not findings.scope_rows:
+        return ""
+    searched = "exhaustively: every such run"
+    if _progress(findings):
+        searched = f"in part: {_progress(findings)}"
+    elif findings.verdict is Verdict.VIOLATED and not findings.complete:
+        searched = "until a violation was found"
+    elif not findings.complete:
+        searched = "in part"
+    rows = dict(findings.scope_rows)
+    at_random = rows.pop("random only", "")
+    return scope_table([*rows.items(), ("searched", searched), ("random only", at_random)])
+
+
+def _progress(findings: Findings) -> str:
+    """Say how far a search got; empty if it has not stopped early."""
+    if findings.exhausted is None:
+        return ""
+    cases = f"{findings.finished} of {counted(findings.instances, 'case')}"
+    return f"{cases} finished when {STOP_REASONS[findings.exhausted]}"
 
 
 def _report(findings: Findings, seconds: float, name: str, engine: str) -> CheckReport:
@@ -106,7 +127,7 @@ def _report(findings: Findings, seconds: float, name: str, engine: str) -> Check
         for result in results
         if result.run is not None
     )
-    return report_of_search(
+    report = report_of_search(
         findings,
         seconds,
         scope,
@@ -115,6 +136,7 @@ def _report(findings: Findings, seconds: float, name: str, engine: str) -> Check
         fields={"results": list(map(_fields, results))},
         counterexample=next(counterexamples, None),
     )
+    return replace(report, scope_table=_table_of_scope(findings))
 
 
 def _fields(result: ModelResult) -> dict[str, object]:

@@ -8,10 +8,10 @@ from typing import NamedTuple
 
 import poqi_traces
 from poqi.checking.options import question_of
-from poqi.checking.scope import scope_of
+from poqi.checking.scope import REDUCTIONS, proved_part, scope_of, searched
+from poqi.checking.scope_table import scope_table
 from poqi_checker.answer import answer
-from poqi_checker.budget import STOP_REASONS, Limits
-from poqi_checker.poqi_protocol.evidence import agreement_is_proved
+from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import SearchProgress
 from poqi_checker.question import Question
@@ -130,17 +130,20 @@ def _command(column: _Column, result: PropertyResult) -> str | None:
 def _scope(columns: Mapping[str, _Column]) -> str:
     """Say briefly which runs were searched, and on what a ``holds`` rests."""
     question = columns["published"].question
-    scope = (
-        f"Scope: {_SAMPLES} samples, all predictions of {question.labels} labels, any choice of "
-        "liars, any lies."
+    extents = [
+        f"{heading} {searched(column.answer)}"
+        for heading, column in columns.items()
+        if column.answer.exhausted is not None
+    ]
+    proved = [f"repaired: {part}" for part in proved_part(columns["repaired"].question)]
+    return scope_table(
+        [
+            ("faults", "any choice of liars, any lies"),
+            ("bounds", f"{_SAMPLES} samples, all predictions of {question.labels} labels"),
+            ("searched", "; ".join(extents) or "exhaustively, up to each violation"),
+            ("trusted", "; ".join([REDUCTIONS, *proved])),
+        ]
     )
-    for heading, column in columns.items():
-        if column.answer.exhausted is not None:
-            reason = STOP_REASONS[column.answer.exhausted]
-            scope += f" The search of the {heading} protocol stopped: {reason}."
-    if agreement_is_proved(columns["repaired"].question):
-        scope += " The repaired protocol's broadcast is taken as proved (Dolev and Strong, 1983)."
-    return f"{scope} The search assumes symmetries of the rules that were tested at random."
 
 
 def _as_json(columns: Mapping[str, _Column]) -> dict[str, object]:

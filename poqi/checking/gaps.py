@@ -49,7 +49,8 @@ def with_second_sample(profile: str, question: Question, result: PropertyResult)
         ("--losses", question.losses, 0),
         ("--partition", question.partition and question.partition.text(), None),
     ):
-        words += [option, str(value)] * (value != usual)
+        if value != usual:
+            words += [option, str(value)]
     return shlex.join([*words, "--property", result.name])
 
 
@@ -61,9 +62,11 @@ def in_order_of_the_paper(name: str) -> int:
 def _protocol(profile: str, question: Question) -> list[str]:
     """Return the beginning of a command that checks the protocol of ``question``."""
     words = ["poqi", "check", "-n", str(question.nodes), "-f", str(question.faults)]
-    words += ["--profile", profile] * (profile != "paper")
+    if profile != "paper":
+        words += ["--profile", profile]
     for name, value in question.readings.items():
-        words += ["--reading", f"{name}={value}"] * (value != PROFILES[profile].value(name))
+        if value != PROFILES[profile].value(name):
+            words += ["--reading", f"{name}={value}"]
     return words
 
 
@@ -72,7 +75,7 @@ def _predictions(question: Question, samples: int) -> list[str]:
     if question.predictions is not None:
         patterns = (question.predictions * samples)[:samples]
         return ["--predictions", ",".join(map(pattern_text, patterns))]
-    words = ["--samples", str(samples)] * (samples > 1)
+    words = ["--samples", str(samples)] if samples > 1 else []
     if question.byzantine is not None:
         words += ["--faulty-nodes", ",".join(map(str, question.byzantine)) or "none"]
     return words

@@ -45,6 +45,7 @@ class CheckReport:
         counterexample: the run for ``--trace``; None if there is none to write.
         shows_run: whether the text begins with the counterexample.
         hint: the line that says where the run was written, if not the usual one; may be empty.
+        scope_table: what the text shows in place of ``scope``; empty to show the sentence.
     """
 
     verdict: Verdict
@@ -57,6 +58,7 @@ class CheckReport:
     counterexample: Trace | OwnTrace | None = None
     shows_run: bool = True
     hint: str | None = None
+    scope_table: str = ""
 
 
 def report_of_search(
@@ -136,7 +138,12 @@ def _as_json(report: CheckReport) -> str:
 def _as_text(report: CheckReport) -> str:
     width = max(map(len, report.verdicts), default=0)
     lines = [f"{name:<{width}}  {verdict}" for name, verdict in report.verdicts.items()]
-    lines += [*report.remarks, "", *filter(None, [report.effort]), report.scope]
+    lines += [
+        *report.remarks,
+        "",
+        *filter(None, [report.effort]),
+        report.scope_table or report.scope,
+    ]
     text, trace = fitted("\n".join(lines)), report.counterexample
     if trace is None or not report.shows_run:
         return text

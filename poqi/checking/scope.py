@@ -1,5 +1,6 @@
-"""The ``Scope`` sentence: which nodes, network and faults a search has covered."""
+"""Which nodes, network and faults a search has covered: as a sentence, and as a table."""
 
+from poqi.checking.scope_table import scope_table
 from poqi_checker.budget import STOP_REASONS
 from poqi_checker.instance import pattern_text
 from poqi_checker.poqi_protocol.evidence import agreement_is_proved
@@ -13,45 +14,94 @@ from poqi_traces.text.words import node_names
 _ASSUMED = "; what the search assumes of the rules, such as symmetry, was tested on random events"
 """What limits every ``holds``: the tests in ``poqi_protocol/assumptions`` are not exhaustive."""
 
+REDUCTIONS = "symmetry and other reductions, whose conditions were tested on random events"
+"""What :data:`_ASSUMED` says, for the row ``trusted`` of a table."""
+
 
 def scope_of(profile: str, question: Question, answer: QuestionResult) -> str:
     """Return a sentence that says which runs a search has covered."""
-    holds = any(result.verdict is Verdict.HOLDS for result in answer.results)
-    return f"Scope: {_extent(answer)} {subject_of(profile, question)}{_ASSUMED * holds}."
+    assumed = _ASSUMED if _has_holds(answer) else ""
+    return f"Scope: {_extent(answer)} {subject_of(profile, question)}{assumed}."
+
+
+def table_of_scope(profile: str, question: Question, answer: QuestionResult) -> str:
+    """Return what :func:`scope_of` says, as a table."""
+    trusted = [*proved_part(question), *([REDUCTIONS] if _has_holds(answer) else [])]
+    rows = [("searched", searched(answer)), ("trusted", "; ".join(trusted))]
+    return scope_table([*rows_of_subject(profile, question), *rows])
+
+
+def rows_of_subject(profile: str, question: Question) -> list[tuple[str, str]]:
+    """Return what :func:`subject_of` says, as rows of a table."""
+    return [
+        ("protocol", f"{_protocol(profile, question)}, N={question.nodes}, f={question.faults}"),
+        ("network", _network(question)),
+        ("faults", _faults(question)),
+        ("predictions", _predictions(question).removeprefix("predictions ")),
+        ("bounds", f"{counted(question.samples, 'sample')}, {_length_of_sample(question)}"),
+    ]
+
+
+def searched(answer: QuestionResult) -> str:
+    """Say whether the search was exhaustive, or how far it got."""
+    if answer.exhausted is None:
+        return "exhaustively: every run within these bounds"
+    return f"in part: {_progress(answer)}"
+
+
+def proved_part(question: Question) -> list[str]:
+    """Name the part of the protocol that the search takes from a proof, if there is one."""
+    if not agreement_is_proved(question):
+        return []
+    if question.config.has_ballots:
+        return ["agreement on the predictions, proved by poqi prove (--ballots 1 searches it)"]
+    return ["the broadcast of predictions, proved by Dolev and Strong (1983)"]
+
+
+def _has_holds(answer: QuestionResult) -> bool:
+    return any(result.verdict is Verdict.HOLDS for result in answer.results)
 
 
 def subject_of(profile: str, question: Question) -> str:
     """Describe the runs that a question covers: protocol, network, predictions and faults."""
-    taken = PROFILES[profile]
-    changes = "".join(
-        f", {name}={value}"
-        for name, value in question.readings.items()
-        if value != taken.value(name)
-    )
     return (
-        f"profile {profile}{changes}, N={question.nodes} with quorums for f={question.faults}, "
-        f"{_network(question)}, {_predictions_and_faults(question)}, {_bounds(question)}"
+        f"profile {_protocol(profile, question)}, N={question.nodes} with quorums for "
+        f"f={question.faults}, {_network(question)}, {_predictions(question)}, "
+        f"{_faults(question)}, {_bounds(question)}"
     )
+
+
+def _protocol(profile: str, question: Question) -> str:
+    """Name the profile, and the readings that differ from it."""
+    taken = PROFILES[profile]
+    readings = question.readings.items()
+    changes = [f"{name}={value}" for name, value in readings if value != taken.value(name)]
+    return ", ".join([profile, *changes])
+
+
+def _length_of_sample(question: Question) -> str:
+    """Describe the bound on the views or ballots of a sample."""
+    if question.config.has_ballots:
+        if agreement_is_proved(question):
+            return "any number of ballots"
+        return f"{counted(question.ballots_a_sample, 'ballot')} a sample"
+    views = question.views_a_sample
+    conflict = " (up to a conflict)" if views == question.config.conflict_after else ""
+    return f"{counted(views, 'view')} a sample{conflict}"
 
 
 def _bounds(question: Question) -> str:
-    """Describe the bounds: the number of samples, and of views or ballots per sample."""
-    views = question.views_a_sample
-    conflict = " (up to a conflict)" if views == question.config.conflict_after else ""
-    each = f"{counted(views, 'view')} a sample{conflict}"
-    if question.config.has_ballots:
-        each = f"{counted(question.ballots_a_sample, 'ballot')} a sample"
+    """Describe the bounds, and what is proved beyond them."""
+    bounds = f"{counted(question.samples, 'sample')} from view 0, {_length_of_sample(question)}"
     if agreement_is_proved(question):
-        length, proof = each, "Dolev and Strong, 1983"
-        if question.config.has_ballots:
-            length, proof = "any number of ballots", "poqi prove"
-        each = (
-            f"{length}; honest nodes agree on a set of predictions, which is proved for every N "
-            f"and f ({proof}), and the search covers what follows from each set"
+        proof = "poqi prove" if question.config.has_ballots else "Dolev and Strong, 1983"
+        bounds += (
+            "; honest nodes agree on a set of predictions, which is proved for every N and f "
+            f"({proof}), and the search covers what follows from each set"
         )
         if question.config.has_ballots:
-            each += "; with --ballots 1 it also covers how they agree"
-    return f"{counted(question.samples, 'sample')} from view 0, {each}"
+            bounds += "; with --ballots 1 it also covers how they agree"
+    return bounds
 
 
 def _network(question: Question) -> str:
@@ -70,33 +120,38 @@ def _extent(answer: QuestionResult) -> str:
 
     For a complete search, the words are "every run of".
     """
-    if answer.exhausted is None:
-        return "every run of"
+    return "every run of" if answer.exhausted is None else f"{_progress(answer)}, of"
+
+
+def _progress(answer: QuestionResult) -> str:
+    """Say how far a search got that has stopped early."""
+    assert answer.exhausted is not None
     reached = f", every run of fewer than {answer.covered} steps was checked"
     return (
         f"{answer.finished} of {answer.instances} cases were finished when "
-        f"{STOP_REASONS[answer.exhausted]}{reached if answer.covered else ''}, of"
+        f"{STOP_REASONS[answer.exhausted]}{reached if answer.covered else ''}"
     )
 
 
-def _predictions_and_faults(question: Question) -> str:
+def _predictions(question: Question) -> str:
     if question.predictions is not None:
-        patterns = ", ".join(pattern_text(pattern) for pattern in question.predictions)
-        swept = f"predictions {patterns}"
-    else:
-        every = "random" if question.drawn else "all"
-        bounded = (question.adversary_labels, question.adversary_evidence) != (None, None)
-        of = _labels(question.labels) if bounded else f"up to {question.labels} labels"
-        swept = f"{every} predictions of {of}"
+        return f"predictions {', '.join(map(pattern_text, question.predictions))}"
+    every = "random" if question.drawn else "all"
+    bounded = (question.adversary_labels, question.adversary_evidence) != (None, None)
+    of = _labels(question.labels) if bounded else f"up to {question.labels} labels"
+    return f"{every} predictions of {of}"
+
+
+def _faults(question: Question) -> str:
     adjective = question.fault.adjective
     if question.sweeps_placements:
         every = "random choices" if question.drawn else "every choice"
         name = f"{every} of {counted(question.faults, f'{adjective} node')}"
     elif question.placements == ((),):
-        return f"{swept}, no faulty node"
+        return "no faulty node"
     else:
         name = f"{node_names(question.placements[0])} {adjective}"
-    return f"{swept}, {name}{_lies(question)}"
+    return f"{name}{_lies(question)}"
 
 
 def _lies(question: Question) -> str:

@@ -19,7 +19,7 @@ from poqi.checking.gaps import in_order_of_the_paper, unchecked, with_second_sam
 from poqi.checking.loading import this_command
 from poqi.checking.options import add_question_options, question_of, require_nodes, warnings_about
 from poqi.checking.printing import CheckReport, add_output_options, print_report, report_of_search
-from poqi.checking.scope import scope_of
+from poqi.checking.scope import scope_of, table_of_scope
 from poqi.command_line.options import seconds, whole_number_from
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -195,7 +195,8 @@ def _report(
         engines=() if question.engine == "auto" else engines,
         has_counts=engines != ["composed"],  # Its counts are not comparable.
     )
-    return replace(report, shows_run=len(results) == 1)
+    table = table_of_scope(profile, question, answered)
+    return replace(report, shows_run=len(results) == 1, scope_table=table)
 
 
 def _fields(

@@ -19,7 +19,8 @@ from poqi.checking.custom import SIMULATE_OPTIONS, refuse_others, simulate_proto
 from poqi.checking.loading import this_command
 from poqi.checking.options import add_question_options, question_of, require_nodes
 from poqi.checking.printing import CheckReport, add_output_options, print_report
-from poqi.checking.scope import subject_of
+from poqi.checking.scope import rows_of_subject, subject_of
+from poqi.checking.scope_table import scope_table
 from poqi.command_line.options import seconds, whole_number_from
 from poqi_checker.instance import pattern_text
 from poqi_checker.poqi_protocol.simulation.run import (
@@ -27,6 +28,7 @@ from poqi_checker.poqi_protocol.simulation.run import (
     SimulatedProperty,
     simulate,
 )
+from poqi_checker.question import Question
 from poqi_checker.random_runs import Series
 from poqi_common.output import check_writable
 from poqi_common.progress import StepProgress
@@ -85,8 +87,7 @@ def run(arguments: argparse.Namespace) -> int:
     series = _series(arguments)
     with StepProgress(series.runs, "runs") as progress:
         simulated = simulate(question, series, progress)
-    subject = subject_of(arguments.profile, question)
-    return print_report(_report(arguments, subject, series, simulated), arguments)
+    return print_report(_report(arguments, question, series, simulated), arguments)
 
 
 def _series(arguments: argparse.Namespace) -> Series:
@@ -104,11 +105,13 @@ def _series(arguments: argparse.Namespace) -> Series:
 
 
 def _report(
-    arguments: argparse.Namespace, subject: str, series: Series, simulated: Simulated
+    arguments: argparse.Namespace, question: Question, series: Series, simulated: Simulated
 ) -> CheckReport:
-    """Return the report on random runs of PoQI's protocol; ``subject`` says of what."""
+    """Return the report on random runs of PoQI's protocol."""
     runs, results = simulated.runs, simulated.results
     which = f"runs {series.first} to {series.first + runs - 1}" if runs else "no run"
+    subject = subject_of(arguments.profile, question)
+    searched = f"{which} of seed {series.seed}, at random; finding nothing in them proves nothing"
     scope = (
         f"Scope: {which} of seed {series.seed}, drawn at random, of {subject}; finding nothing in "
         "them proves nothing."
@@ -130,6 +133,9 @@ def _report(
     return CheckReport(
         simulated.verdict,
         scope,
+        scope_table=scope_table(
+            [*rows_of_subject(arguments.profile, question), ("searched", searched)]
+        ),
         verdicts={result.name: _finding(result, runs) for result in results},
         effort=(
             f"seed {series.seed}: {runs:,} runs, {simulated.steps:,} steps; "

@@ -265,6 +265,24 @@ class Protocol(Runnable, Generic[Kind]):
             if self.liars and assembles and self._lies.have_numbers:
                 choices = self._runs(lies=LiesWithNumbers(self._lies))
                 found, invents = with_invented_numbers(found, choices, engine, budget)
+        scope = scope_of_search(
+            len(self._prototypes),
+            self.crashes,
+            self.liars,
+            self._network,
+            restarts=self._restarts,
+            has_bounds=self._within is not None,
+            lies=SearchedLies(
+                assembles,
+                builds=assembles and self._lies.builds,
+                invents=invents,
+                are_signed=self._lies.are_signed,
+                have_numbers=self._lies.have_numbers,
+                has_random_runs=self._lies.assembles and bool(random.runs),
+            ),
+            mid_step=self._mid_step,
+            honest=self._honest_classes,
+        )
         return replace(
             found,
             results=tuple(self._with_doubt(one, None if save else tested) for one in found.results),
@@ -275,24 +293,8 @@ class Protocol(Runnable, Generic[Kind]):
                 *found.notes,
                 *random.notes(found),
             ),
-            scope=scope_of_search(
-                len(self._prototypes),
-                self.crashes,
-                self.liars,
-                self._network,
-                restarts=self._restarts,
-                has_bounds=self._within is not None,
-                lies=SearchedLies(
-                    assembles,
-                    builds=assembles and self._lies.builds,
-                    invents=invents,
-                    are_signed=self._lies.are_signed,
-                    have_numbers=self._lies.have_numbers,
-                    has_random_runs=self._lies.assembles and bool(random.runs),
-                ),
-                mid_step=self._mid_step,
-                honest=self._honest_classes,
-            ),
+            scope=scope.sentence,
+            scope_rows=scope.rows,
         )
 
     @property

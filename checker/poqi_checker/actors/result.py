@@ -90,6 +90,7 @@ class Findings:
         finished: the number of instances whose search finished.
         scope: a sentence that describes the runs covered by the verdicts.
         messages: the messages that were sent in some run.
+        scope_rows: the parts of ``scope`` as ``(name, text)``; empty if it has none.
     """
 
     results: tuple[ModelResult, ...]
@@ -104,6 +105,7 @@ class Findings:
     finished: int = 1
     scope: str = "every run of the system"
     messages: tuple[Hashable, ...] = ()
+    scope_rows: tuple[tuple[str, str], ...] = ()
 
     @staticmethod
     def of(
@@ -226,7 +228,36 @@ class SearchedLies(NamedTuple):
             return ""
         others = [it for it in self._sorts(are_searched=False) if it != _REPLACED]
         changes = ["several replaced parts" if self.assembles else "replaced parts", *others]
-        return f"; only random runs tried lies with {', or with '.join(changes)}"
+        return f"lies with {', or with '.join(changes)}"
+
+
+class SearchScope(NamedTuple):
+    """Which runs were searched, in parts; a part is empty if it does not apply."""
+
+    processes: str
+    liars: str
+    crashes: str
+    network: str
+    bounds: str
+    at_random: str
+
+    @property
+    def sentence(self) -> str:
+        """All parts in one sentence."""
+        at_random = self.at_random and f"only random runs tried {self.at_random}"
+        parts = self.liars, self.crashes, self.network, self.bounds, at_random
+        return "; ".join([f"every run of {self.processes}", *filter(None, parts)])
+
+    @property
+    def rows(self) -> tuple[tuple[str, str], ...]:
+        """The parts as ``(name, text)``, for a table."""
+        return (
+            ("protocol", self.processes),
+            ("network", self.network),
+            ("faults", "; ".join(filter(None, (self.liars, self.crashes))) or "none"),
+            ("bounds", self.bounds and "runs that satisfy within"),
+            ("random only", self.at_random),
+        )
 
 
 def scope_of_search(
@@ -240,28 +271,28 @@ def scope_of_search(
     lies: SearchedLies,
     mid_step: bool = False,
     honest: Sequence[str] = (),
-) -> str:
-    """Return a sentence that says which runs were searched.
+) -> SearchScope:
+    """Say which runs were searched.
 
     ``crashes`` and ``liars`` are the maximum numbers of crashing and lying processes.
     ``mid_step`` says whether a crash can interrupt a step.  ``honest`` names the classes whose
     processes never lie.
     """
     who = f", but no {' or '.join(honest)}," if honest else ""
-    lying = f"; up to {liars} of them{who} {'lies' if liars == 1 else 'lie'}, {lies.searched}"
+    lying = f"up to {liars} of them{who} {'lies' if liars == 1 else 'lie'}, {lies.searched}"
     if restarts:
         crashing = "crashes and restarts" if crashes == 1 else "crash and restart"
     else:
-        crashing = f"crash{'es' * (crashes == 1)} for good"
+        crashing = "crashes for good" if crashes == 1 else "crash for good"
     if mid_step:
         crashing += ", also while sending"
     else:
         crashing += ", but a crash never cuts a step short (see mid_step_crashes=True)"
-    return (
-        f"every run of {processes} process{'' if processes == 1 else 'es'}"
-        f"{lying if liars else ''}"
-        f"{f'; up to {crashes} {crashing}' if crashes else ''}"
-        f"; {network}"
-        f"{'; within the bounds' if has_bounds else ''}"
-        f"{lies.left_to_random_runs if liars else ''}"
+    return SearchScope(
+        processes="1 process" if processes == 1 else f"{processes} processes",
+        liars=lying if liars else "",
+        crashes=f"up to {crashes} {crashing}" if crashes else "",
+        network=str(network),
+        bounds="within the bounds" if has_bounds else "",
+        at_random=lies.left_to_random_runs if liars else "",
     )

@@ -578,6 +578,10 @@ def check_changes(
         found[-1],
         scope=f"every run with {liars} Byzantine before the change, and two sets of predictions to "
         "choose from; sample 0 decides the change, and sample 1 follows",
+        scope_rows=(
+            ("faults", f"{liars} Byzantine before the change"),
+            ("bounds", "sample 0 decides the change, sample 1 follows; two sets of predictions"),
+        ),
         states=sum(one.states for one in found),
         transitions=sum(one.transitions for one in found),
         depth=max(one.depth for one in found),

@@ -52,7 +52,15 @@ def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
     out, err = capsys.readouterr()
     assert err == ""
     assert "agreement  violated in 20 steps, predictions ?AABB, node 0 Byzantine\n" in out
-    assert out.splitlines()[-1] == (
+    assert out.partition("\nScope\n")[2].splitlines() == [
+        "  protocol    paper, N=5, f=1",
+        "  network     asynchronous network (the paper assumes synchrony)",
+        "  faults      node 0 Byzantine, any lies, with one label more than honest nodes use",
+        "  predictions ?AABB",
+        "  bounds      1 sample, 1 view a sample",
+        "  searched    exhaustively: every run within these bounds",
+    ]
+    assert ask(capsys, command.removeprefix("check "), 1)["scope"] == (
         "Scope: every run of profile paper, N=5 with quorums for f=1, asynchronous network (the "
         "paper assumes synchrony), predictions ?AABB, node 0 Byzantine, any lies, with one "
         "label more than honest nodes use, 1 sample from view 0, 1 view a sample."

@@ -88,7 +88,7 @@ def test_finding_nothing_is_undetermined_whatever_was_tried(capsys: Capture) -> 
     assert out.startswith("agreement  undetermined: no violation was found\n")
     assert "seed 3: 20 runs, " in out
     assert out.endswith("finding nothing in them proves nothing.\n")
-    assert "Scope: runs 0 to 19 of seed 3, drawn at random, of profile paper" in out
+    assert "searched    runs 0 to 19 of seed 3, at random; finding nothing" in out
 
 
 def test_a_new_seed_is_drawn_and_told(capsys: Capture) -> None:
