@@ -20,8 +20,8 @@ from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.system import ModelError
 from poqi_checker.verdict import Verdict
 
-_LEAST_WORK, _SHARE = 250_000, 0.1
-"""The work that this search gets, and the share of the earlier work that is added to it."""
+_LEAST_WORK, _SHARE, _MOST_WORK = 250_000, 0.1, 1_000_000
+"""The work that this search gets: the least, plus a share of the earlier work, up to a limit."""
 
 
 def with_invented_numbers(
@@ -36,7 +36,7 @@ def with_invented_numbers(
     if not holding or budget.exhausted is not None:
         return found, False
     own = replace(budget.beside(), violated=dict(budget.violated), first=False)
-    ends = own.work.done + _LEAST_WORK + _SHARE * own.work.done
+    ends = own.work.done + min(_LEAST_WORK + _SHARE * own.work.done, _MOST_WORK)
     own.is_turn_over = lambda: own.work.done > ends or own.has_violated(holding)
     is_complete = False
     # A property need not be written for values that only an invented number brings about.
