@@ -45,7 +45,7 @@ from poqi_checker.actors.scheduler import EngineError, ReducedSearch, explored_b
 from poqi_checker.actors.state import ProcessEvent, ProcessState
 from poqi_checker.actors.step import HandlerSystem, MethodFacts
 from poqi_checker.actors.transit_and_history import TransitAndHistory, TransitAndHistoryRules
-from poqi_checker.budget import Budget, ExhaustedError, bounded_by
+from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
 from poqi_checker.engine.hybrid import FastSearch
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.model import Model
@@ -288,7 +288,12 @@ class ProtocolRuns(Generic[Kind]):
     def doubts(self, budget: Budget) -> Iterator[str]:
         """Yield the notes on a search that has not ended: what grows, and a possible error."""
         if self._searched is not None:
-            yield from what_grows(self._searched)
+            # The user's time is up already, and a slow method must not add much to it.
+            spare = Budget(seconds=1) if budget.exhausted is Resource.SECONDS else None
+            growing: list[str] = []
+            with suppress(ExhaustedError), bounded_by(spare):
+                growing += what_grows(self._searched)
+            yield from growing
         if self._method_facts.failure and NO_ERROR not in budget.violated:
             yield possible_error(self._method_facts.failure)
 

@@ -4,7 +4,6 @@ Unbounded growth makes the state space infinite, so the search never ends.
 """
 
 import re
-import time
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
@@ -16,6 +15,7 @@ from poqi_checker.actors.freeze import thaw
 from poqi_checker.actors.process import Packet
 from poqi_checker.actors.state import ProcessState, message_as_text
 from poqi_checker.actors.step import HandlerSystem
+from poqi_checker.budget import check_budget
 from poqi_checker.system import LearnedError, ModelError, Outcome
 
 _PARTS, _STEPS = 7, 100
@@ -25,10 +25,8 @@ During a random run, each attribute is measured ``_PARTS`` times.  The gaps betw
 ``_STEPS`` steps, then twice as many, three times as many, and so on.  The warning is given if every
 measurement is larger than the one before.
 """
-_SECONDS = 1.0
-"""Processor seconds after which the random run ends, since the search's time may be up already."""
-_HUGE = 10_000
-"""The size from which a value counts as growing if the run had to end early."""
+_HUGE = 50_000
+"""The size from which a value counts as growing, and ends the run before its steps get slow."""
 _LESSONS = 2
 """How often liars must have learnt a larger message before the user is warned."""
 
@@ -37,8 +35,11 @@ def what_grows(system: HandlerSystem) -> Iterator[str]:
     """Yield a warning for each attribute that grows steadily during a random run.
 
     If no attribute grows but the messages keep getting larger, warn about the messages instead.
+
+    Raises:
+        ExhaustedError: the budget (:func:`.bounded_by`) has run out.
     """
-    random, ends = Random(0), time.thread_time() + _SECONDS
+    random = Random(0)
     states = {one: system.initial(one)[0] for one in system.processes}
     sent = [packet for state in states.values() for packet in state.unsent]
     seen, largest = set(sent), sent[:1]
@@ -49,8 +50,7 @@ def what_grows(system: HandlerSystem) -> Iterator[str]:
                 known.setdefault((one, name), []).append(value)
         with suppress(LearnedError, ModelError):
             for _ in range(part * _STEPS):
-                if time.thread_time() > ends:
-                    break
+                check_budget()
                 one = random.choice(list(states))
                 if not system.in_scope(one, states[one]):
                     continue
@@ -61,9 +61,9 @@ def what_grows(system: HandlerSystem) -> Iterator[str]:
                     states[one] = made.state
                     sent += [packet for packet in made.sends if packet not in seen]
                     seen.update(made.sends)
-        if time.thread_time() > ends:
-            yield from _huge_values(system, states, sent[-1:])
-            return
+                    if huge := list(_huge_values(system, {one: made.state}, made.sends)):
+                        yield from huge
+                        return
         largest += [max(sent, key=lambda packet: size_of(packet.message))] if sent else []
     found = dict[tuple[type, str], str]()
     for (one, name), values in known.items():

@@ -5,12 +5,12 @@ below all of theirs, and a certificate by one that is built from the signatures 
 result is signed anew, so that it has only signatures that the liars can have.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from random import Random
 from typing import NamedTuple, cast
 
-from poqi_checker.actors.fuzzing.messages import tag_of
+from poqi_checker.actors.fuzzing.messages import sort_of, tag_of
 from poqi_checker.actors.network.terms import Form, Term, Terms
 
 _NUMBERS = "numbers"
@@ -187,8 +187,13 @@ class Forge:
 
     def _signatures_like(self, signature: Term) -> list[Term]:
         """Return the run's signatures under values of the same kind as ``signature`` has."""
-        kind = signature.parts[0].kind
-        return [one for one in self._signed if one.parts[0].kind == kind]
+        (value,) = signature.parts
+        sort = sort_of(value)
+        return [
+            one
+            for one in self._signed
+            if one.parts[0].shape == value.shape or sort_of(one.parts[0]) == sort
+        ]
 
     def _own(self, model: Term, liar: int, statement: Term) -> Term:
         return self._terms.made(model.head._replace(label=liar), [statement])
@@ -209,7 +214,9 @@ class Forge:
             # Such values usually agree in one part, such as the view.
             index = random.randrange(len(statement.parts))
             wanted = statement.parts[index : index + 1]
-            alike = [one for one in alike if one.parts[0].parts[index : index + 1] == wanted]
+            agreeing = [one for one in alike if one.parts[0].parts[index : index + 1] == wanted]
+            if len(agreeing) + len(self._lying) >= len(certificate.parts):
+                alike = agreeing
         random.shuffle(alike)
         for liar in self._lying:
             statement = random.choice([model, *alike[:1]]).parts[0]
@@ -263,15 +270,25 @@ class Forge:
             return term
         parts = term.parts
         if term.is_certificate:
-            if len(set(term.statement)) <= 2 and self._random.random() < 0.8:
-                elements = self._votes_for(self._random.choice(term.statement), term)
-            else:
-                elements = self._mixed_votes(term)
-            parts = tuple(elements)
+            parts = tuple(self._substitute_for(term))
         head = term.head
         if term.form is Form.SIGNATURE and head.label not in self._lying:
             head = head._replace(label=self._random.choice(self._lying))
         return self._terms.made(head, [self.signed(part) for part in parts])
+
+    def _substitute_for(self, certificate: Term) -> list[Term]:
+        """Return elements for a certificate that the liars lack; if possible, as many as it has."""
+        random, size = self._random, len(certificate.parts)
+        if random.random() < (0.7 if len(set(certificate.statement)) > 1 else 0.15):
+            return self._mixed_votes(certificate)
+        elements = self._votes_for(random.choice(certificate.statement), certificate)
+        if len(elements) >= size:
+            return elements
+        counts = Counter(one.parts[0] for one in self._signatures_like(certificate.outermost[0]))
+        backed = [value for value, count in counts.items() if count + len(self._lying) >= size]
+        if backed and random.random() < 0.7:
+            return self._votes_for(random.choice(backed), certificate)
+        return self._mixed_votes(certificate)
 
     def _is_available(self, term: Term) -> bool:
         return all(one in self._signed or one.head.label in self._lying for one in term.signatures)

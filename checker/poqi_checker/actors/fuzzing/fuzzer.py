@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from poqi_checker.actors.explore import ProcessRunSetup, ProtocolSettings
 from poqi_checker.actors.faults import Faults
-from poqi_checker.actors.fuzzing.corpus import Corpus
+from poqi_checker.actors.fuzzing.corpus import Corpus, Entry
 from poqi_checker.actors.fuzzing.counterexample import replayed, shrunk, without_idle_faults
 from poqi_checker.actors.fuzzing.handlers import Handlers
 from poqi_checker.actors.fuzzing.liars import Liars
@@ -83,6 +83,8 @@ class Fuzzer:
         self._corpus = Corpus(self._random)
         self._happened: Counter[Step] = Counter()
         self._errors: dict[str, None] = {}
+        most = len(target.choices[0].lying)
+        self._worst = [faults for faults in target.choices if len(faults.lying) == most]
         self.runs = 0
 
     @property
@@ -120,7 +122,8 @@ class Fuzzer:
 
     def _run(self) -> dict[str, ToldRun]:
         self.handlers.work += _WORK_OF_RUN
-        world = self._beginning()
+        world, entry = self._beginning()
+        facts = len(world.facts)
         known, said = len(world.steps), len(world.said)
         world.on_fact = self._corpus.note
         try:
@@ -132,23 +135,32 @@ class Fuzzer:
                 raise
             self._errors[str(error)] = None
             return {}
+        if entry is not None:
+            entry.count_use(len(world.facts) - facts)
         self._happened.update(world.steps[known:])
         self._liars.learn(world.said[said:])
         found = {name: self._counterexample(world, name) for name in names}
         return {name: run for name, run in found.items() if run is not None}
 
-    def _beginning(self) -> World:
-        random, choices = self._random, self._target.choices
-        if random.random() > max(_FRESH_SHARE, _FEW / (_FEW + self._corpus.size)):
-            entry, steps = self._corpus.drawn()
-            world = World(self._rules, entry.faults, entry.initial)
-            world.take_all(steps)
-            return world
+    def _beginning(self) -> tuple[World, Entry | None]:
+        """Return the run to extend, and the entry of the corpus that it comes from, if any."""
+        random, corpus = self._random, self._corpus
         # The last choice has no liars, and teaches them what honest processes say.
-        faults = random.choice(choices) if self.runs else choices[-1]
+        faults = self._drawn_faults() if self.runs else self._target.choices[-1]
+        if random.random() > max(_FRESH_SHARE, _FEW / (_FEW + corpus.size_for(faults))):
+            rivals = [faults, *(self._drawn_faults() for _ in range(random.randrange(3)))]
+            faults, entry, steps = corpus.drawn(list(dict.fromkeys(rivals)))
+            world = World(self._rules, faults, entry.initial)
+            world.take_all(steps)
+            return world, entry
         honest = [one for one in range(len(self.handlers.kinds)) if one not in faults.lying]
         initial = {one: random.choice(self.handlers.initial(one)) for one in honest}
-        return World(self._rules, faults, initial)
+        return World(self._rules, faults, initial), None
+
+    def _drawn_faults(self) -> Faults:
+        """Return a choice of faulty processes; mostly one with as many liars as there may be."""
+        random = self._random
+        return random.choice(self._target.choices if random.random() < 0.25 else self._worst)
 
     def _counterexample(self, world: World, name: str) -> ToldRun | None:
         world = without_idle_faults(shrunk(world, name), name, self._target.choices)

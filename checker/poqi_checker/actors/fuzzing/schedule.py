@@ -16,12 +16,16 @@ from poqi_checker.actors.fuzzing.messages import Message, Stimulus, likeness
 from poqi_checker.actors.fuzzing.world import Step, World
 from poqi_checker.budget import check_budget
 
-_PHASES, _WAVES = (1, 2, 3, 5), (1, 1, 2, 3, 6)
+_PHASES, _WAVES = (1, 2, 4, 6), (1, 1, 2, 3, 6)
 """The number of phases in a run, and of waves in a phase, is drawn from these."""
+_REACHES = 1, 3, 8
+"""The values of :attr:`_Wave.reach`."""
 _SINGLE_STEPS = 0.1
 """The share of runs whose steps are drawn one by one, if messages need not keep their order."""
 _MOST_LIES = 12
 """The number of lies, besides echoes, that are on offer at a time."""
+_ATTEMPTS = 1, 3, 8
+"""How many lies are made at most until one brings news is drawn from these."""
 _MOST_IDLE = 30
 """The number of draws without an effect after which single steps end."""
 
@@ -62,6 +66,32 @@ class Schedule:
         self._invention_rate = random.choice((0, 0, 0.7))
         self._timer_rate = random.choice((0, 0.3, 0.6, 0.9))
         self._fault_rate = random.choice((0, 0.1, 0.3))
+        self._cut_off = self._drawn_to_cut_off()
+        self._late = self._drawn_as_late()
+
+    def _drawn_to_cut_off(self) -> int | None:
+        """Return a process that takes no part in the waves of this run; None if all may.
+
+        Many flaws need a process that has got somewhere, and others that go on without it.
+        """
+        chance, world = self._random.random(), self._world
+        if chance < 0.5 or len(self._honest) < 3:
+            return None
+        if chance < 0.7 and world.last_watched is not None:
+            return world.last_watched
+        if chance < 0.85 and world.steps:
+            return world.steps[-1].process
+        return self._random.choice(self._honest)
+
+    def _drawn_as_late(self) -> frozenset[Stimulus]:
+        """Return messages from before this run's first wave that no wave delivers."""
+        chance = self._random.random()
+        sent = [arrival for inbox in self._world.inboxes for arrival in inbox]
+        if chance < 0.15:
+            return frozenset(sent)
+        if self._cut_off is None or chance > 0.7:
+            return frozenset()
+        return frozenset(arrival for arrival in sent if arrival.sender == self._cut_off)
 
     @property
     def _is_over(self) -> bool:
@@ -104,19 +134,36 @@ class Schedule:
         return said[-1 - age % len(said)]
 
     def _make_lies(self) -> Message | None:
-        """Put new lies on offer, and return one of them; None if none came about."""
+        """Put new lies on offer, and return the most promising one; None if none came about."""
         random, world, liars = self._random, self._world, self._liars
         made: list[Stimulus] = []
-        if liars.assembles and random.random() < 0.25:
+        if liars.assembles and random.random() < 0.3:
             made += liars.of_twin(world, random.choice(world.faults.lying))[-3:]
-        for _ in range(random.choice((1, 2))):
-            model = self._recent_message() if random.random() < 0.5 else None
+        models = [self._recent_message(), *(lie.message for lie in made[-1:])]
+        for _ in range(random.choice(_ATTEMPTS)):
+            model = random.choice(models) if random.random() < 0.4 else None
             model = model or liars.known_message()
-            if model is not None:
-                invents = random.random() < self._invention_rate
-                made += liars.made_from(model, world, invents=invents)
+            if model is None:
+                break
+            invents = random.random() < self._invention_rate
+            lies = list(liars.made_from(model, world, invents=invents))
+            made = made[-3:] + lies
+            if any(map(self._brings_news, lies)):
+                break
         self._lies = list(dict.fromkeys((*self._lies, *made)))[-_MOST_LIES:]
-        return random.choice(made).message if made else None
+        return made[-1].message if made else None
+
+    def _brings_news(self, lie: Stimulus) -> bool:
+        """Return whether a lie would at once bring about a fact that the run lacks."""
+        world = self._world
+        for local in world.states.values():
+            for result in self._handlers.results(local, lie):
+                facts = [arrival.message.fact for arrival, _ in result.sends if arrival.message]
+                if result.after.view is not local.view:
+                    facts += result.after.view.facts
+                if any(fact not in world.facts for fact in facts):
+                    return True
+        return False
 
     def _phase(self) -> None:
         """Let some processes take part in a wave, and in further ones about what they send."""
@@ -132,22 +179,25 @@ class Schedule:
             noise=random.choice((0.1, 0.4, 1.5)),
             heard=frozenset(one for one in everybody if random.random() < hearing),
             timers=random.choice((-1, random.random(), 0.9)) if has_timers or not focus else None,
-            reach=1 if focus is None else random.choice((1, 3, 8)),
+            reach=1 if focus is None else random.choice(_REACHES),
         )
         self._handlers.work += 15
-        share = random.choice((0.3, 0.6, 0.8, 1))
-        acting = [one for one in self._honest if random.random() < share]
-        acting = acting or [random.choice(self._honest)]
+        share = random.choice((0.3, 0.6, 0.8, 1) if self._cut_off is None else (0.6, 1, 1))
+        present = [one for one in self._honest if one != self._cut_off]
+        acting = [one for one in present if random.random() < share]
+        acting = acting or [random.choice(present)]
         said = self._world.said
         for _ in range(random.choice(_WAVES)):
             known = len(said)
             self._wave(acting, wave)
             if len(said) == known or self._is_over:
                 return
-            wave = wave._replace(focus=random.choice(said[known:]).traits)
+            wave = wave._replace(
+                focus=random.choice(said[known:]).traits, reach=random.choice(_REACHES)
+            )
             if random.random() < 0.5:
-                acting = [one for one in self._honest if one in acting or random.random() < 0.5]
-            if random.random() < 0.7:
+                acting = [one for one in present if one in acting or random.random() < 0.5]
+            if random.random() < 0.3:
                 wave = wave._replace(timers=None)
 
     def _wave(self, acting: Sequence[int], wave: _Wave) -> None:
@@ -158,7 +208,7 @@ class Schedule:
 
     def _focus(self, lie: Message | None, *, has_timers: bool) -> Message | None:
         chance = self._random.random()
-        if lie is not None and chance < 0.5:
+        if lie is not None and chance < 0.65:
             return lie
         if has_timers and self._random.random() < 0.4:
             return None
@@ -169,7 +219,11 @@ class Schedule:
         """Return what may happen at a process in a wave, in the order in which it is tried."""
         chance, world = self._random.random, self._world
         arrivals = world.arrivals(process)
-        offered = [arrival for arrival in arrivals if arrival.sender in wave.heard]
+        offered = [
+            arrival
+            for arrival in arrivals
+            if arrival.sender in wave.heard and arrival not in self._late
+        ]
         if world.faults.lying:
             offered += self._lies
             if chance() < self._echo_rate:
@@ -192,13 +246,17 @@ class Schedule:
         """
         local, steps = self._world.states[process], list[Step]()
         best, length, acts = -1.0, 0, 0
+        said = self._world.last_said.get(process)
+        # Timers help a process to catch up with the focus, and must not take it beyond.
+        reached = likeness(said.traits, wave.focus) if said and wave.focus else -1
         for _ in range(wave.reach + 1):
             known = len(steps)
             local, act = self._until_act(local, ranked, steps)
             if act is not None:
                 arrivals = (steps[-1].stimulus, *(arrival for arrival, _ in act.sends))
                 nearness = max([likeness(one.traits, wave.focus) for one in arrivals])
-                if nearness > best:
+                has_timer = any(step.stimulus.timer for step in steps)
+                if nearness > (max(best, reached) if has_timer else best):
                     best = nearness
                     length = len(steps)
                 acts += 1

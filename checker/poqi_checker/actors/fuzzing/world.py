@@ -6,6 +6,7 @@ step of the run.  The steps in a past are a run of their own.
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from copy import copy
+from itertools import takewhile
 from typing import NamedTuple, Self, cast
 
 from poqi_checker.actors.diagnostics.errors import NO_ERROR
@@ -84,9 +85,11 @@ class World:
         states: the state of each honest process.
         inboxes: for each process, every message that was sent to it, with the past of its sending.
         said: the messages that honest processes have sent, in that order.
+        last_said: the latest of these for each sender.
         signed: the signatures in these messages, with the past of their first sending.
         facts: what the run has brought about, with its past.
         broken: the safety properties that are violated now.
+        last_watched: the process that has last changed what properties see.
         on_fact: called with each new fact.
     """
 
@@ -99,9 +102,11 @@ class World:
         self.steps: list[Step] = []
         self.inboxes: list[dict[Stimulus, int]] = [{} for _ in rules.handlers.kinds]
         self.said: list[Message] = []
+        self.last_said: dict[int, Message] = {}
         self.signed: dict[Term, int] = {}
         self.facts: dict[Fact, int] = {}
         self.on_fact: Callable[[World, Fact], object] | None = None
+        self.last_watched: int | None = None
         self.has_left_bounds = False
         self._pasts = dict.fromkeys(initial, 0)
         self._transit: Transit = ()
@@ -131,9 +136,16 @@ class World:
         """Return a copy of the run, which can continue with other steps."""
         other = copy(self)
         other.inboxes = [inbox.copy() for inbox in self.inboxes]
-        for name in ("states", "steps", "said", "signed", "facts", "_pasts"):
+        for name in ("states", "steps", "said", "last_said", "signed", "facts", "_pasts"):
             setattr(other, name, getattr(self, name).copy())
         return other
+
+    @property
+    def messages_before_act(self) -> int:
+        """How many messages the process of the last step has received in a row, up to that step."""
+        process = self.steps[-1].process
+        own = (it.process == process and not it.stimulus.timer for it in reversed(self.steps))
+        return sum(takewhile(bool, own))
 
     def origin_of(self, past: int = -1) -> Origin:
         """Return the highest origin of a lie among some steps; by default among all."""
@@ -271,6 +283,7 @@ class World:
         for arrival, to in result.sends:
             self._send(arrival, to, past, origin)
         if after.view is not before.view or result.records:
+            self.last_watched = step.process
             self._look(step.process, result)
             for fact in self._facts_of(result):
                 self._bring_about(fact, past)
@@ -289,6 +302,7 @@ class World:
         if origin < message.origin:
             message.origin = origin
         self.said.append(message)
+        self.last_said[arrival.sender] = message
         self._bring_about(message.fact, past)
 
     def _bring_about(self, fact: Fact, past: int) -> None:
