@@ -465,9 +465,10 @@ class Echo(Process):
     ],
 )
 def test_a_search_without_end_says_what_grows(kinds: list[type[Process]], note: str | None) -> None:
-    found = Protocol(kinds, never={"anything": lambda all: False}).check(budget=Budget(seconds=0))
+    found = Protocol(kinds, never={"anything": lambda all: False}).check(budget=Budget(states=0))
     assert found.exhausted is not None
-    assert [note in one for one in found.notes] == [True] * (note is not None)
+    notes = [one for one in found.notes if "random run" not in one]
+    assert [note in one for one in notes] == [True] * (note is not None)
 
 
 class Lazy(Process):
