@@ -125,7 +125,7 @@ MISTAKES = {
     "hotstuff-lock": (HOTSTUFF, "return not self.lock or", "return True or"),
 }
 """Name -> the source of a protocol, a check in it, and what is left without the check."""
-QUICK = "broadcast-value", "broadcast-distinct", "broadcast-only-the-first", "notaries-value"
+QUICK = "broadcast-value", "broadcast-only-the-first"
 
 
 def protocol_in(source: str) -> Protocol:

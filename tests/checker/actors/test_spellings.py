@@ -22,8 +22,7 @@ VARIANTS = [
     *((register, it) for it in ("", "same time", "higher time")),
 ]
 """A protocol with its mistake, which is empty for the correct one."""
-QUICK = {(voting, "", 3), (voting, "empty passes", 6), (register, "higher time", 0)}
-QUICK |= {(register, "same time", seed) for seed in (1, 2, 7)}
+QUICK = {(voting, "empty passes", 3), (register, "higher time", 0), (register, "same time", 2)}
 
 
 @pytest.fixture
@@ -169,6 +168,28 @@ def test_a_text_that_messages_carry_around_is_no_kind(pair) -> None:
     old, new = pair(("old", "monday")), pair(("new", "tuesday"))
     protocol = heard([old, new, ("write", new)], lambda it: it == pair(("old", "tuesday")))
     assert protocol.check("full").verdict.value == "violated"
+
+
+@pytest.mark.usefixtures("search_alone")
+@pytest.mark.parametrize(
+    ("write", "read"),
+    [
+        (lambda kind, *body: {"head": [kind], "body": body}, lambda it: (*it["head"], *it["body"])),
+        (lambda kind, *body: (len(kind), *body), lambda it: ("x" * it[0], *it[1:])),
+    ],
+)
+def test_a_kind_in_a_header_or_as_a_number_causes_no_error(write, read) -> None:
+    def is_bad(message):
+        kind, value, proof = read(message)
+        if kind == "xxx":
+            return proof + value == 3
+        return value.upper() == "B" if kind == "x" else value + 1 == 0.5
+
+    messages = [write("x", "a", None), write("xx", 0, None), write("xxx", 0, 0), write("xxx", 5, 5)]
+    found = heard(messages, is_bad).check("full")
+    assert [(result.name, result.verdict.value) for result in found.results] == [
+        ("fooled", "holds")
+    ]
 
 
 class Bundler(Process):

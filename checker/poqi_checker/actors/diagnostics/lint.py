@@ -281,11 +281,11 @@ def texts_with_numbers(messages: Iterable[object]) -> Iterator[str]:
 
 
 def errors_on_unusual_lies(errors: Mapping[type[Process], str]) -> Iterator[str]:
-    """Yield a warning for each class that raises an error on a certificate that a liar made up."""
+    """Yield a warning for each class that raises an error on an unusual lie."""
     for kind, error in errors.items():
         yield (
-            f"{kind.__name__}.receive can raise {error} on an empty certificate, or one that a "
-            "liar has built; that counts as ignoring the message"
+            f"{kind.__name__}.receive can raise {error} on an unusual lie, such as an empty "
+            "certificate; that counts as ignoring the message"
         )
 
 

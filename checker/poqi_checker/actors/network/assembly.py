@@ -20,7 +20,7 @@ from itertools import chain, combinations
 from typing import TypeAlias
 
 from poqi_checker.actors.network.certificates import CertificateBuilder, SignerFields, Slot
-from poqi_checker.actors.network.kinds import Kinds
+from poqi_checker.actors.network.kinds import Fit, Kinds, TypeRules
 from poqi_checker.actors.network.terms import Form, Term, Terms
 from poqi_checker.actors.process import Signed
 from poqi_checker.budget import check_budget
@@ -59,6 +59,7 @@ class Assembly:
         self._known: dict[tuple[Term, _Place], list[Term]] = {}
         self._tags: dict[tuple[Hashable, _Place], tuple[Hashable, dict[Term, Hashable]]] = {}
         """The class and fields of records, and their place -> what :meth:`.Kinds.tags` returns."""
+        self._type_rules: dict[Hashable, TypeRules] = {}
         self._changes = 0
 
     def _with_own_name(self, message: Term) -> Iterator[Term]:
@@ -106,6 +107,10 @@ class Assembly:
             TooManyLiesError: there are too many.
         """
         self._note(self.whole, (), Kinds(map(_unsigned, self.whole)))
+        by_kind = defaultdict[Hashable, list[Term]](list)
+        for message in self.whole:
+            by_kind[self._kind_of(message)].append(_unsigned(message))
+        self._type_rules = {kind: TypeRules(several) for kind, several in by_kind.items()}
         for message in self.whole:
             if message.signatures:
                 self._values[_ANYWHERE, message.shape][message] = None
@@ -115,6 +120,17 @@ class Assembly:
             yield from self._changed(message, ())
             yield from self._changed_everywhere(message)
         yield from self._with_other_tags()
+
+    def _kind_of(self, message: Term) -> Hashable:
+        place = _SIGNED if message.form is Form.SIGNATURE else ()
+        record = _unsigned(message)
+        tag, kinds = self._tags.get((record.kind, place), (None, {}))
+        return place, record.kind, kinds.get(record.fields[tag]) if kinds else None
+
+    def fit(self, lie: Term) -> Fit:
+        """Return how well a lie from :meth:`assembled` or :meth:`built` fits its kind."""
+        rules = self._type_rules.get(self._kind_of(lie))
+        return Fit.WELL if rules is None else rules.fit(_unsigned(lie))
 
     def built(self) -> Iterator[Term]:
         """Yield the lies with a certificate that is built or empty; call :meth:`assembled` first.

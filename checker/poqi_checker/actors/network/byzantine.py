@@ -11,6 +11,7 @@ from poqi_checker.actors.freeze import Strict, StrictNumbering, freeze, thaw
 from poqi_checker.actors.network.assembly import Assembly, TooManyLiesError
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.network.constructors import UnmakeableError
+from poqi_checker.actors.network.kinds import Fit
 from poqi_checker.actors.network.numbers import NumberInventor
 from poqi_checker.actors.network.signatures import Publication, signatures_in
 from poqi_checker.actors.network.terms import Term, Terms
@@ -85,13 +86,15 @@ class Lies:
             built = list(_values(self._built(assembly, told)))
             self.has_assembled |= self.is_cut or bool(built) or len(told) > len(assembly.whole)
             known = set(said)
-            replaced = _values(lie for lie in told if lie not in known)
+            fits = {lie: assembly.fit(lie) for lie in told if lie not in known}
+            replaced = _values(lie for lie, fit in fits.items() if fit is not Fit.ILL)
+            doubtful = _values(lie for lie, fit in fits.items() if fit is Fit.DOUBTFUL)
             self._told[lying] = [*self.messages, *replaced, *built]
-            self._unusual[lying] = frozenset(map(Strict, built))
+            self._unusual[lying] = frozenset(map(Strict, (*doubtful, *built)))
         return self._told.get(lying, ())
 
     def unusual(self, lying: tuple[int, ...]) -> frozenset[Strict]:
-        """Return the lies with a built or empty certificate; an error on them is no violation."""
+        """Return the lies on which an error is no violation, such as empty certificates."""
         self.told_by(lying)
         return self._unusual.get(lying, frozenset())
 
@@ -100,7 +103,7 @@ class Lies:
         built = dict[Term, None]()
         try:
             for lie in assembly.built() if self.builds and not self.is_cut else ():
-                if lie not in told:
+                if lie not in told and assembly.fit(lie) is not Fit.ILL:
                     built[lie] = None
                 if len(built) > _MOST_BUILT:
                     raise TooManyLiesError

@@ -11,14 +11,19 @@ In doubt a field is no tag, which gives liars more messages.
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Hashable, Iterable, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
+from enum import IntEnum, auto
+from itertools import combinations
 from types import NoneType
 from typing import TypeAlias
 
-from poqi_checker.actors.network.terms import Form, Term
+from poqi_checker.actors.network.terms import Term
 
 _Types: TypeAlias = dict[Hashable, set[type]]
 """The name of a field -> the types that it has in some records."""
+
+_Path: TypeAlias = tuple[Hashable, ...]
+"""The names of the fields on the way from a message to one of its parts."""
 
 _NAMES_OF_TAGS = "kind", "type"
 
@@ -75,7 +80,7 @@ def _types_by_value(records: Sequence[Term], name: Hashable) -> dict[Term, _Type
     found = defaultdict[Term, _Types](lambda: defaultdict(set))
     for record in records:
         value = record.fields[name]
-        if value.form is not Form.LEAF or not (value.is_text or value.head.kind is int):
+        if not _can_be_tag(value):
             return {}
         types = found[value]
         for other, part in record.fields.items():
@@ -105,3 +110,56 @@ def _groups(types: dict[Term, _Types], *, may_be_none: bool) -> dict[Term, Hasha
         if fields not in members[groups[value]]:
             members[groups[value]].append(fields)
     return groups
+
+
+class Fit(IntEnum):
+    """How well the types in a lie agree with its texts and numbers."""
+
+    WELL = auto()
+    DOUBTFUL = auto()
+    """It has None where such messages never do, or the reverse."""
+    ILL = auto()
+
+
+class TypeRules:
+    """The types that go with each text or number in some messages of one kind.
+
+    This covers a tag that :class:`Kinds` cannot use, such as one in a header beside the body.
+    """
+
+    def __init__(self, messages: Iterable[Term]) -> None:
+        seen = defaultdict[tuple[_Path, _Path], dict[Term, set[type]]](lambda: defaultdict(set))
+        for message in messages:
+            parts = dict(_parts_by_path(message, ()))
+            for path, value in parts.items():
+                for other, part in parts.items() if _can_be_tag(value) else ():
+                    seen[path, other][value].add(part.head.kind)
+        self._rules = {
+            paths: dict(types)
+            for paths, types in seen.items()
+            if paths[0] != paths[1] and _has_disjoint(types.values())
+        }
+
+    def fit(self, lie: Term) -> Fit:
+        """Return how well a lie fits the messages."""
+        fit, parts = Fit.WELL, dict(_parts_by_path(lie, ())) if self._rules else {}
+        for (path, other), types in self._rules.items():
+            usual = types.get(parts[path]) if path in parts and other in parts else None
+            if usual and (kind := parts[other].head.kind) not in usual:
+                is_optional = kind is NoneType or usual == {NoneType}
+                fit = max(fit, Fit.DOUBTFUL if is_optional else Fit.ILL)
+        return fit
+
+
+def _parts_by_path(record: Term, path: _Path) -> Iterator[tuple[_Path, Term]]:
+    for name, part in record.fields.items():
+        yield (*path, name), part
+        yield from _parts_by_path(part, (*path, name))
+
+
+def _has_disjoint(sets: Iterable[set[type]]) -> bool:
+    return any(one.isdisjoint(other) for one, other in combinations(set(map(frozenset, sets)), 2))
+
+
+def _can_be_tag(value: Term) -> bool:
+    return value.is_text or value.head.kind is int
