@@ -9,7 +9,7 @@ import warnings
 from contextlib import suppress
 from io import BytesIO
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -17,7 +17,7 @@ from poqi_runner.models.model import Inputs
 
 if TYPE_CHECKING:
     from PIL.Image import Image as Picture
-    from PIL.ImageFile import ImageFile, _Tile
+    from PIL.ImageFile import ImageFile
 
 ENDINGS = frozenset(
     f".{ending}"
@@ -118,7 +118,7 @@ def _low_bytes(image: "ImageFile") -> Inputs:
         else:
             settings = swapped(str(settings))
         tiles.append(getattr(tile, "_make", tuple)([*tile[:3], settings]))
-    image.tile = cast("list[_Tile]", tiles)
+    image.tile = tiles  # type: ignore[assignment]  # Pillow 10 has plain tuples.
     return _pixels_of(image)
 
 
