@@ -1,0 +1,105 @@
+"""Integrity is shown for one node alone only where a search of all nodes finds it to hold."""
+
+from dataclasses import replace
+from fractions import Fraction
+
+import pytest
+
+from poqi_checker.answer import answer
+from poqi_checker.budget import Budget
+from poqi_checker.instance import parse_patterns
+from poqi_checker.poqi_protocol.planner.integrity import INTEGRITY, integrity_holds
+from poqi_checker.question import Question
+from poqi_core.node.node_in_step import Node
+from poqi_core.protocols import published
+from poqi_core.readings import PAPER
+from poqi_core.runs.faults_and_networks import CRASH
+
+
+def question_of(patterns: str, faults: int = 1, **options) -> Question:
+    predictions = parse_patterns(patterns)
+    return Question(
+        len(predictions[0]),
+        faults,
+        predictions=predictions,
+        samples=len(predictions),
+        properties=(INTEGRITY,),
+        **options,
+    )
+
+
+def holds_alone(question: Question) -> bool:
+    return integrity_holds(question, tuple(question.instances()), Budget())
+
+
+TIMERS = replace(PAPER, timeout="vote")
+
+
+@pytest.mark.parametrize(
+    "question",
+    [
+        question_of("AAA,ABA", network="rounds"),
+        question_of("AA?,AB?", network="rounds", fault=CRASH, readings=TIMERS, views=2),
+        *(
+            pytest.param(question, marks=pytest.mark.long)
+            for question in (
+                question_of("AAA,ABB,AAA"),
+                question_of("A?A,A?B", views=1, adversary_labels=1),
+                question_of("AAA,ABB", readings=replace(PAPER, decide="obey")),
+                question_of("ABB,AAA", readings=replace(PAPER, reward_when="not_rejected")),
+                question_of("ABB,AAA", readings=replace(PAPER, conflict_rule="group")),
+            )
+        ),
+    ],
+)
+def test_the_plain_search_agrees(question: Question) -> None:
+    assert holds_alone(question)
+    (alone,) = answer(question).results
+    (plain,) = answer(replace(question, engine="full")).results
+    assert replace(alone, engine="full") == plain
+
+
+def test_where_nobody_decides_integrity_stays_vacuous() -> None:
+    question = question_of("ABC,ABC")
+    assert not holds_alone(question)
+    assert answer(question).results[0].vacuous
+
+
+@pytest.mark.long
+def test_three_samples_and_seven_nodes_need_no_search_of_all_nodes() -> None:
+    for nodes, faults, samples in (4, 1, 3), (7, 2, 2):
+        found = answer(Question(nodes, faults, samples=samples, properties=(INTEGRITY,)))
+        (result,) = found.results
+        assert (result.verdict.value, result.vacuous, found.states) == ("holds", False, 0)
+
+
+def _always(node: Node) -> bool:
+    return True
+
+
+def _if_labels_differ(node: Node) -> bool:
+    return any(len({*conflict.labels} - {None}) > 1 for conflict in node.state.conflicts)
+
+
+def _if_the_primary_has_most(node: Node) -> bool:
+    return node.state.rewards[node.primary] == max(node.state.rewards) >= Fraction(1)
+
+
+@pytest.mark.parametrize("keeps", [_always, _if_labels_differ, _if_the_primary_has_most])
+def test_a_rule_that_keeps_a_decided_conflict_is_noticed(
+    keeps, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Some of the edits depend on the labels and rewards, which the search leaves out."""
+    resolve = published._resolve_conflicts
+
+    def resolve_and_keep(node: Node) -> None:
+        kept = node.state.conflicts if keeps(node) else ()
+        resolve(node)
+        node.state = node.state._replace(conflicts=kept)
+
+    question = question_of("ABC,AAA,AAA")
+    assert holds_alone(question)
+    monkeypatch.setattr(published, "_resolve_conflicts", resolve_and_keep)
+    assert not holds_alone(question)
+    (plain,) = answer(replace(question, engine="reduced")).results
+    assert plain.verdict.value == "violated"
