@@ -1,22 +1,24 @@
-"""Time ``poqi check`` and ``poqi certify`` with 7, 10 or 13 nodes.
+"""Time ``poqi compare``, ``poqi check`` and ``poqi certify`` with 5 to 13 nodes.
 
     python benchmarks/many_nodes.py          # everything, which takes minutes
     python benchmarks/many_nodes.py 7 10     # only what is measured with 7 and with 10 nodes
 
 You can choose
 
+- ``paper``: the command ``poqi compare --paper``, with 5 and with 7 nodes
 - ``7``, ``10`` and ``13``: one sample, with this number of nodes
 - ``rounds``: 7 nodes in a lock-step network
 - ``samples`` and ``samples-at-7``: two samples, with 4 and with 7 nodes
 - ``certificates``: the command ``poqi certify``
 
-Each result begins with the wall time and the processor time.
+Each result begins with the wall time and the CPU time.
 """
 
 import resource
 import subprocess
 import sys
 from collections.abc import Iterator
+from textwrap import indent
 from time import perf_counter
 
 from poqi_checker.answer import answer
@@ -25,6 +27,11 @@ from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 
 COMMANDS = {
+    "paper": (
+        *(f"compare --paper -n {n} -f {f}" for n, f in ((5, 1), (7, 1), (7, 2))),
+        "check -n 7 -f 2 --samples 2 --network rounds",
+        "check -n 4 -f 1 --samples 3 --property integrity",
+    ),
     "7": tuple(f"check -n 7 -f {f} --labels 3 --engine composed --workers 2" for f in (1, 2, 3)),
     "rounds": tuple(
         f"check -n 7 -f {f} --labels 3 --network rounds --engine composed --workers 2"
@@ -64,9 +71,11 @@ def time_commands(names: tuple[str, ...]) -> None:
             check=False,
         )
         took, cost = perf_counter() - started, processor_seconds() - spent
-        print(f"{took:8.1f} s {cost:8.1f} s of processors  poqi {arguments}", flush=True)
+        print(f"{took:8.1f} s {cost:8.1f} s of CPU time  poqi {arguments}", flush=True)
         if ran.returncode not in (0, 1):
             sys.exit(ran.stderr)
+        if arguments.startswith("compare"):
+            print(indent(ran.stdout.split("\n\n")[1], " " * 12))
         if not arguments.startswith("check"):
             continue
         verdicts, _, rest = ran.stdout.partition("\n\n")
@@ -116,7 +125,7 @@ def time_divisions(nodes: int, faulty: int) -> None:
         broken |= {r.name for r in found.results if r.verdict is Verdict.VIOLATED}
     took, cost = perf_counter() - started, processor_seconds() - spent
     what = f"N={nodes}, f={faulty}: {len(patterns)} divisions"
-    print(f"{took:8.1f} s {cost:8.1f} s of processors  {what}")
+    print(f"{took:8.1f} s {cost:8.1f} s of CPU time  {what}")
     print(f"{'':12}violated: {', '.join(sorted(broken)) or 'nothing'}; {states:,} states")
 
 

@@ -46,8 +46,8 @@ TIMERS = replace(PAPER, timeout="vote")
                 question_of("AAA,ABB,AAA"),
                 question_of("A?A,A?B", views=1, adversary_labels=1),
                 question_of("AAA,ABB", readings=replace(PAPER, decide="obey")),
-                question_of("ABB,AAA", readings=replace(PAPER, reward_when="not_rejected")),
-                question_of("ABB,AAA", readings=replace(PAPER, conflict_rule="group")),
+                question_of("AAA,ABB", readings=replace(PAPER, reward_when="not_rejected")),
+                question_of("AAA,ABB", readings=replace(PAPER, conflict_rule="group")),
             )
         ),
     ],

@@ -10,6 +10,7 @@ other:
 - :mod:`.nodes` assigns node numbers to the anonymous nodes.
 - :mod:`.search` composes views into runs of one sample, and :mod:`.samples` into runs of several.
 - :mod:`.transitions` tracks what a node carries into the next view in runs with several samples.
+- :mod:`.alone` follows one node that may receive anything, which settles integrity.
 - :mod:`.liveness` finds nodes that never leave a view.
 - :mod:`.engine` checks the properties.
 - :mod:`.counterexamples` expands the views of a run into single events, and :mod:`.replay` tries

@@ -1,1 +1,1 @@
-"""Plan the search: engines, worker processes, time, and which counterexample is shown."""
+"""Plan the search: engines, worker processes, effort, and which counterexample is shown."""

@@ -256,8 +256,9 @@ class InstanceSweep:
         self._effort.give_directed_its_turn(lambda: self._budget(1), work)
         for name, (instance, run) in list(directed.violations.items())[known:]:
             self._keep(name, instance, run)
-            # In rounds, a search for a shorter run seldom ends.
-            if self._question.network == "rounds" and not self._limits.shows_runs:
+            # In rounds, a search for a shorter run through many instances seldom ends.
+            is_slow = self._question.network == "rounds" and len(self._instances) > 1
+            if is_slow and not self._limits.shows_runs:
                 self._effort.stop_shortening(name)
 
     def _is_directed(self, name: str) -> bool:
