@@ -1,6 +1,7 @@
 """:func:`poqi.check`: its arguments, and how its result is printed, drawn and saved."""
 
 import re
+import time
 from base64 import b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -173,6 +174,7 @@ def check(
         >>> result.counterexample
         <Counterexample: termination is violated after 3 steps; see show()>
     """
+    started = time.monotonic()
     readings = profile_named(profile)
     chosen = properties_named([properties] if isinstance(properties, str) else properties)
     patterns = None if predictions is None else parse_patterns(predictions)
@@ -194,7 +196,7 @@ def check(
         mebibytes=affordable_mebibytes(),
         shortest_work=work_for_shortest(nodes),
     )
-    found = answer(question, limits)
+    found = answer(question, limits.since(started))
     if found.exhausted is Resource.CTRL_C:
         raise KeyboardInterrupt
     scope = scope_of(profile, question, found)

@@ -3,6 +3,7 @@
 import argparse
 import json
 import shlex
+import time
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
@@ -56,11 +57,15 @@ class _Column(NamedTuple):
 
 def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
     """Run ``poqi compare --paper``.  A violation is an answer here, so it exits with status 0."""
-    columns = {}
+    started = time.monotonic()
+    answered = {}
     with ctrl_c_ends_searches(), SearchProgress() as progress:
-        for heading, profile in _PROFILES.items():
+        # The repaired protocol is quick, and leaves the other one most of a time limit.
+        for profile in reversed(_PROFILES.values()):
             question = _question(arguments, profile)
-            columns[heading] = _Column(profile, question, answer(question, limits, progress.report))
+            found = answer(question, limits.since(started), progress.report)
+            answered[profile] = _Column(profile, question, found)
+    columns = {heading: answered[profile] for heading, profile in _PROFILES.items()}
     if arguments.json:
         print(json.dumps(_as_json(columns), indent=1))
     else:

@@ -9,6 +9,7 @@ Exit status: 0 holds, 1 violated, 2 wrong options, 3 a limit was reached.
 
 import argparse
 import sys
+import time
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack
 from dataclasses import replace
@@ -119,6 +120,7 @@ def _search(arguments: argparse.Namespace) -> CheckReport:
         )
     if arguments.ray is not None and arguments.engine == "auto":
         arguments.engine = "fast"
+    started = time.monotonic()
     question = question_of(arguments)
     if arguments.ray is not None and question.engine != "fast":
         raise CommandError(f"--ray needs the engine fast, not {question.engine}")
@@ -136,7 +138,7 @@ def _search(arguments: argparse.Namespace) -> CheckReport:
             limits = replace(limits, partitions=partitions, workers=1)
         stack.enter_context(ctrl_c_ends_searches())
         progress = stack.enter_context(SearchProgress())
-        answered = answer(question, limits, progress.report)
+        answered = answer(question, limits.since(started), progress.report)
     return _report(arguments, question, answered)
 
 

@@ -92,7 +92,8 @@ class _Shortening:
         self._started = time.monotonic() - found.seconds
         if limits.shortest is not None:
             ends = found.seconds + limits.shortest
-            limits = replace(limits, seconds=min(ends, limits.seconds or ends))
+            seconds = ends if limits.seconds is None else min(ends, limits.seconds)
+            limits = replace(limits, seconds=seconds)
         self._limits = limits
         self._bounds = LowerBounds()
         self._work_of_sweeps = 0
