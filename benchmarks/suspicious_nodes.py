@@ -2,6 +2,9 @@
 
     python benchmarks/suspicious_nodes.py               # needs pip install scikit-learn
     python benchmarks/suspicious_nodes.py DIR           # also backdoors; see classifiers.py
+    python benchmarks/suspicious_nodes.py --published judges.npz   # only honest panels of these
+
+Each array of a published file has the answers of honest models, with a row for each.
 
 In the first table, each row says what is wrong with the bad model.  The columns are
 
@@ -18,6 +21,7 @@ import warnings
 from collections.abc import Mapping
 from functools import partial
 from importlib.util import find_spec
+from itertools import cycle, islice
 from pathlib import Path
 
 import numpy as np
@@ -179,6 +183,18 @@ def measure_honest(folder: Path | None, seed: int) -> None:
         )
 
 
+def measure_published(file: Path, seed: int) -> None:
+    """Print how many panels of four to seven published models have a suspect."""
+    random = np.random.default_rng(seed)
+    with np.load(file) as arrays:
+        sets = [*arrays.values()]
+    accused = 0
+    for answers in islice(cycle(sets), 2 * PANELS):
+        panel = random.permutation(answers)[: random.integers(4, 8)]
+        accused += bool(poqi.agree(dict(zip("abcdefg", panel, strict=False))).suspects)
+    print(f"{file}: {accused} of {2 * PANELS:,} panels have a suspect")
+
+
 def main() -> None:
     """Print the tables on suspects of ``docs/results/voting.md``."""
     parser = argparse.ArgumentParser(
@@ -187,9 +203,13 @@ def main() -> None:
     parser.add_argument("--draws", type=int, default=10, help="samples are drawn so often (10)")
     parser.add_argument("--seed", type=int, default=0, help="seed of the training (0)")
     parser.add_argument("folder", metavar="DIR", type=Path, nargs="?", help="has Fashion-MNIST")
+    parser.add_argument("--published", metavar="FILE", type=Path, help="answers of honest models")
     arguments = parser.parse_args()
     draws = arguments.draws
     warnings.simplefilter("ignore")
+    if arguments.published is not None:
+        measure_published(arguments.published, arguments.seed)
+        return
     heads = "named  others error" + ("   Dawid-Skene error" if find_spec("crowdkit") else "")
     print(" " * 34 + "   ".join(f"{size:,} samples".ljust(len(heads)) for size in SIZES))
     print("the last of seven".ljust(34) + "   ".join([heads] * len(SIZES)))

@@ -22,7 +22,7 @@ from fractions import Fraction
 from inspect import signature
 from pathlib import Path
 from time import process_time
-from typing import Any
+from typing import TypedDict
 from zipfile import ZipFile
 
 import poqi
@@ -30,6 +30,14 @@ import poqi
 HEADER = (
     "| data | release | reading | texts | parsed | same | other | unread | only PoQI | ms a text |"
 )
+
+
+class Keywords(TypedDict, total=False):
+    """Settings of ``poqi.agree`` that say how to read a text."""
+
+    extract: str
+    text_type: str
+    options: list[str]
 
 
 def texts_in(path: Path) -> Iterator[tuple[str, str | None]]:
@@ -67,7 +75,7 @@ def true_answers(path: Path) -> list[str]:
     return [row["answer"] for row in rows if isinstance(row, dict) and "chat_history" in row]
 
 
-def readings(path: Path) -> dict[str, dict[str, Any]]:
+def readings(path: Path) -> dict[str, Keywords]:
     """Return the ways to read the texts of a file: a name -> keywords for ``poqi.agree``."""
     if "judgebench" in path.name:
         has_extract = "extract" in signature(poqi.agree).parameters
@@ -95,7 +103,7 @@ def measure(path: Path) -> None:
     files = sorted(path.iterdir()) if path.is_dir() else [path]
     by_model = [[*texts_in(file)] for file in files]
     texts, theirs = zip(*(pair for pairs in by_model for pair in pairs), strict=True)
-    for name, keywords in ({"no type": {}} | readings(files[0])).items():
+    for name, keywords in ({"no type": Keywords()} | readings(files[0])).items():
         start = process_time()
         ours = poqi.agree({"model": [*texts]}, kind="texts", **keywords).answers
         each = 1000 * (process_time() - start) / len(texts)

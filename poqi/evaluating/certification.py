@@ -173,7 +173,7 @@ def _searched(
     alike: dict[Pattern, tuple[Pattern, tuple[int, ...]]] = {}
     asked: set[Pattern] = set()
     patterns: dict[Placement, list[Pattern]] = {}
-    with TaskProgress("comparing the answers of the networks"):
+    with TaskProgress("comparing the answers of the models"):
         for faulty in placements:
             patterns[faulty] = [
                 tuple(None if node in faulty else label for node, label in enumerate(labels))

@@ -93,7 +93,7 @@ def test_whatever_masks_one_model_gives_the_others_agree_as_before(lie: object, 
 
 def test_a_model_with_an_invalid_box_abstains_there_and_keeps_its_other_boxes() -> None:
     broken = [STREET[0] | {"boxes": [[0, 0, 10, 10], [50, 0, 49, 10]]}, STREET[1]]
-    with pytest.warns(UserWarning, match=r"node 3 has a box with its right .*\(picture 0\)"):
+    with pytest.warns(UserWarning, match=r"node 3 has a box with its right .*\(image 0\)"):
         result = agreed_boxes(STREET, STREET, STREET, broken)
     assert [found["support"] for found in result.answers] == [[4, 3], [4]]
     assert result.vote.cast.tolist() == [4, 3, 4]

@@ -84,7 +84,7 @@ def test_boxes_are_matched_by_their_overlap_and_voted_on() -> None:
     assert sorted(zip(first["labels"], first["support"], strict=True)) == [("car", 3), ("dog", 2)]
     assert sorted(np.asarray(first["boxes"])[:, 0].tolist()) == [1, 50.5]
     assert second["labels"] == []
-    assert "4 nodes agree on 2 boxes in 2 pictures" in repr(result)
+    assert "4 nodes agree on 2 boxes in 2 images" in repr(result)
 
 
 def test_what_is_no_box_is_refused() -> None:

@@ -223,7 +223,7 @@ def test_masks_are_drawn_with_their_disputed_pixels(tmp_path: Path) -> None:
     arrays = poqi.agree(
         [np.stack([wide + 2] * 4 + [one + 2]) for one in (wide, wide, off)], kind="masks"
     )
-    assert cards(arrays._repr_html_()) == ["picture 4 12.5 % disputed 12.5 % differ node 2"]
+    assert cards(arrays._repr_html_()) == ["image 4 12.5 % disputed 12.5 % differ node 2"]
 
 
 def test_boxes_are_disputed_object_by_object(tmp_path: Path) -> None:

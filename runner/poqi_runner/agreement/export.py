@@ -113,7 +113,9 @@ def save_labels(path: Path, results: Results) -> None:
     named = _with_known_ending(path, results.endings)
     warnings: list[str] = []
     if named != path:
-        warnings.append(f"{path}: its ending names no format, so it is written as {named.suffix}")
+        warnings.append(
+            f"{path}: its file extension names no format, so it is written as {named.suffix}"
+        )
     try:
         content = _serialized(named, results, warnings)
     except ValueError as error:
@@ -191,7 +193,9 @@ def _format_of(path: Path, endings: Sequence[str]) -> str:
         (".png", "resvg_py", "pictures"),
     ):
         if ending == needing and find_spec(package) is None:
-            raise ValueError(f"to write {path}, {install_hint(extra)}; or choose another ending")
+            raise ValueError(
+                f"to write {path}, {install_hint(extra)}; or choose another file extension"
+            )
     return ending
 
 
@@ -279,7 +283,7 @@ def _npy(path: Path, arrays: Mapping[str, AnyArray]) -> bytes:
         ValueError: each picture has arrays of its own.
     """
     if "labels" not in arrays:
-        raise ValueError(f"cannot write {path}: the pictures differ in size; name an .npz file")
+        raise ValueError(f"cannot write {path}: the images differ in size; name an .npz file")
     stream = io.BytesIO()
     np.save(stream, arrays["labels"])
     return stream.getvalue() + MARK.encode()  # NumPy ignores what follows the array.

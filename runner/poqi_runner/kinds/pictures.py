@@ -45,7 +45,7 @@ class GivenPictures(NamedTuple):
         likely = (name for name in names if names_samples(str(name)))
         key = next(iter(self.request.settings.sample), None) or next(likely, None)
         if key is not None and key not in names:
-            raise DataError(f"there is no column {key!r} that could name the pictures")
+            raise DataError(f"there is no column {key!r} that could name the images")
         models = {
             str(name): frame[name] if key is None else [*frame[name]]
             for name in names
@@ -108,7 +108,7 @@ def _matched_pictures(
         }
     if not count or 2 * len(columns) <= len(pictures):
         raise DataError(
-            "the models have no pictures in common; give each the same pictures, in the same order "
+            "the models have no images in common; give each the same images, in the same order "
             "or with the same names"
         )
     if first is not None and not 1 <= first <= count:

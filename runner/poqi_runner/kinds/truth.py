@@ -299,6 +299,31 @@ def labels_in(table: Table, search: TruthSearch, known: Known, column: str | Non
             f"{table.path} has no column of labels, only {', '.join(shown).strip()}; labels must "
             "be whole numbers or names, one for each sample, or one-hot vectors"
         )
+    orders = _ways_to_match_rows(table, candidates, search, known)
+    candidates = {name: _with_blanks(one, search.schema, known) for name, one in candidates.items()}
+    found = _interpretations(orders, candidates, known)
+    if not found:
+        raise _unknown_label_error(table.path, next(iter(candidates.values())), known)
+    best = _best(found, table, known)
+    # Without names, a gap is more likely a shifted row than an unknown label.
+    is_by_name = best.order not in ("", _BY_ROW) or any(map(names_samples, table.scalars))
+    if not is_by_name and (lacking := np.flatnonzero(found[best] < 0)).size:
+        raise DataError(
+            f"{table.path} has no label for {len(lacking)} samples, the first in row {lacking[0]}; "
+            "name the samples in all files, or leave these samples out"
+        )
+    never_predicted = _labels_never_predicted(candidates[best.column], known)
+    return TrueLabels(table.path, found[best], best.column, never_predicted)
+
+
+def _ways_to_match_rows(
+    table: Table, candidates: Mapping[str, AnyArray], search: TruthSearch, known: Known
+) -> dict[str, LabelNumbers]:
+    """Return the description of each way -> the row of each sample, or -1.
+
+    Raises:
+        DataError: there is no way.
+    """
     # With one sample of each class, the labels look like the numbers of shuffled samples.
     keys = [key for key in table.columns if key.cells.ndim == 1 and {key.name} != {*candidates}]
     orders = dict(_orders(table, keys, search))
@@ -307,32 +332,22 @@ def labels_in(table: Table, search: TruthSearch, known: Known, column: str | Non
         orders = dict(_partial_orders(table, search))
     if not orders:
         raise _unknown_order_error(table, search, known)
-    candidates = {name: _with_blanks(one, search.schema, known) for name, one in candidates.items()}
+    return orders
+
+
+def _interpretations(
+    orders: Mapping[str, LabelNumbers], candidates: Mapping[str, AnyArray], known: Known
+) -> dict[_Interpretation, LabelNumbers]:
+    """Return the true classes under each combination of order, column and meaning that fits."""
     found: dict[_Interpretation, LabelNumbers] = {}
     for (how, order), (name, cells) in product(orders.items(), candidates.items()):
         # Only all labels together show whether the labels begin with 0 or 1.
         meanings = [(meaning, labels[order]) for meaning, labels in _meanings(cells, known)]
         for meaning, labels in meanings or _meanings(np.where(order < 0, "", cells[order]), known):
             found[_Interpretation(name, how, meaning)] = np.where(order < 0, ABSTAINS, labels)
-    if not found:
-        name, cells = next(iter(candidates.items()), ("", np.array([""])))
-        raise _unknown_label_error(table.path, cells, known)
     # A column of remarks has gaps too, so a full column comes first.
     full = {name for name, one in candidates.items() if not names_samples(name) and "" not in one}
-    found = {one: labels for one, labels in found.items() if one.column in full} or found
-    best = _best(found, table, known)
-    is_by_name = best.order not in ("", _BY_ROW) or any(map(names_samples, table.scalars))
-    if not is_by_name and (lacking := np.flatnonzero(found[best] < 0)).size:
-        raise DataError(
-            f"{table.path} has no label for {len(lacking)} samples, the first in row {lacking[0]}; "
-            "name the samples in all files, or leave these samples out"
-        )
-    return TrueLabels(
-        table.path,
-        found[best],
-        best.column,
-        _labels_never_predicted(candidates[best.column], known),
-    )
+    return {one: labels for one, labels in found.items() if one.column in full} or found
 
 
 def _without_inputs(table: Table, samples: int) -> Table:
@@ -363,59 +378,97 @@ def _orders(
         DataError: the table has no sample names, and the output files order their samples
             differently.
     """
-    ours, counted, size = [*map(text_of, search.axis.names)], False, search.axis.size
+    ours, size = [*map(text_of, search.axis.names)], search.axis.size
+    are_row_numbers = False
     for key in keys:
         theirs = as_text(key.cells)
-        if not ours:
-            if (
-                len(theirs) == search.total > 1
-                and are_consecutive_in_any_order(theirs)
-                and not are_consecutive(theirs)
-            ):
-                yield f" by {key.name}", np.argsort([*map(int, theirs)])[:size]
-                return
-            continue
-        counted |= (
-            are_consecutive_in_any_order(theirs)
-            and are_consecutive_in_any_order(ours)
-            and theirs[0] != ours[0]
-        )
-        unique = [*dict.fromkeys(ours)]  # The same question can be asked twice.
-        names = same_samples(unique, theirs) if len({*theirs}) == len(theirs) else None
-        if names is not None:
-            indices = {name: index for index, name in enumerate(theirs)}
-            yield f" by {key.name}", np.array([indices[names[name]] for name in ours])
-            if not counted or (key.name in search.used and not is_name(key.name)):
-                return
-    plain = [name for name in table.scalars if role_by_name(name) in (None, ColumnRole.SAMPLE)]
-    inside = {
-        name: column_beside(search.models[:1], search.axis, name)
-        for name in plain
-        if name in search.used
-    }
-    shared = {name: found[0] for name, found in inside.items() if found}
-    if len(shared) > 1:
-        joint = Coded.together([table.scalars[name].texts for name in shared])
-        rows = {joint.values[code]: row for row, code in enumerate(joint.codes.tolist())}
-        wanted = Coded.together([*shared.values()]).decoded().tolist()
-        if len(rows) == table.rows and rows.keys() >= {*wanted}:
-            yield " by several columns", np.array([rows[name] for name in wanted])
+        if not ours and _are_shuffled_numbers(theirs, search.total):
+            yield f" by {key.name}", np.argsort([*map(int, theirs)])[:size]
             return
-    unnamed = not ours or not any(
-        role_by_name(one.name) is ColumnRole.SAMPLE
-        and not are_consecutive_in_any_order(as_text(one.cells))
-        for one in table.columns
-        if one.cells.ndim == 1 and one.cells.dtype.kind in "UO"
+        are_row_numbers |= _count_differently(ours, theirs)
+        if (rows := _rows_by_name(ours, theirs)) is not None:
+            yield f" by {key.name}", rows
+            # Numbers may only count the rows, unless the outputs have the very same column.
+            if not are_row_numbers or (key.name in search.used and not is_name(key.name)):
+                return
+    if (rows := _rows_by_several_columns(table, search)) is not None:
+        yield " by several columns", rows
+    elif (order := _order_of_rows(table, search, are_row_numbers=are_row_numbers)) is not None:
+        yield order, np.arange(size)
+
+
+def _are_shuffled_numbers(names: list[str], samples: int) -> bool:
+    """Return whether ``names`` number all samples, but in another order than their rows."""
+    return (
+        len(names) == samples > 1
+        and are_consecutive_in_any_order(names)
+        and not are_consecutive(names)
     )
-    if (table.rows == search.total and unnamed) or (counted and table.rows >= search.total):
+
+
+def _count_differently(ours: list[str], theirs: list[str]) -> bool:
+    """Return whether both lists number their samples, and begin with different numbers."""
+    if not ours or not are_consecutive_in_any_order(theirs):
+        return False
+    return are_consecutive_in_any_order(ours) and theirs[0] != ours[0]
+
+
+def _rows_by_name(ours: list[str], theirs: list[str]) -> LabelNumbers | None:
+    """Return the place of each of ``ours`` among ``theirs``; None if one has none, or several."""
+    if not ours or len({*theirs}) < len(theirs):
+        return None
+    names = same_samples([*dict.fromkeys(ours)], theirs)  # The same question can be asked twice.
+    if names is None:
+        return None
+    rows = {name: row for row, name in enumerate(theirs)}
+    return np.array([rows[names[name]] for name in ours])
+
+
+def _rows_by_several_columns(table: Table, search: TruthSearch) -> LabelNumbers | None:
+    """Match rows by all columns that the outputs have too, such as a query and a document."""
+    shared: dict[str, Coded] = {}
+    for name in table.scalars:
+        can_be_key = role_by_name(name) in (None, ColumnRole.SAMPLE) and name in search.used
+        if can_be_key and (found := column_beside(search.models[:1], search.axis, name)):
+            shared[name] = found[0]
+    if len(shared) < 2:
+        return None
+    joint = Coded.together([table.scalars[name].texts for name in shared])
+    rows = {joint.values[code]: row for row, code in enumerate(joint.codes.tolist())}
+    wanted = Coded.together([*shared.values()]).decoded().tolist()
+    if len(rows) < table.rows or not rows.keys() >= {*wanted}:
+        return None
+    return np.array([rows[name] for name in wanted])
+
+
+def _order_of_rows(table: Table, search: TruthSearch, *, are_row_numbers: bool) -> str | None:
+    """Describe the match of row i to sample i; None if the table rules it out.
+
+    Raises:
+        DataError: the output files order their samples differently.
+    """
+    ours = [*map(text_of, search.axis.names)]
+    has_all = table.rows == search.total
+    # If both sides name their samples, and the names do not match, these are other samples.
+    is_unnamed = not ours or not any(map(_has_names_of_samples, table.columns))
+    if (has_all and is_unnamed) or (are_row_numbers and table.rows >= search.total):
         if not search.axis.ordered:
             raise DataError(
                 f"{table.path} does not say which sample is which, but the output files have them "
                 "in different orders; add a column with their names"
             )
-        yield "", np.arange(size)
-    elif table.rows == search.total and are_consecutive(ours):
-        yield _BY_ROW, np.arange(size)
+        return ""
+    # The numbers of the outputs may merely count their rows, which the accuracy has to confirm.
+    return _BY_ROW if has_all and are_consecutive(ours) else None
+
+
+def _has_names_of_samples(column: Column) -> bool:
+    is_text = column.cells.ndim == 1 and column.cells.dtype.kind in "UO"
+    return (
+        is_text
+        and role_by_name(column.name) is ColumnRole.SAMPLE
+        and not are_consecutive_in_any_order(as_text(column.cells))
+    )
 
 
 def _partial_orders(table: Table, search: TruthSearch) -> Iterator[tuple[str, LabelNumbers]]:
@@ -429,28 +482,39 @@ def _partial_orders(table: Table, search: TruthSearch) -> Iterator[tuple[str, La
     if all(one.samples is None for one in search.models):
         return
     ours = [*map(text_of, search.axis.names or range(search.axis.size))]
-    unique = dict.fromkeys(ours)
+    samples = len({*ours})
     for one in table.scalars.values():
         theirs = as_text(one.cells)
-        if len({*theirs}) < len(theirs):
+        if not _can_be_key(one.name, theirs, search) or not (names := _names_met(ours, theirs)):
             continue
-        # Any numbers, such as those of the rows, meet samples that are called by numbers.
-        is_key = search.used.get(one.name) == "sample" or names_samples(one.name)
-        counts_rows = (is_name(one.name) or one.name == "row") and are_consecutive(theirs)
-        if counts_rows or (all(map(str.isdecimal, theirs)) and not is_key):
-            continue
-        names = same_samples(theirs, [*unique]) or {name: name for name in theirs if name in unique}
-        strangers = len(theirs) - len(names)
-        is_shifted = strangers == 1 and are_consecutive(ours) and are_consecutive(theirs)
-        if 2 * len(names) >= min(len(theirs), len(unique)) and names and not is_shifted:
-            if strangers and search.axis.size == search.total:
-                stranger = next(name for name in theirs if name not in names)
-                search.files.warnings.append(
-                    f"{table.path.name} has {strangers:,} samples that the outputs lack, such as "
-                    f"{stranger!r}, and lacks {len(unique) - len(names):,} of theirs"
-                )
-            rows = {names[name]: row for row, name in enumerate(theirs) if name in names}
-            yield f" by {one.name}", np.array([rows.get(name, -1) for name in ours])
+        strangers = [name for name in theirs if name not in names]
+        if strangers and search.axis.size == search.total:
+            search.files.warnings.append(
+                f"{table.path.name} has {len(strangers):,} samples that the outputs lack, such as "
+                f"{strangers[0]!r}, and lacks {samples - len(names):,} of theirs"
+            )
+        rows = {names[name]: row for row, name in enumerate(theirs) if name in names}
+        yield f" by {one.name}", np.array([rows.get(name, -1) for name in ours])
+
+
+def _can_be_key(column: str, cells: list[str], search: TruthSearch) -> bool:
+    """Return whether a column of a partial table can name its samples."""
+    counts_rows = (is_name(column) or column == "row") and are_consecutive(cells)
+    if counts_rows or len({*cells}) < len(cells):
+        return False
+    # Any numbers, such as those of the rows, meet samples that are called by numbers.
+    is_key = search.used.get(column) == "sample" or names_samples(column)
+    return is_key or not all(map(str.isdecimal, cells))
+
+
+def _names_met(ours: list[str], theirs: list[str]) -> dict[str, str]:
+    """Return those of ``theirs`` that are samples -> our name; none if too few of them meet."""
+    unique = dict.fromkeys(ours)
+    names = same_samples(theirs, [*unique]) or {name: name for name in theirs if name in unique}
+    # One side counts from 0 and the other from 1, so that every match is off by one.
+    is_shifted = len(theirs) - len(names) == 1 and are_consecutive(ours) and are_consecutive(theirs)
+    is_enough = 2 * len(names) >= min(len(theirs), len(unique))
+    return names if is_enough and not is_shifted else {}
 
 
 def _unknown_order_error(table: Table, search: TruthSearch, known: Known) -> DataError:
@@ -484,34 +548,56 @@ def _candidates(table: Table, column: str | None, known: Known) -> dict[str, Any
     found: dict[str, AnyArray] = {}
     one_hot: dict[str, NDArray[np.bool_]] = {}
     for one in table.columns:
-        cells = one.cells[:, 0] if one.cells.ndim == 2 and one.cells.shape[1] == 1 else one.cells
-        is_answer = role_by_name(one.name) is ColumnRole.PREDICTION and one.name != "answer"
-        if one.is_nested or (column not in (one.name, path_of(one.name)) if column else is_answer):
+        if not _may_hold_labels(one, column):
             continue
+        cells = one.cells[:, 0] if one.cells.shape[1:] == (1,) else one.cells
         if cells.ndim > 1:
-            if np.isin(cells, (0, 1)).all() and (cells.sum(axis=-1) == 1).all():
+            if _are_one_hot(cells):
                 found[one.name] = cells.argmax(axis=1).astype(str)
             continue
         texts = as_text(cells)
-        truths = [text.casefold() for text in texts]
+        truths = [*map(str.casefold, texts)]
         if {*truths} <= {"0", "1", "true", "false"}:
             one_hot[one.name] = np.isin(truths, ("1", "true"))
-        if (
-            len({*texts}) < len(texts)
-            or len(texts) < 10
-            or len(table.columns) == 1
-            or column
-            or (known.are_texts and not names_samples(one.name))
-            # With one sample of each class no label repeats; but ids can be called target too.
-            or (role_by_name(one.name) in TRUE_ROLES and any(_meanings(np.array(texts), known)))
-        ):
+        if column or len(table.columns) == 1 or _look_like_labels(one.name, texts, known):
             found[one.name] = column_of_text(texts)
-    if len(one_hot) > 1 and (np.sum([*one_hot.values()], axis=0) == 1).all():
-        return {"columns": np.array([*one_hot])[np.argmax([*one_hot.values()], axis=0)]}
+    marks = np.array([*one_hot.values()]).T
+    if len(one_hot) > 1 and _are_one_hot(marks):
+        return {"columns": np.array([*one_hot])[marks.argmax(axis=1)]}
+    return _best_named(found)
+
+
+def _may_hold_labels(one: Column, named: str | None) -> bool:
+    """Return whether a column is the one that the user has ``named``, or else not a prediction."""
+    if one.is_nested:
+        return False
+    if named:
+        return named in (one.name, path_of(one.name))
+    # In a test set, "answer" is the true one.
+    return role_by_name(one.name) is not ColumnRole.PREDICTION or one.name == "answer"
+
+
+def _are_one_hot(cells: "AnyArray | NDArray[np.bool_]") -> bool:
+    return bool(np.isin(cells, (0, 1)).all() and (cells.sum(axis=-1) == 1).all())
+
+
+def _look_like_labels(column: str, texts: list[str], known: Known) -> bool:
+    """Return whether cells can be labels, and are not the names of the samples."""
+    # Labels repeat, unless there are very few.
+    if len({*texts}) < len(texts) or len(texts) < 10:
+        return True
+    if known.are_texts and not names_samples(column):
+        return True  # Each question can have an answer of its own.
+    # With one sample of each class no label repeats; but ids can be called target too.
+    return role_by_name(column) in TRUE_ROLES and any(_meanings(np.array(texts), known))
+
+
+def _best_named(columns: dict[str, AnyArray]) -> dict[str, AnyArray]:
+    """Keep the columns that are called most like true labels; all if none is."""
     for role in TRUE_ROLES:
-        if named := {name: one for name, one in found.items() if role_by_name(name) is role}:
+        if named := {name: one for name, one in columns.items() if role_by_name(name) is role}:
             return named
-    return found
+    return columns
 
 
 def _with_blanks(cells: AnyArray, schema: Schema, known: Known) -> AnyArray:
@@ -544,64 +630,98 @@ def _meanings(cells: AnyArray, known: Known) -> Iterator[tuple[str, LabelNumbers
         ``(description, classes)``: a phrase such as ``counted from 1``, and the class of each row;
         -1 for an empty cell.
     """
-    if (is_blank := cells == "").any():
-        for meaning, given in () if is_blank.all() else _meanings(cells[~is_blank], known):
-            numbers = np.full(len(cells), ABSTAINS)
-            numbers[~is_blank] = given
-            yield meaning, numbers
+    is_given = cells != ""
+    if len(cells) and not is_given.any():
         return
-    classes, count = known.classes, known.size
-    distinct, indices = np.unique(cells, return_inverse=True)
+    distinct, indices = np.unique(cells[is_given], return_inverse=True)
+    if (found := _meaning_of(distinct, known)) is not None:
+        meaning, classes = found
+        numbers = np.full(len(cells), ABSTAINS)
+        numbers[is_given] = classes[indices]
+        yield meaning, numbers
+
+
+def _meaning_of(distinct: AnyArray, known: Known) -> tuple[str, LabelNumbers] | None:
+    """Return how sorted, distinct labels fit the classes, and the class of each; or None."""
+    classes = known.classes
     labels: list[str] = distinct.tolist()
     if known.are_votes and not any(map(has_no_number, {*labels} - {*classes})):
-        classes = (*classes, *_labels_never_predicted(cells, known))
-    if all(re.fullmatch(r"\d+:.+", label) for label in labels):  # WEKA: 2:dog
-        labels = [label.partition(":")[0] for label in labels]
-    named = classes_of_labels(labels, classes)
-    if named is not None:
-        yield "", np.array([named[label] for label in labels])[indices]
-    elif all(re.fullmatch(r"-?\d+", label) for label in labels):
-        if not known.ordered:
-            return
-        values = np.array([*map(int, labels)])
-        if values.min() >= 0 and (values.max() < count or (known.are_votes and not classes)):
-            yield "", values[indices]
-        elif values.min() == 1 and values.max() == count:
-            yield ", counted from 1", values[indices] - 1
-    elif {label.casefold() for label in labels} <= {"true", "false"} and count == 2:
-        yield "", np.array([label.casefold() == "true" for label in labels]).astype(int)[indices]
-    elif len(labels) == count and not classes:
-        yield _BY_ALPHABET, np.arange(count)[indices]
+        classes = (*classes, *_labels_never_predicted(distinct, known))
+    labels = _without_weka_names(labels)
+    if (named := classes_of_labels(labels, classes)) is not None:
+        return "", np.array([*map(named.__getitem__, labels)])
+    if all(re.fullmatch(r"-?\d+", label) for label in labels):
+        is_open = known.are_votes and not classes
+        return _meaning_of_numbers(np.array([*map(int, labels)]), known, is_open=is_open)
+    truths = np.array([*map(str.casefold, labels)])
+    if known.size == 2 and np.isin(truths, ("true", "false")).all():
+        return "", (truths == "true").astype(int)
+    if len(labels) == known.size and not classes:
+        return _BY_ALPHABET, np.arange(known.size)  # This is how scikit-learn numbers them.
+    return None
+
+
+def _without_weka_names(labels: list[str]) -> list[str]:
+    """Keep the numbers of labels that are written as by WEKA: ``2:dog``."""
+    if all(re.fullmatch(r"\d+:.+", label) for label in labels):
+        return [label.partition(":")[0] for label in labels]
+    return labels
+
+
+def _meaning_of_numbers(
+    values: LabelNumbers, known: Known, *, is_open: bool
+) -> tuple[str, LabelNumbers] | None:
+    """Read labels as class numbers; if the classes are ``is_open``, no model need give them."""
+    if not known.ordered:
+        return None
+    if values.min() >= 0 and (values.max() < known.size or is_open):
+        return "", values
+    if values.min() == 1 and values.max() == known.size:
+        return ", counted from 1", values - 1
+    return None
+
+
+def _about_unmarked_gaps(path: Path, cells: AnyArray, known: Known) -> DataError | None:
+    """Return an error if the labels fit but for a few cells such as -1 or NA."""
+    texts = cells.tolist()
+    lacking = [text == "-1" or (text != "" and has_no_number(text)) for text in texts]
+    if not 0 < sum(lacking) < len(texts) / 2 or not any(
+        _meanings(cells[~np.array(lacking)], known)
+    ):
+        return None
+    first = lacking.index(True)
+    return DataError(
+        f"{path} has no label for {sum(lacking)} samples, the first in row {first}; if they have "
+        f"none, say so with {setting('missing', texts[first])}"
+    )
+
+
+def _about_class_numbers(path: Path, given: Mapping[int, str], known: Known) -> DataError:
+    """Say why the numbers that are ``given`` for some rows are not the models' classes."""
+    if not known.ordered:
+        return DataError(
+            f"{path} has numbers for labels, but the output files have the classes in "
+            f"different orders; give their order with {setting('classes')}"
+        )
+    values = {row: int(text) for row, text in given.items()}
+    row = next(row for row, one in values.items() if not 0 <= one < known.size)
+    advice = "; subtract 1 from each label" if min(values.values()) == 1 else ""
+    return DataError(
+        f"{path} gives sample {row} the label {values[row]}, but the outputs have the classes "
+        f"0 to {known.size - 1}{advice}"
+    )
 
 
 def _unknown_label_error(path: Path, cells: AnyArray, known: Known) -> DataError:
     names, texts = known.classes, cells.tolist()
     if not any(texts):
         return DataError(f"{path} has only empty cells for the true labels")
-    lacking = [text == "-1" or (text != "" and has_no_number(text)) for text in texts]
-    if 0 < sum(lacking) < len(texts) / 2:
-        others = cells[~np.array(lacking)]
-        if [*_meanings(others, known)]:
-            return DataError(
-                f"{path} has no label for {sum(lacking)} samples, the first in row "
-                f"{lacking.index(True)}; if they have none, say so with "
-                f"{setting('missing', texts[lacking.index(True)])}"
-            )
+    if (error := _about_unmarked_gaps(path, cells, known)) is not None:
+        return error
     given = {row: text for row, text in enumerate(texts) if text}
     are_numbers = all(re.fullmatch(r"-?\d+", text) for text in given.values())
     if are_numbers and not any(map(str.isdigit, names)):
-        if not known.ordered:
-            return DataError(
-                f"{path} has numbers for labels, but the output files have the classes in "
-                f"different orders; give their order with {setting('classes')}"
-            )
-        values = {row: int(text) for row, text in given.items()}
-        row = next(row for row, one in values.items() if not 0 <= one < known.size)
-        return DataError(
-            f"{path} gives sample {row} the label {values[row]}, but the outputs have the classes "
-            f"0 to {known.size - 1}"
-            + ("; subtract 1 from each label" * (min(values.values()) == 1))
-        )
+        return _about_class_numbers(path, given, known)
     fitting = {text for text in {*texts} if classes_of_labels([text], names) is not None}
     row = next((row for row, text in given.items() if text not in fitting), min(given))
     called = f"are called {', '.join(names[:10])}" if names else "have no names"

@@ -1,6 +1,6 @@
 """Choose the samples that a report shows: the most disputed ones, and those of a suspect."""
 
-from collections.abc import Collection, Hashable, Iterator, Sequence
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -95,38 +95,52 @@ def sample_cards(
 
     With ``names_silent``, a card also lists the models that give no answer.
     """
-    votes, names = part_of(findings.votes, places), findings.node_names
-    tied = findings.tied.ravel()
+    votes, tied = part_of(findings.votes, places), findings.tied.ravel()
     for number, place in enumerate(places.tolist()):
-        sample, tag = divmod(place, len(findings.labels_of_sets) or 1)
-        agreed = int(findings.labels.flat[place])
-        true = ABSTAINS if findings.truth is None else int(findings.truth.flat[place])
         here = votes.sample == number
-        voters: dict[int, list[int]] = {label: [] for label in (agreed, true) if label >= 0}
-        for model, label in zip(
-            votes.model[here].tolist(), votes.label[here].tolist(), strict=True
-        ):
-            voters.setdefault(label, []).append(model)
-        labels = sorted(voters, key=lambda label: -len(voters[label]))
-        most = len(labels) if here.sum() <= _ROWS else _ROWS_OF_MANY
-        shown = [one for rank, one in enumerate(labels) if rank < most or one in (agreed, true)]
-        rows = [
-            CardRow(
-                _answer(findings, label, tag),
-                [(names[model], model in suspects) for model in voters[label]],
-                [role for role, own in (("agreed", agreed), ("truth", true)) if label == own],
-            )
-            for label in shown
-        ]
-        if names_silent and (silent := np.setdiff1d(range(len(names)), votes.model[here])).size:
-            rows.append(CardRow("(no answer)", [(names[one], one in suspects) for one in silent]))
-        state, remark = "undecided" if agreed == UNDECIDED else "tie" if tied[place] else "", ""
-        if hidden := [len(voters[label]) for label in labels if label not in shown]:
-            remark = (
-                f"and {counted(sum(hidden), 'vote')} for {counted(len(hidden), 'other answer')}"
-            )
+        given = dict(zip(votes.model[here].tolist(), votes.label[here].tolist(), strict=True))
+        rows, remark = _rows_of_card(findings, suspects, place, given)
+        if names_silent and len(given) < len(findings.node_names):
+            silent = sorted({*range(len(findings.node_names))} - given.keys())
+            rows.append(CardRow("(no answer)", _voters(findings, suspects, silent)))
+        state = "tie" if tied[place] else ""
+        if findings.labels.flat[place] == UNDECIDED:
+            state = "undecided"
+        sample = place // (len(findings.labels_of_sets) or 1)
         name, preview = identity(findings, findings.samples, sample, unit)
         yield card(name, preview, rows, state, remark)
+
+
+def _rows_of_card(
+    findings: VoteFindings, suspects: Collection[int], place: int, given: Mapping[int, int]
+) -> tuple[list[CardRow], str]:
+    """Return a row for each frequent answer among those ``given``, and a remark on the others."""
+    tag = place % (len(findings.labels_of_sets) or 1)
+    true = ABSTAINS if findings.truth is None else int(findings.truth.flat[place])
+    roles = {"agreed": int(findings.labels.flat[place]), "truth": true}
+    # The agreed and the true answer have a row even if few models or none give them.
+    voters: dict[int, list[int]] = {label: [] for label in roles.values() if label >= 0}
+    for model, label in given.items():
+        voters.setdefault(label, []).append(model)
+    most = len(voters) if len(given) <= _ROWS else _ROWS_OF_MANY
+    rows, hidden = [], []
+    for rank, label in enumerate(sorted(voters, key=lambda label: -len(voters[label]))):
+        own_roles = [role for role, own in roles.items() if own == label]
+        if rank < most or own_roles:
+            names = _voters(findings, suspects, voters[label])
+            rows.append(CardRow(_answer(findings, label, tag), names, own_roles))
+        else:
+            hidden.append(len(voters[label]))
+    if not hidden:
+        return rows, ""
+    return rows, f"and {counted(sum(hidden), 'vote')} for {counted(len(hidden), 'other answer')}"
+
+
+def _voters(
+    findings: VoteFindings, suspects: Collection[int], models: Sequence[int]
+) -> list[tuple[str, bool]]:
+    names = findings.node_names
+    return [(names[model], model in suspects) for model in models]
 
 
 def identity(

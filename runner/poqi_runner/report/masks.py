@@ -65,7 +65,7 @@ def mask_cards(
             )
             for model in highest(apart, _MODELS).tolist()
         ]
-        name, preview = identity(findings, pictures.names, picture, "picture")
+        name, preview = identity(findings, pictures.names, picture, "image")
         if len(shape := pictures.shapes[picture]) == 2:
             colours = np.where(is_disputed[pixels], 0, 1 + agreed % (len(_PALETTE) // 3 - 1))
             preview = _png(colours.reshape(shape))

@@ -1,6 +1,7 @@
 """The report of a vote on classes, texts, tags, masks or boxes."""
 
 from collections.abc import Collection, Hashable, Iterator, Sequence
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -44,6 +45,31 @@ _TRIED = 20
 """Number of samples of which one must have an input, or else a note says that none fits."""
 
 
+class _View(NamedTuple):
+    """What the sections of a report share.
+
+    Attributes:
+        unit: what a row of the vote stands for, such as "sample".
+        place: what has one answer, such as "pixel".
+    """
+
+    findings: VoteFindings
+    dissent: Dissent
+    suspects: Collection[int]
+    unit: str
+    place: str
+
+    @property
+    def is_sparse(self) -> bool:
+        """True if most voters were not asked about most samples."""
+        # A model that PoQI has run was asked about every sample, unlike a voter in a crowd.
+        return is_mostly_empty(self.findings.votes) and not self.findings.versions
+
+    def cards(self, places: NDArray[np.int64], *, names_silent: bool) -> list[Markup]:
+        findings, suspects = self.findings, self.suspects
+        return [*sample_cards(findings, suspects, places, self.unit, names_silent=names_silent)]
+
+
 def vote_report(
     findings: VoteFindings, unit: str = "sample", pictures: MaskPictures | None = None
 ) -> Report:
@@ -57,73 +83,87 @@ def vote_report(
     findings, strays = without_strays(findings)
     if pictures is None and is_mask(findings):
         pictures = mask_pictures(findings)
-    size = (
-        counted(len(pictures.shapes), "picture")
-        if pictures
-        else counted(len(findings.labels), unit)
-    )
-    place = "pixel" if pictures else "possible tag" if findings.labels_of_sets else unit
-    # A model that PoQI has run was asked about every sample, unlike a voter in a crowd.
-    is_sparse = is_mostly_empty(findings.votes) and not findings.versions
-    dissent = dissent_of(findings)
+    size, place = counted(len(findings.labels), unit), unit
+    if pictures:
+        size, place = counted(len(pictures.shapes), "image"), "pixel"
+    elif findings.labels_of_sets:
+        place = "possible tag"
     marked = marked_models(findings)
-    suspects = {one.model for one in marked}
-    accuracies = _accuracies(findings, suspects, place, is_sparse)
-    chart = [bar_chart(accuracies.bars)]
-    if accuracies.verdict:
-        chart.append(tag("p.verdict", accuracies.verdict))
-    sections = [
-        section(accuracies.title, accuracies.caption, *chart, is_half=True),
-        _pairs(findings, suspects),
-    ]
-    with_examples = [] if pictures else marked[:_SUSPECTS_WITH_EXAMPLES]
-    for one in with_examples:
-        places = np.array(one.examples, dtype=np.int64)
-        if not one.examples:
-            places = typical_of(findings, dissent, one.model, _EXAMPLES)
-        cards = [*sample_cards(findings, suspects, places, unit, names_silent=False)]
-        title = tag("span", "Where ", named(one.name, "bdi.suspect"), " differs")
-        sections.append(section(title, one.sentence, card_grid(cards)))
-    if len(marked) > max(len(with_examples), 1):
-        sections.append(_list_of(marked))
-    if pictures is None:
-        places = most_disputed(dissent)
-        cards = [*sample_cards(findings, suspects, places, unit, names_silent=not is_sparse)]
-    else:
-        cards = [*mask_cards(findings, suspects, dissent, pictures)]
-    if cards:
-        split = f"The models differ on {counted(int((dissent.against > 0).sum()), place)}."
-        legend = ["They are orange in the drawings."] if pictures else []
-        caption = " ".join([split, *legend, *doubts_of(findings)])
-        sections.append(section("Most disputed", caption, card_grid(cards)))
-    if pictures is None and (wrong := contradicted(findings, dissent)).size:
-        cards = [
-            *sample_cards(
-                findings, suspects, wrong[:_CONTRADICTED], unit, names_silent=not is_sparse
-            )
-        ]
-        caption = (
-            f"No model gives the true label of {counted(len(wrong), place)}.  On "
-            f"{(dissent.against[wrong] == 0).sum():,} of them all that answer say the same, so the "
-            "label itself may be wrong."
-        )
-        sections.append(section("All against the true label", caption, card_grid(cards)))
-    if findings.versions:
-        sections.append(_versions(findings))
+    view = _View(findings, dissent_of(findings), {one.model for one in marked}, unit, place)
+    accuracies = _accuracies(findings, view.suspects, place, view.is_sparse)
+    disputed = [*_most_disputed(view, pictures)]
+    sections = (
+        _accuracy_section(accuracies),
+        _pairs(findings, view.suspects),
+        *_about_suspects(view, marked, with_examples=pictures is None),
+        *disputed,
+        *(_against_truth(view) if pictures is None else ()),
+        *([_versions(findings)] if findings.versions else []),
+    )
     unread = [f"T{about_unread(findings.unreadable)[1:]}."] if findings.unreadable else []
     notes = _notes(findings, pictures.names if pictures else findings.samples)
     return Report(
         f"{counted(len(findings.node_names), 'model')} on {size}",
-        (*_facts(findings, dissent),),
-        _agreement(dissent, len(findings.node_names), place),
+        (*_facts(findings, view.dissent),),
+        _agreement(view.dissent, len(findings.node_names), place),
         suspicion_of(marked, len(findings.node_names)),
         _lies(findings, place),
-        (*sections,),
-        (*notes, *strays, *(() if cards else doubts_of(findings))),
+        sections,
+        (*notes, *strays, *(() if disputed else doubts_of(findings))),
         accuracies,
         (*doubts_of(findings), *unread),
         findings.caveats,
     )
+
+
+def _accuracy_section(accuracies: Accuracies) -> Markup:
+    content = [bar_chart(accuracies.bars)]
+    if accuracies.verdict:
+        content.append(tag("p.verdict", accuracies.verdict))
+    return section(accuracies.title, accuracies.caption, *content, is_half=True)
+
+
+def _about_suspects(
+    view: _View, marked: Sequence[MarkedModel], *, with_examples: bool
+) -> Iterator[Markup]:
+    """Yield examples of the first suspects, and a list of all if there are more."""
+    shown = marked[:_SUSPECTS_WITH_EXAMPLES] if with_examples else []
+    for one in shown:
+        places = np.array(one.examples, dtype=np.int64)
+        if not one.examples:
+            places = typical_of(view.findings, view.dissent, one.model, _EXAMPLES)
+        title = tag("span", "Where ", named(one.name, "bdi.suspect"), " differs")
+        yield section(title, one.sentence, card_grid(view.cards(places, names_silent=False)))
+    if len(marked) > max(len(shown), 1):  # The head of the page names one suspect already.
+        yield _list_of(marked)
+
+
+def _most_disputed(view: _View, pictures: MaskPictures | None) -> Iterator[Markup]:
+    """Yield the section on the samples with most dissent, unless all models agree."""
+    differing = int((view.dissent.against > 0).sum())
+    sentences = [f"The models differ on {counted(differing, view.place)}."]
+    if pictures is None:
+        cards = view.cards(most_disputed(view.dissent), names_silent=not view.is_sparse)
+    else:
+        cards = [*mask_cards(view.findings, view.suspects, view.dissent, pictures)]
+        sentences.append("They are orange in the drawings.")
+    if cards:
+        caption = " ".join([*sentences, *doubts_of(view.findings)])
+        yield section("Most disputed", caption, card_grid(cards))
+
+
+def _against_truth(view: _View) -> Iterator[Markup]:
+    """Yield the section on the samples whose true label no model gives, if there are any."""
+    wrong = contradicted(view.findings, view.dissent)
+    if not wrong.size:
+        return
+    caption = (
+        f"No model gives the true label of {counted(len(wrong), view.place)}.  On "
+        f"{(view.dissent.against[wrong] == 0).sum():,} of them all that answer say the same, so "
+        "the label itself may be wrong."
+    )
+    cards = view.cards(wrong[:_CONTRADICTED], names_silent=not view.is_sparse)
+    yield section("All against the true label", caption, card_grid(cards))
 
 
 def _facts(findings: VoteFindings, dissent: Dissent) -> Iterator[str]:

@@ -53,7 +53,7 @@ class VoterRecords(NamedTuple):
     @classmethod
     def of(cls, votes: VoteTable, wanted: Integers) -> "VoterRecords":
         """Compare the votes with the ``wanted`` labels, which are -1 where unknown."""
-        return cls(*matches_of(votes, wanted.ravel()), np.count_nonzero(wanted != ABSTAINS))
+        return cls(*matches_of(votes, wanted.ravel()), int((wanted != ABSTAINS).sum()))
 
     @property
     def accuracy(self) -> Floats:

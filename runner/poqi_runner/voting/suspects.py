@@ -190,7 +190,7 @@ class _Comparison(NamedTuple):
     is_unanimous: NDArray[np.bool_]
 
     def part(self, chosen: "slice[int, int, None] | NDArray[np.bool_]") -> "_Comparison":
-        return _Comparison(*(column[chosen] for column in self))
+        return self._make(column[chosen] for column in self)
 
 
 class _Counts(NamedTuple):

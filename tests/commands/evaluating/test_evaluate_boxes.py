@@ -82,7 +82,7 @@ def test_agreed_boxes_are_saved_as_detectors_save_theirs(
             "agreeing_models": 3,
         },
     ]
-    assert "4 nodes agree on 3 boxes in 2 pictures" in capsys.readouterr().out
+    assert "4 nodes agree on 3 boxes in 2 images" in capsys.readouterr().out
     Path("agreed.json").rename("models/agreed.json")
     assert main(COMMAND) == 0
     shown = capsys.readouterr()

@@ -198,10 +198,10 @@ def test_masks_can_be_pictures_in_a_folder_for_each_model(
     Image.new("RGB", (20, 12), "red").save("masks/unet/1.png")
     assert main([*command, "masks", "--exclude", "bad"]) == 0
     said = capsys.readouterr()
-    assert "unet abstains in 1 of 2 pictures: masks/unet/1.png is a colour picture" in said.err
+    assert "unet abstains in 1 of 2 images: masks/unet/1.png is a colour image" in said.err
     assert "3 nodes agree on 480 of 480 places" in said.out
     assert main([*command, "masks", "--nodes", "unet,vit"]) == 2
-    assert "1.png is a colour picture" in capsys.readouterr().err
+    assert "1.png is a colour image" in capsys.readouterr().err
     assert main([*command, "masks", "--nodes", "unet,vit", "--samples", "1"]) == 0
     assert "2 nodes agree on 240 of 240 places" in capsys.readouterr().out
     Image.new("L", (2000, 1000)).save("masks/unet/1.png")
@@ -209,7 +209,7 @@ def test_masks_can_be_pictures_in_a_folder_for_each_model(
     assert "1.png has 2,000,000 pixels, and others have 240" in capsys.readouterr().err
     Path("masks/unet/1.png").unlink()
     assert main([*command, "masks"]) == 0
-    assert "there is no mask for picture 1" in capsys.readouterr().err
+    assert "there is no mask for image 1" in capsys.readouterr().err
 
 
 def test_pictures_differ_in_size_and_true_masks_are_matched_by_name(
@@ -225,18 +225,18 @@ def test_pictures_differ_in_size_and_true_masks_are_matched_by_name(
     Image.fromarray(wide).save("truth/other.png")
     command = ["evaluate", "--kind", "masks", "--outputs", "masks", "--labels", "truth"]
     assert main(command) == 2
-    assert "there is no true mask for the picture 'tall'" in capsys.readouterr().err
+    assert "there is no true mask for the image 'tall'" in capsys.readouterr().err
     Image.fromarray(np.where(wide == 3, 255, wide).astype(np.uint8)).save("truth/wide.png")
     for _ in range(2):
         assert main([*command, "--save-labels", "agreed.npz"]) == 0
     shown = capsys.readouterr()
-    assert "1 of 2 pictures have no true mask" in shown.err
+    assert "1 of 2 images have no true mask" in shown.err
     assert "of the 19 pixels with a true class\nagreed  100.00" in shown.out
     with np.load("agreed.npz") as agreed:
         assert agreed["tall/labels"].tolist() == wide.T.tolist()
         assert agreed["wide/support"].tolist() == np.full(wide.shape, 4).tolist()
     assert main([*command, "--save-labels", "agreed.npy"]) == 2
-    assert "the pictures differ in size; name an .npz file" in capsys.readouterr().err
+    assert "the images differ in size; name an .npz file" in capsys.readouterr().err
 
 
 def test_samples_can_have_several_labels(

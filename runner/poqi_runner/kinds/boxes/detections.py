@@ -23,7 +23,7 @@ MOST_PILED = 100
 _FARTHEST = 1e100
 """Limit on coordinates, below which areas cannot overflow."""
 
-_EXPECTED = "give {'boxes': [[left, top, right, bottom], ...], 'labels': [...]} for each picture"
+_EXPECTED = "give {'boxes': [[left, top, right, bottom], ...], 'labels': [...]} for each image"
 
 
 class Detected(NamedTuple):
@@ -86,7 +86,7 @@ def read_boxes(matched: MatchedAnswers) -> BoxAnswers:
         if not faults:
             continue
         index, fault = faults[0]
-        problem = f"{name} {fault} (picture {matched.samples[index] if matched.samples else index})"
+        problem = f"{name} {fault} (image {matched.samples[index] if matched.samples else index})"
         if len(faults) >= valid:
             models[name] = [_NO_ANSWER] * len(read)
             misread.append(problem)
@@ -237,7 +237,7 @@ def _warnings_about_names(models: Mapping[str, Sequence[Detected]]) -> Iterator[
         if len(pictures[name]) > 1 and all(
             pictures[name].isdisjoint(pictures[other]) for other in others
         ):
-            yield f"{name} has no picture in common with the other models; name them alike"
+            yield f"{name} has no image in common with the other models; name them alike"
         if all(own.isdisjoint(classes[other]) for other in others):
             yield (
                 f"{name} has no class in common with the other models: it names {min(own)}, and "

@@ -175,7 +175,7 @@ def compare(reading: LoadedBoxes, rules: Rules) -> TruthComparison[AgreedBoxes]:
     result = vote(reading, rules)
     with_ids = "id" in words_of(reading.box_columns.label).split()
     truth = None if reading.true_boxes is None else TrueBoxes(reading.true_boxes, with_ids=with_ids)
-    rows, warnings = [["", "boxes", "pictures", *(_PRECISIONS if truth else [])]], []
+    rows, warnings = [["", "boxes", "images", *(_PRECISIONS if truth else [])]], []
     for name, pictures in (("agreed", result.detected), *reading.boxes.models.items()):
         counts = [len(boxes.labels) for boxes in pictures]
         row = [name, f"{sum(counts):,}", f"{np.count_nonzero(counts):,}"]

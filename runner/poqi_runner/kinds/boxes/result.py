@@ -82,7 +82,7 @@ class AgreedBoxes:
         names = []
         for picture, _ in cast("Sequence[tuple[int, int]]", self.vote.samples):
             objects[picture] += 1
-            name = self.samples[picture] if self.samples else f"picture {picture}"
+            name = self.samples[picture] if self.samples else f"image {picture}"
             names.append(f"{name}, object {objects[picture]}")
         rest, note = without_strays(replace(self.vote, samples=tuple(names)), are_boxes=True)
         report = vote_report(rest, "object")
@@ -104,6 +104,6 @@ class AgreedBoxes:
         boxes, pictures = len(rows) - 1, len(self.answers)
         summary = (
             f"{len(self.vote.predictions)} nodes agree on {counted(boxes, 'box')} in "
-            f"{counted(pictures, 'picture')}."
+            f"{counted(pictures, 'image')}."
         )
         return "\n".join([summary, *map(str, self.vote.suspects), "", table(rows[: _SHOWN + 1])])

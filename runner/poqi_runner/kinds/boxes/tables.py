@@ -6,6 +6,7 @@ COCO results have this form, and users of YOLO and torchvision save similar tabl
 import re
 from collections import Counter
 from collections.abc import Hashable, Mapping, Sequence
+from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
@@ -17,7 +18,7 @@ from poqi_core.protocols.rules import most_faults
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import to_numbers
-from poqi_runner.formats.table import Table
+from poqi_runner.formats.table import Column, Table
 from poqi_runner.reading.names import ColumnRole, role_by_name, words_of
 from poqi_runner.reading.schema import FORMS
 
@@ -84,31 +85,42 @@ def box_columns(table: Table, named: BoxColumns | None = None) -> BoxColumns | N
     """
     named = named or BoxColumns()
     words = {column.name: words_of(column.name) for column in table.columns}
-    pictures = [name for name, own_words in words.items() if _PICTURES.fullmatch(own_words)]
+    picture = named.picture or _preferring_ids(_called(_PICTURES, words), words)
     labels = [name for name in words if role_by_name(name) is ColumnRole.LABEL]
-    scores = [name for name, own_words in words.items() if _SCORES.fullmatch(own_words)]
-    # Prefer an id column to one such as file_name, because the true boxes have only ids.
-    picture, label = (
-        given or max(names, key=lambda name: words[name].endswith("id"), default="")
-        for given, names in ((named.picture, pictures), (named.label, labels))
-    )
+    label = named.label or _preferring_ids(labels, words)
     if not picture or not label:
         return None
-    found = BoxColumns(picture, label, named.edges, named.score or next(iter(scores), None))
+    score = named.score or next(iter(_called(_SCORES, words)), None)
     candidates = [one for one in table.columns if one.name in (named.edges or words)]
-    for column in candidates:
+    edges, form = _edges_among(candidates) or (named.edges, "")
+    return BoxColumns(picture, label, edges, score, form) if edges else None
+
+
+def _called(pattern: re.Pattern[str], words: Mapping[str, str]) -> list[str]:
+    return [name for name, own_words in words.items() if pattern.fullmatch(own_words)]
+
+
+def _preferring_ids(columns: Sequence[str], words: Mapping[str, str]) -> str:
+    # Prefer an id column to one such as file_name, because the true boxes have only ids.
+    return max(columns, key=lambda name: words[name].endswith("id"), default="")
+
+
+def _edges_among(columns: Sequence[Column]) -> tuple[tuple[str, ...], str] | None:
+    """Return the one or four columns of a box, and the format that their names tell; or None."""
+    words = {column.name: words_of(column.name) for column in columns}
+    for column in columns:
         if (box := _BOXES.fullmatch(words[column.name])) and column.cells.shape[1:] == (4,):
-            return found._replace(edges=(column.name,), form=box[1] or "")
+            return (column.name,), box[1] or ""
     for form, patterns in _EDGES.items():
         edges = tuple(
             column.name
             for pattern in patterns
-            for column in candidates
+            for column in columns
             if re.fullmatch(f"(b?box)?({pattern})", words[column.name].replace(" ", ""))
         )
         if len(edges) == 4:
-            return found._replace(edges=edges, form=form)
-    return found if named.edges else None
+            return edges, form
+    return None
 
 
 def has_boxes(table: Table) -> bool:
@@ -174,31 +186,55 @@ def boxes_in_tables(
     Raises:
         DataError: at least half of the files are unreadable, or their format is ambiguous.
     """
-    parts: dict[str, list[tuple[Table, BoxColumns]]] = {}
-    failed: dict[str, DataError] = {}
+    parts, failed = _with_columns(models, form, named or BoxColumns())
+    firsts = [own[0] for own in parts.values() if own]
+    if 2 * len(failed) >= len(models) or not firsts:
+        raise next(iter(failed.values()), DataError("no model has found a box"))
+    usual, about_forms = _usual_form(firsts)
+    warnings = [f"{name} has no answers: {error}" for name, error in failed.items()]
+    found = {name: _by_picture(own, usual) for name, own in parts.items()}
+    layouts = Counter(own._replace(form=own.form or usual) for _, own in firsts)
+    columns = max(layouts, key=lambda own: (layouts[own], own.score is not None))
+    return BoxTables(_for_all_pictures(found, [*models]), columns, (*warnings, *about_forms))
+
+
+def _with_columns(
+    models: Mapping[str, Sequence[Table] | DataError], form: str | None, named: BoxColumns
+) -> tuple[dict[str, list[tuple[Table, BoxColumns]]], dict[str, DataError]]:
+    """Return the tables of each readable model with their columns, and the others' errors."""
+    parts, failed = {}, {}
     for name, tables in models.items():
         try:
             if isinstance(tables, DataError):
                 raise tables
-            parts[name] = [
-                (table, _columns_of(table, form, named or BoxColumns())) for table in tables
-            ]
+            parts[name] = [(table, _columns_of(table, form, named)) for table in tables]
         except DataError as error:
             failed[name] = error
-    firsts = [own[0] for own in parts.values() if own]
-    if 2 * len(failed) >= len(models) or not firsts:
-        raise next(iter(failed.values()), DataError("no model has found a box"))
-    doubtful = [(table, own) for table, own in firsts if not own.form]
-    if 2 * len(doubtful) >= len(firsts):
+    return parts, failed
+
+
+def _usual_form(tables: Sequence[tuple[Table, BoxColumns]]) -> tuple[str, list[str]]:
+    """Return the format of most tables, and a warning for each one that does not tell its own.
+
+    Raises:
+        DataError: half of the tables do not tell it.
+    """
+    doubtful = [(table, own) for table, own in tables if not own.form]
+    if 2 * len(doubtful) >= len(tables):
         raise _ambiguous(*doubtful[0])
-    forms = [own.form for _, own in firsts if own.form]
+    forms = [own.form for _, own in tables if own.form]
     usual = max(forms, key=forms.count)
-    warnings = [f"{name} has no answers: {error}" for name, error in failed.items()]
-    warnings += [f"{table.path} is read as {usual}, like most files" for table, _ in doubtful]
-    found = {name: _by_picture(own, usual) for name, own in parts.items()}
-    names = Counter(picture for own in found.values() for picture in own)
+    return usual, [f"{table.path} is read as {usual}, like most files" for table, _ in doubtful]
+
+
+def _for_all_pictures(
+    found: Mapping[str, dict[Hashable, object]], models: Sequence[str]
+) -> dict[str, dict[Hashable, object]]:
+    """Give each readable model the same pictures in the same order, without boxes where needed."""
+    named = [*chain(*found.values())]
+    names, users = Counter(named), Counter(map(str, named))
+    # Of the names 7 and "7", the more frequent one stands for the picture.
     pictures = {str(picture): picture for picture in sorted(names, key=names.__getitem__)}
-    users = Counter(str(picture) for own in found.values() for picture in own)
     # Pictures that liars may have invented come last, so that they displace no others.
     faults = most_faults(len(models))
     order = sorted(pictures, key=lambda text: (users[text] <= faults, len(text), text))
@@ -207,9 +243,7 @@ def boxes_in_tables(
         by_text = {str(picture): boxes for picture, boxes in own.items()}
         for text in order:
             complete[name][pictures[text]] = by_text.get(text, {"boxes": [], "labels": []})
-    layouts = Counter(own._replace(form=own.form or usual) for _, own in firsts)
-    columns = max(layouts, key=lambda own: (layouts[own], own.score is not None))
-    return BoxTables(complete, columns, (*warnings,))
+    return complete
 
 
 def _columns_of(table: Table, form: str | None, named: BoxColumns) -> BoxColumns:

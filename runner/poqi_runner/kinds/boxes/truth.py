@@ -64,7 +64,7 @@ class TrueBoxes:
         for picture, boxes in found.items():
             for label in boxes.labels:
                 for kind, name, known in (
-                    ("picture", picture, self._pictures),
+                    ("image", picture, self._pictures),
                     ("class", label, self._classes),
                 ):
                     if str(name) not in known:

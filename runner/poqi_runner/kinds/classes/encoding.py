@@ -162,38 +162,72 @@ def _with_kinds(
         # The best classes alone cannot sum to 1.
         kinds[model.name] = kind if model.complete else kind._replace(doubt="")
         scorers.append(model)
-    doubtful = [model for model in scorers if kinds[model.name].doubt]
-    if not job.is_described and 2 * sum(
-        look_like_tags(model.array) for model in doubtful if model.array.ndim == 2
-    ) > len(job.models):
+    if not job.is_described:
+        _check_for_tags([model for model in scorers if kinds[model.name].doubt], job)
+        _check_for_numbers([one for one in scorers if kinds[one.name].name == "logits"], job)
+    kinds = _like_most(scorers, kinds, job)
+    _warn_of_doubts(scorers, kinds, job)
+    return scorers, kinds
+
+
+def _check_for_tags(doubtful: Sequence[ModelAnswers], job: Encoding) -> None:
+    """Ask if the scores of most models, which do not sum to 1, could be those of tags.
+
+    Raises:
+        AmbiguousKindError: they could.
+    """
+    like_tags = sum(look_like_tags(model.array) for model in doubtful if model.array.ndim == 2)
+    if 2 * like_tags > len(job.models):
         raise AmbiguousKindError(
             f"{doubtful[0].title} has rows in which no class is likely, or several are",
             ("multilabel", "probabilities"),
         )
-    margins = [
-        model
-        for model in scorers
-        if model.array.shape[-1] == 1 and kinds[model.name].name == "logits"
-    ]
-    if 2 * len(margins) > len(job.models) and not (job.kind or job.is_described):
-        doubt = f"{margins[0].title} {ONE_NUMBER}, not all from 0 to 1"
-        if margins[0].path is None:
-            raise DataError(
-                f"{doubt}; use {setting('kind', 'logits')} if they are scores of the second of two "
-                "classes"
-            )
-        job.complaints.warn(
-            f"{doubt}, which is read as the logit of the second of two classes; to agree on the "
-            f"numbers themselves, use {setting('kind', 'numbers')}"
+
+
+def _check_for_numbers(with_logits: Sequence[ModelAnswers], job: Encoding) -> None:
+    """Warn if most models give one logit for each sample, which could also be a measurement.
+
+    Raises:
+        DataError: the numbers come from Python, and not from files.
+    """
+    margins = [model for model in with_logits if model.array.shape[-1] == 1]
+    if job.kind or 2 * len(margins) <= len(job.models):
+        return
+    doubt = f"{margins[0].title} {ONE_NUMBER}, not all from 0 to 1"
+    if margins[0].path is None:
+        raise DataError(
+            f"{doubt}; use {setting('kind', 'logits')} if they are scores of the second of two "
+            "classes"
         )
-    are_logits = 2 * sum(kind == ScoreKind("logits") for kind in kinds.values()) >= len(scorers)
+    job.complaints.warn(
+        f"{doubt}, which is read as the logit of the second of two classes; to agree on the "
+        f"numbers themselves, use {setting('kind', 'numbers')}"
+    )
+
+
+def _like_most(
+    scorers: Sequence[ModelAnswers], kinds: dict[str, ScoreKind], job: Encoding
+) -> dict[str, ScoreKind]:
+    """Take doubtful scores for logits if half of the models surely give logits."""
+    if 2 * [*kinds.values()].count(ScoreKind("logits")) < len(scorers):
+        return kinds
+    changed = {}
+    for model in scorers:
+        doubt = kinds[model.name].doubt
+        # A few logits can all lie between 0 and 1 by chance.
+        is_short = model.array.shape[-1] == 1 and model.rows < _FEW_ROWS and job.kind is None
+        if doubt or is_short:
+            changed[model.name] = ScoreKind("logits", doubt)
+    return kinds | changed
+
+
+def _warn_of_doubts(
+    scorers: Sequence[ModelAnswers], kinds: Mapping[str, ScoreKind], job: Encoding
+) -> None:
+    """Say how doubtful scores are read, once for all models with the same doubt."""
     doubts: dict[str, list[str]] = {}
     for model in scorers:
-        kind = kinds[model.name]
-        is_short = model.array.shape[-1] == 1 and model.rows < _FEW_ROWS and job.kind is None
-        if are_logits and (kind.doubt or is_short):
-            kind = kinds[model.name] = ScoreKind("logits", kind.doubt)
-        if kind.doubt:
+        if (kind := kinds[model.name]).doubt:
             other = "votes" if model.array.dtype.kind in "iu" else "multilabel"
             doubts.setdefault(
                 f"{kind.doubt}; they are read as {kind.name}; {setting('kind', other)} votes on "
@@ -201,7 +235,6 @@ def _with_kinds(
                 [],
             ).append(model.title)
     job.complaints.warn(*(f"{', '.join(names)}: {doubt}" for doubt, names in doubts.items()))
-    return scorers, kinds
 
 
 def _best(model: ModelAnswers, kind: ScoreKind, columns: Indices | None, job: Encoding) -> Indices:

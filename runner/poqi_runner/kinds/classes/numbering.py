@@ -66,7 +66,8 @@ def is_sentence(text: str) -> bool:
 
 def _some(names: Iterable[Hashable]) -> str:
     shown = [repr(name)[:40] for _, name in zip(range(6), names, strict=False)]
-    return ", ".join(shown[:5]) + " ..." * (len(shown) > 5)
+    more = " ..." if len(shown) > 5 else ""
+    return ", ".join(shown[:5]) + more
 
 
 def numbered_votes(
@@ -341,79 +342,181 @@ def common_classes(
     Raises:
         DataError: too many models do not fit the others, or ``given`` does not fit the models.
     """
-    width = usual(max(one.array.shape[-1], 2) for one in models)
-    unnamed = [one for one in models if len(one.classes) < 2]
+    width = usual(map(_width, models))
+    unnamed = [one for one in models if not _has_names(one)]
     are_positions = 2 * len(unnamed) > len(models)
-    for one in models:
-        size = max(one.array.shape[-1], 2)
-        is_positional = one in unnamed or are_positions
-        if size > max(20 * width, 1000) or (
-            size != width and is_positional and 2 * len(unnamed) >= len(models)
-        ):
-            complaints.fault(one, _other_width(size, width))
-    named = [one for one in complaints.usable(models) if one not in unnamed]
-    spellings: dict[str, Counter[tuple[str, Hashable]]] = {}
-    for name, users in Counter(chain(*(one.classes for one in named))).items():
-        spellings.setdefault(text_of(name), Counter())[text_of(name), name] += users
+    _drop_other_widths(models, width, len(unnamed), complaints)
+
+    named = [*filter(_has_names, complaints.usable(models))]
+    spellings = _usual_spellings(named)
     own = _named_columns(named, tuple(map(text_of, given)), complaints)
     _drop_other_names(complaints.usable(named), own, given, complaints, len(models))
     named = complaints.usable(named)
-    lists = [own[one.name] for one in named]
-    followers = Counter(lists)
-    longest = min(lists, key=lambda names: (-followers[names], -len(names), names), default=())
-    texts = (*longest, *sorted({*chain(*lists)} - {*longest}, key=_numbers_first))
-    ordered = not lists or most(names == longest for names in lists)
-    by_index = {_index_in(text, len(texts)): text for text in texts}
-    are_indices = by_index.keys() == {*range(len(texts))}
-    if are_positions and are_indices:
+
+    order = _order_of_most([own[one.name] for one in named])
+    by_index = _by_index(order.texts)
+    if are_positions and by_index is not None:
         # Most models number their columns from 0, and so a few cannot renumber them.
-        texts, ordered = tuple(by_index[index] for index in range(len(texts))), True
-    elif most(not one.complete for one in named):
-        texts = tuple(sorted(texts, key=_numbers_first))
-    if not ordered and are_consecutive_in_any_order(texts):
-        texts, ordered = tuple(sorted(texts, key=int)), True
-    are_given = {*texts} <= {*map(text_of, given)}
-    if are_positions and not are_given and (len(texts) > width or not ordered):
-        for one in named:
-            complaints.fault(
-                one,
-                "names its classes in an order of its own, but most models do not name them; "
-                f"name them for all models, or with {setting('classes')}",
-            )
-        texts, ordered = (), True
-    elif are_positions and not given and not are_indices:
-        complaints.warn_of_names(named, "classes", texts)
-    names = tuple(_usual_spelling(spellings[text]) if text in spellings else text for text in texts)
-    if given and texts and {*map(text_of, given)} >= {*texts}:
-        texts, ordered = tuple(map(text_of, given)), True
-    elif given and (len(given) != (len(texts) or width) or {*map(text_of, given)} & {*texts}):
+        order = _Order(by_index, is_shared=True)
+    else:
+        order = _sorted_if_arbitrary(order, named)
+    if are_positions and not _fits_positions(order, width, given):
+        _drop_own_orders(named, complaints)
+        order = _Order((), is_shared=True)
+    elif are_positions and not given and by_index is None:
+        complaints.warn_of_names(named, "classes", order.texts)
+
+    names = tuple(given) or tuple(map(spellings.get, order.texts, order.texts))
+    order = _in_given_order(order, given, width)
+    size = len(order.texts) or width
+    columns = _columns_in_order(models, own, order, size, complaints)
+    if not given and _count_from_zero(order.texts):
+        names = ()
+    return ClassAxis(size, names, columns, order.is_shared)
+
+
+class _Order(NamedTuple):
+    """Names of the classes in their common order; it ``is_shared`` if most models have it."""
+
+    texts: tuple[str, ...]
+    is_shared: bool
+
+
+def _width(model: ModelAnswers) -> int:
+    """Return a model's number of classes; a single column is the second of two."""
+    return max(int(model.array.shape[-1]), 2)
+
+
+def _has_names(model: ModelAnswers) -> bool:
+    return len(model.classes) > 1
+
+
+def _count_from_zero(texts: tuple[str, ...]) -> bool:
+    return texts == tuple(map(str, range(len(texts))))
+
+
+def _drop_other_widths(
+    models: Sequence[ModelAnswers], width: int, unnamed: int, complaints: Complaints
+) -> None:
+    """Let models have no vote whose number of classes cannot be matched to the usual ``width``."""
+    for one in models:
+        # One model with countless classes must not set the size of every table.
+        is_huge = _width(one) > max(20 * width, 1000)
+        # Names can place a few classes among many, but only if the others have names, too.
+        needs_width = 2 * unnamed > len(models) if _has_names(one) else 2 * unnamed >= len(models)
+        if is_huge or (needs_width and _width(one) != width):
+            complaints.fault(one, _other_width(_width(one), width))
+
+
+def _usual_spellings(named: Sequence[ModelAnswers]) -> dict[str, Hashable]:
+    """Return the text of each class -> its name as most models give it, such as 1 or "1"."""
+    spellings: dict[str, Counter[tuple[str, Hashable]]] = {}
+    for name, users in Counter(chain(*(one.classes for one in named))).items():
+        spellings.setdefault(text_of(name), Counter())[text_of(name), name] += users
+    return {text: _usual_spelling(users) for text, users in spellings.items()}
+
+
+def _order_of_most(lists: Sequence[tuple[str, ...]]) -> _Order:
+    """Return the most frequent list of classes, followed by the classes that it lacks."""
+    followers = Counter(lists)
+    leading = min(lists, key=lambda names: (-followers[names], -len(names), names), default=())
+    lacking = sorted({*chain(*lists)} - {*leading}, key=_numbers_first)
+    return _Order((*leading, *lacking), not lists or most(names == leading for names in lists))
+
+
+def _by_index(texts: tuple[str, ...]) -> tuple[str, ...] | None:
+    """Sort names such as ``LABEL_1`` and ``LABEL_0`` by number; None if they are other names."""
+    by_index = {_index_in(text, len(texts)): text for text in texts}
+    if by_index.keys() != {*range(len(texts))}:
+        return None
+    return tuple(by_index[index] for index in range(len(texts)))
+
+
+def _sorted_if_arbitrary(order: _Order, named: Sequence[ModelAnswers]) -> _Order:
+    """Sort the classes if the models' own orders mean nothing."""
+    # Models that give only their best classes list them in the order of their first occurrence.
+    if most(not one.complete for one in named):
+        order = order._replace(texts=tuple(sorted(order.texts, key=_numbers_first)))
+    # Numbers have an order of their own, however the models arrange them.
+    if not order.is_shared and are_consecutive_in_any_order(order.texts):
+        return _Order(tuple(sorted(order.texts, key=int)), is_shared=True)
+    return order
+
+
+def _fits_positions(order: _Order, width: int, given: Sequence[Hashable]) -> bool:
+    """Return whether the names of a few models can be put on the unnamed columns of most."""
+    are_given = {*order.texts} <= {*map(text_of, given)}
+    return are_given or (order.is_shared and len(order.texts) <= width)
+
+
+def _drop_own_orders(named: Sequence[ModelAnswers], complaints: Complaints) -> None:
+    for one in named:
+        complaints.fault(
+            one,
+            "names its classes in an order of its own, but most models do not name them; "
+            f"name them for all models, or with {setting('classes')}",
+        )
+
+
+def _in_given_order(order: _Order, given: Sequence[Hashable], width: int) -> _Order:
+    """Return the user's order if it has all classes; else the ``given`` names replace the others.
+
+    Raises:
+        DataError: the names are too many or too few, or only some of them are the models' own.
+    """
+    texts, given_texts = order.texts, tuple(map(text_of, given))
+    if not given:
+        return order
+    if texts and {*given_texts} >= {*texts}:
+        return _Order(given_texts, is_shared=True)
+    size = len(texts) or width
+    if len(given) != size or {*given_texts} & {*texts}:
+        example = f", such as {texts[0]}" if texts else ""
         raise DataError(
             f"class names: {len(given)} given, such as {given[0]}, but the outputs have "
-            f"{len(texts) or width}{f', such as {texts[0]}' if texts else ''}; name each of them "
-            f"with {setting('classes')}"
+            f"{size}{example}; name each of them with {setting('classes')}"
         )
-    size, order = len(texts) or width, {text: index for index, text in enumerate(texts)}
+    return order
+
+
+def _columns_in_order(
+    models: Sequence[ModelAnswers],
+    own: Mapping[str, tuple[str, ...]],
+    order: _Order,
+    size: int,
+    complaints: Complaints,
+) -> dict[str, Indices | None]:
+    """Return :attr:`ClassAxis.columns`; a model whose columns cannot be placed has no vote."""
     columns: dict[str, Indices | None] = {}
     for one in complaints.usable(models):
-        if one not in unnamed:
-            is_moved = own[one.name] != texts
-            columns[one.name] = np.array([order[t] for t in own[one.name]]) if is_moved else None
-            if one.complete and (lacking := [t for t in texts if t not in {*own[one.name]}]):
-                complaints.warn(
-                    f"{one.title}: it has no class {_some(lacking)}, which counts as probability 0"
-                )
-        elif max(one.array.shape[-1], 2) != size:
-            complaints.fault(one, _other_width(max(one.array.shape[-1], 2), size))
-        elif not ordered:
+        if _has_names(one):
+            columns[one.name] = _places(one, own[one.name], order.texts, complaints)
+        elif _width(one) != size:
+            complaints.fault(one, _other_width(_width(one), size))
+        elif not order.is_shared:
             complaints.fault(
                 one,
                 "does not say which class is which, but other models have them in different "
-                f"orders, such as {', '.join(texts[:3])}; name them for all models",
+                f"orders, such as {', '.join(order.texts[:3])}; name them for all models",
             )
         else:
             columns[one.name] = None
-    is_counted = not given and texts == tuple(map(str, range(size)))
-    return ClassAxis(size, () if is_counted else tuple(given) or names, columns, ordered)
+    return columns
+
+
+def _places(
+    model: ModelAnswers, own: tuple[str, ...], texts: tuple[str, ...], complaints: Complaints
+) -> Indices | None:
+    """Return where a model's ``own`` classes stand among ``texts``; None if they are the same."""
+    if own == texts:
+        return None
+    present = {*own}
+    if model.complete and (lacking := [text for text in texts if text not in present]):
+        complaints.warn(
+            f"{model.title}: it has no class {_some(lacking)}, which counts as probability 0"
+        )
+    places = {text: index for index, text in enumerate(texts)}
+    return np.array([places[text] for text in own])
 
 
 def _drop_other_names(
@@ -450,55 +553,88 @@ def _named_columns(
     models: Sequence[ModelAnswers], given: tuple[str, ...], complaints: Complaints
 ) -> dict[str, tuple[str, ...]]:
     """Spell the classes of each model as most models do, and find those whose names do not fit."""
-    own = {one.name: tuple(map(text_of, one.classes)) for one in models}
-    for one in models:
-        indices = [_index_in(text, len(given)) for text in own[one.name]]
-        if None not in indices and {*own[one.name]}.isdisjoint(given):
-            own[one.name] = tuple(given[index or 0] for index in indices)
-        elif (found := classes_of_labels(own[one.name], given)) and len({*found.values()}) == len(
-            found
-        ):
-            own[one.name] = tuple(given[found[text]] for text in own[one.name])
+    own = {one.name: _as_given(tuple(map(text_of, one.classes)), given) for one in models}
     sets = Counter(map(frozenset, own.values()))
     if len(sets) < 2:
         return own
+
+    # After the number of users, the most complete and then the plainest names win.
     known = max(own.values(), key=lambda t: (sets[frozenset(t)], len(t), -sum(map(len, t)), t))
-    folded = {name.casefold(): name for name in known}
-    for one in models:
-        names = own[one.name]
-        found = classes_of_labels(names, known) if one.complete else None
-        spelled = tuple(known[found[t]] if found else folded.get(t.casefold(), t) for t in names)
-        if len({*spelled}) == len(names) and (found or len(folded) == len(known)):
-            own[one.name] = spelled
+    own = {one.name: _as_known(own[one.name], known, is_complete=one.complete) for one in models}
     counts = Counter(chain(*own.values()))
+    common = {*known} | {name for name, users in counts.items() if 2 * users > len(models)}
     for one in sorted(models, key=lambda one: own[one.name] != known, reverse=True):
-        names = own[one.name]
-        alone = [name for name in names if 2 * counts[name] <= len(models) and name not in known]
-        lacking = [name for name in known if name not in {*names}]
-        near = [
-            name
-            for text in alone[:_MOST_COMPARED]
-            for name in get_close_matches(text, lacking[:_MOST_COMPARED], 1)
-        ]
-        if len(alone) == len(names) and (one.complete or len(names) < one.rows):
-            complaints.fault(
-                one,
-                f"has the classes {_some(names)}, but other models have {_some(known)}; use the "
-                "same names for all models",
-            )
-        elif one.complete and lacking and alone and (near or not given):
-            complaints.fault(
-                one,
-                f"has no class {(near or lacking)[0]!r}, which another model has, but "
-                f"{alone[0]!r}; use the same names for all models",
-            )
-        elif one.complete and lacking and not given and names == tuple(map(str, range(len(names)))):
-            complaints.fault(
-                one,
-                f"has {len(names)} columns called 0, 1 and so on, but another model has "
-                f"{len(known)}, so it is unclear which class is missing; call them by their "
-                "classes, "
-                f"or use {setting('classes', sorted(known, key=_numbers_first))} if the names are "
-                "right",
-            )
+        if misfit := _misfit(one, own[one.name], known, common, has_given=bool(given)):
+            complaints.fault(one, misfit)
     return own
+
+
+def _as_given(names: tuple[str, ...], given: tuple[str, ...]) -> tuple[str, ...]:
+    """Replace a model's names by the user's, if they are their numbers or other spellings."""
+    indices = [_index_in(text, len(given)) for text in names]
+    if None not in indices and {*names}.isdisjoint(given):
+        return tuple(given[index or 0] for index in indices)
+    found = classes_of_labels(names, given)
+    if found and len({*found.values()}) == len(found):
+        return tuple(given[found[text]] for text in names)
+    return names
+
+
+def _as_known(
+    names: tuple[str, ...], known: tuple[str, ...], *, is_complete: bool
+) -> tuple[str, ...]:
+    """Spell a model's names like the ``known`` ones, unless that would merge two classes."""
+    found = classes_of_labels(names, known) if is_complete else None
+    folded = {name.casefold(): name for name in known}
+    if found:
+        spelled = tuple(known[found[text]] for text in names)
+    elif len(folded) == len(known):
+        spelled = tuple(folded.get(text.casefold(), text) for text in names)
+    else:
+        return names  # The case tells some of the known classes apart.
+    return spelled if len({*spelled}) == len(names) else names
+
+
+def _misfit(
+    model: ModelAnswers,
+    names: tuple[str, ...],
+    known: tuple[str, ...],
+    common: set[str],
+    *,
+    has_given: bool,
+) -> str:
+    """Say why a model's ``names`` cannot be matched to the ``known`` ones; "" if they can."""
+    alone = [name for name in names if name not in common]
+    # A model that gives only its best classes may, on a few samples, name none of the others'.
+    if len(alone) == len(names) and (model.complete or len(names) < model.rows):
+        return (
+            f"has the classes {_some(names)}, but other models have {_some(known)}; use the "
+            "same names for all models"
+        )
+    present = {*names}
+    lacking = [name for name in known if name not in present]
+    if not model.complete or not lacking:
+        return ""
+    # One name too many and one too few are probably two spellings of the same class.
+    near = _similar_names(alone, lacking)
+    if alone and (near or not has_given):
+        return (
+            f"has no class {(near or lacking)[0]!r}, which another model has, but "
+            f"{alone[0]!r}; use the same names for all models"
+        )
+    # A data frame numbers its columns from 0, whichever classes the model has seen.
+    if not has_given and _count_from_zero(names):
+        return (
+            f"has {len(names)} columns called 0, 1 and so on, but another model has {len(known)}, "
+            "so it is unclear which class is missing; call them by their classes, or use "
+            f"{setting('classes', sorted(known, key=_numbers_first))} if the names are right"
+        )
+    return ""
+
+
+def _similar_names(names: Sequence[str], among: Sequence[str]) -> list[str]:
+    return [
+        similar
+        for name in names[:_MOST_COMPARED]
+        for similar in get_close_matches(name, among[:_MOST_COMPARED], 1)
+    ]

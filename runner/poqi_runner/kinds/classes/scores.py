@@ -21,6 +21,11 @@ KINDS_OF_SCORES = ("probabilities", "logits")
 ONE_NUMBER = "has one number for each sample"
 """Beginning of the complaint about numbers that may be measured, and not scores."""
 
+_LABELS = (
+    "has whole numbers that look like labels, but a node needs a number for each class; "
+    "create them with numpy.eye(classes)[labels]"
+)
+
 _ALMOST_ONE = 0.01
 """Tolerance for testing whether the probabilities of a sample sum to 1."""
 
@@ -75,39 +80,14 @@ def kind_of(scores: AnyArray, given: str | None, *, are_scores: bool = False) ->
         DataError: the numbers look like labels or regression outputs; the text lacks its subject.
     """
     rows = looked_at(scores)
-    least, greatest = rows.min(), rows.max()
-    if rows.shape[1] > 1 and sum_to(1, rows) and (rows >= -_ROUNDING).all(axis=1).mean() >= 0.5:
-        return _SHARES
-    whole = are_integers(rows)
-    labels = DataError(
-        "has whole numbers that look like labels, but a node needs a number for each class; "
-        "create them with numpy.eye(classes)[labels]"
-    )
     if rows.shape[1] == 1:
-        if given != "logits" and ((rows >= 0) & (rows <= 1)).mean() >= _NEARLY_ALL:
-            return _SHARES
-        if whole and greatest > 1 and given != "logits":
-            raise labels
-        # A regression on non-negative targets can dip slightly below 0.
-        if least > -0.5 and greatest > 1 and given != "logits":
-            raise DataError(
-                f"{ONE_NUMBER}, from {least:g} to {greatest:g}: per cent, or "
-                f"logits? Divide them by 100, or use {setting('kind', 'logits')}"
-            )
-        return ScoreKind("logits")
-    if whole and least >= 0 and are_mostly_tied(rows) and not are_scores:
-        raise labels
-    if greatest <= 0 and sum_to(1, np.exp(rows)):
-        return ScoreKind("log-probabilities")
-    # In a short table, one invalid row is already more than a tenth.
-    is_share = (abs(rows.sum(axis=1) - 1) <= _ALMOST_ONE) & (rows >= 0).all(axis=1)
-    if len(rows) > 3 and np.count_nonzero(~is_share) == 1 and given != "logits":
+        return _kind_of_one_column(rows, given)
+    if sum_to(1, rows) and (rows >= -_ROUNDING).all(axis=1).mean() >= 0.5:
         return _SHARES
-    if least < 0:
-        return ScoreKind("logits")
-    # Whole numbers with one total are vote counts, such as those of the trees in a random forest.
-    if sum_to(100, rows) or (whole and least == 0 and np.ptp(rows.sum(axis=1)) == 0):
-        return ScoreKind("probabilities")
+    if not are_scores and _look_like_labels(rows):
+        raise DataError(_LABELS)
+    if (kind := _evident_kind(rows, given)) is not None:
+        return kind
     if sum_to(1, np.exp(-rows)) and not (given and are_scores):
         raise DataError(
             "has negative log-probabilities, where lower is better; save them with the opposite "
@@ -116,7 +96,48 @@ def kind_of(scores: AnyArray, given: str | None, *, are_scores: bool = False) ->
     if given in KINDS_OF_SCORES:
         return ScoreKind(given)
     doubt = "no number is negative, and rows do not sum up to 1"
-    return ScoreKind("probabilities" if greatest <= 1 else "logits", doubt)
+    return ScoreKind("probabilities" if rows.max() <= 1 else "logits", doubt)
+
+
+def _kind_of_one_column(rows: Rows, given: str | None) -> ScoreKind:
+    """Detect what the scores of the second of two classes are.
+
+    Raises:
+        DataError: the numbers look like labels or regression outputs.
+    """
+    if given == "logits":
+        return ScoreKind("logits")
+    if ((rows >= 0) & (rows <= 1)).mean() >= _NEARLY_ALL:
+        return _SHARES
+    least, greatest = rows.min(), rows.max()
+    if greatest > 1 and are_integers(rows):
+        raise DataError(_LABELS)
+    # A regression on non-negative targets can dip slightly below 0.
+    if greatest > 1 and least > -0.5:
+        raise DataError(
+            f"{ONE_NUMBER}, from {least:g} to {greatest:g}: per cent, or "
+            f"logits? Divide them by 100, or use {setting('kind', 'logits')}"
+        )
+    return ScoreKind("logits")
+
+
+def _look_like_labels(rows: Rows) -> bool:
+    return bool(are_integers(rows) and rows.min() >= 0 and are_mostly_tied(rows))
+
+
+def _evident_kind(rows: Rows, given: str | None) -> ScoreKind | None:
+    """Return the kind that the signs or the sums of several columns show; None if they do not."""
+    if rows.max() <= 0 and sum_to(1, np.exp(rows)):
+        return ScoreKind("log-probabilities")
+    # In a short table, one invalid row is already more than a tenth.
+    is_share = (abs(rows.sum(axis=1) - 1) <= _ALMOST_ONE) & (rows >= 0).all(axis=1)
+    if len(rows) > 3 and np.count_nonzero(~is_share) == 1 and given != "logits":
+        return _SHARES
+    if rows.min() < 0:
+        return ScoreKind("logits")
+    # Whole numbers with one total are vote counts, such as those of the trees in a random forest.
+    are_counts = are_integers(rows) and rows.min() == 0 and np.ptp(rows.sum(axis=1)) == 0
+    return ScoreKind("probabilities") if are_counts or sum_to(100, rows) else None
 
 
 def are_mostly_tied(rows: Rows) -> bool:

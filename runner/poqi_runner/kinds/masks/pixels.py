@@ -71,15 +71,15 @@ def mask_files(paths: Sequence[Path]) -> dict[str, dict[str, Path]]:
     if len(paths) == 1 and paths[0].is_dir():
         if pictures_in(paths[0]):
             raise DataError(
-                f"{paths[0]} contains pictures, but it is unclear which model each belongs to; "
-                "make a folder for each model in it, or name one picture for each: --outputs "
+                f"{paths[0]} contains images, but it is unclear which model each belongs to; "
+                "make a folder for each model in it, or name one image for each: --outputs "
                 "a.png b.png"
             )
         paths = sorted(paths[0].iterdir(), key=lambda path: in_natural_order(path.name))
     found = {path: held for path in paths if (held := pictures_in(path))}
     models = {path.name if path.is_dir() else path.stem: held for path, held in found.items()}
     if len(models) < len(found):
-        raise DataError("several models have the same name; name each picture after its model")
+        raise DataError("several models have the same name; name each image after its model")
     return models
 
 
@@ -135,7 +135,7 @@ def read_masks(matched: MatchedAnswers, classes: Sequence[Hashable] = ()) -> Mas
     pictures: list[dict[str, NDArray[np.int32]]] = []
     names = [*matched.samples]
     for index, cells in enumerate(zip(*matched.nodes.values(), strict=True)):
-        where = f"picture {matched.samples[index] if matched.samples else index}".strip()
+        where = f"image {matched.samples[index] if matched.samples else index}".strip()
         masks, wrong = _masks_of_picture(dict(zip(faults, cells, strict=True)), classes, where)
         if not masks:
             if len(names) < 2:
@@ -152,7 +152,7 @@ def read_masks(matched: MatchedAnswers, classes: Sequence[Hashable] = ()) -> Mas
         for part, masks in zip(split_pixels(row, shapes), pictures, strict=True):
             part[...] = masks.pop(name, ABSTAINS)
     warnings = tuple(
-        f"{name} abstains in {len(own):,} of {len(shapes):,} pictures: {own[0]}"
+        f"{name} abstains in {len(own):,} of {len(shapes):,} images: {own[0]}"
         for name, own in faults.items()
         if own
     )
@@ -227,8 +227,8 @@ def true_masks(files: Mapping[str, Path], read: MaskAnswers) -> tuple[AnyArray, 
     missing = [name for name in names if name not in files]
     if len(missing) == len(names):
         raise DataError(
-            f"there is no true mask for the picture {names[0]!r}, nor for any other; save the true "
-            "masks as pictures with the same names as the models' masks"
+            f"there is no true mask for the image {names[0]!r}, nor for any other; save the true "
+            "masks as images with the same names as the models' masks"
         )
     truth = np.full(read.answers.labels.shape[1:], ABSTAINS)
     for name, part in zip(names, split_pixels(truth, read.shapes), strict=True):
@@ -239,7 +239,7 @@ def true_masks(files: Mapping[str, Path], read: MaskAnswers) -> tuple[AnyArray, 
                     f"{files[name]} has the shape {mask.shape}, and the models' masks {part.shape}"
                 )
             part[...] = mask
-    note = f"{len(missing):,} of {len(names):,} pictures have no true mask, and are not compared"
+    note = f"{len(missing):,} of {len(names):,} images have no true mask, and are not compared"
     return truth, [f"{note}, such as {name}" for name in missing[:1]]
 
 
@@ -254,7 +254,7 @@ def _check_size(matched: MatchedAnswers) -> None:
     if total > MOST_PIXELS:
         raise DataError(
             f"the masks of all models have {total:,} pixels, and the limit is {MOST_PIXELS:,}; "
-            "take fewer pictures at a time"
+            "take fewer images at a time"
         )
 
 
@@ -344,12 +344,12 @@ def _pixels_of(path: Path) -> AnyArray:
             pages = np.stack([np.asarray(page) for page in ImageSequence.Iterator(image)])
             bands = [index for index, band in enumerate(image.getbands()) if band != "A"]
     except (OSError, ValueError, SyntaxError, Image.DecompressionBombError) as error:
-        raise DataError(f"{path} is not a picture, or is damaged or too large: {error}") from None
+        raise DataError(f"{path} is not an image, or is damaged or too large: {error}") from None
     if pages.ndim > 3:
         if (pages[..., bands] != pages[..., :1]).any():
             raise DataError(
-                f"{path} is a colour picture; save the class number of each pixel in a "
-                "greyscale or palette picture"
+                f"{path} is a colour image; save the class number of each pixel in a "
+                "greyscale or palette image"
             )
         pages = pages[..., 0]
     return pages[0] if len(pages) == 1 else pages

@@ -1,7 +1,8 @@
 """Turn sets of tags, marks of 0 and 1, and scores into a vote on each tag."""
 
 from collections import Counter
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import cast
 
 import numpy as np
@@ -36,61 +37,97 @@ def tag_votes(
     votes = {}
     for model in models:
         if isinstance(model.values, Coded):
-            marks = np.zeros((len(model.values.values), len(tags)), np.int64)
-            for row, own in zip(marks, model.values.values, strict=True):
-                texts = map(text_of, cast("frozenset[Hashable]", own or ()))
-                row[[columns[text] for text in texts if text in columns]] = 1
-                row -= own is None
-            votes[model.name] = marks[model.values.codes]
+            votes[model.name] = _marks_of_sets(model.values, columns, len(tags))
         elif not model.classes and model.array.shape[-1] != width:
             complaints.fault(model, f"has {model.array.shape[-1]} tags, but there are {width}")
-        elif (marks := _marks(model, are_logits, complaints)).size and not model.classes:
-            votes[model.name] = marks
-        elif marks.size:
-            places = {text_of(tag): index for index, tag in enumerate(model.classes)}
-            if lacking := [text for text in columns if text not in places and model.complete]:
-                complaints.problem(model, f"has no column for the tag {lacking[0]!r}")
-            rest = np.full((len(marks), 1), ABSTAINS if model.complete else 0)
-            order = np.array([places.get(text, -1) for text in columns], np.int64)
-            votes[model.name] = np.hstack([marks, rest])[:, order]
+        elif (marks := _marks(model, are_logits, complaints)).size:
+            votes[model.name] = _in_order(marks, model, columns, complaints)
     return votes, tags
+
+
+def _marks_of_sets(sets: Coded, columns: Mapping[str, int], width: int) -> Indices:
+    """Return 1 for each tag in a model's sets and 0 for the others; -1 for a missing set."""
+    marks = np.zeros((len(sets.values), width), np.int64)
+    for row, own in zip(marks, sets.values, strict=True):
+        if own is None:
+            row[:] = ABSTAINS
+        else:
+            texts = map(text_of, cast("frozenset[Hashable]", own))
+            row[[columns[text] for text in texts if text in columns]] = 1
+    return np.asarray(marks[sets.codes])
+
+
+def _in_order(
+    marks: Indices, model: ModelAnswers, columns: Mapping[str, int], complaints: Complaints
+) -> Indices:
+    """Put the marks of a model that names its tags in the order of ``columns``."""
+    if not model.classes:
+        return marks
+    places = {text_of(tag): index for index, tag in enumerate(model.classes)}
+    lacking = [text for text in columns if text not in places]
+    if lacking and model.complete:
+        complaints.problem(model, f"has no column for the tag {lacking[0]!r}")
+    # A model that lists only its best tags denies the others; a full table has no opinion.
+    rest = np.full((len(marks), 1), ABSTAINS if model.complete else 0)
+    order = np.array([places.get(text, -1) for text in columns], np.int64)
+    return np.hstack([marks, rest])[:, order]
 
 
 def _tag_names(
     models: Sequence[ModelAnswers], chosen: Sequence[Hashable], complaints: Complaints
 ) -> tuple[Hashable, ...]:
     """Return all tags: in the order that most tables have, and else in alphabetic order."""
-    named = {}
-    for model in models:
-        sets = (
-            [model.values.values[n] for n in model.values.used]
-            if isinstance(model.values, Coded)
-            else []
-        )
-        tags = {tag for own in sets for tag in cast("frozenset[Hashable]", own or ())}
-        named[model.name] = model.classes or tuple(sorted(tags, key=str))
+    named = {model.name: _own_tags(model) for model in models}
     if not most(model.classes or isinstance(model.values, Coded) for model in models):
-        widths = [model.array.shape[-1] for model in models if not isinstance(model.values, Coded)]
-        fitting = [names for names in named.values() if len(names) == usual(widths)]
-        if fitting and not chosen:
-            naming = [model for model in models if named[model.name] == usual(fitting)]
-            complaints.warn_of_names(naming, "tags", usual(fitting))
-        return tuple(chosen) or (usual(fitting) if fitting else ())
-    counts = Counter(text for names in named.values() for text in {*map(text_of, names)})
+        return tuple(chosen) or _names_from_few(models, named, complaints)
     spelled: dict[str, Hashable] = {}
+    for tags in _without_lone_tags(models, named, complaints):
+        spelled = {text_of(tag): tag for tag in tags} | spelled
+    first = map(text_of, usual(model.classes for model in models))
+    order = dict.fromkeys([*first, *sorted(spelled)])
+    return tuple(spelled[text] for text in order if text in spelled)
+
+
+def _own_tags(model: ModelAnswers) -> tuple[Hashable, ...]:
+    """Return the names of a model's columns, or else the tags in its sets."""
+    if model.classes or not isinstance(model.values, Coded):
+        return model.classes
+    sets = (cast("frozenset[Hashable]", model.values.values[n] or ()) for n in model.values.used)
+    return tuple(sorted({*chain(*sets)}, key=str))
+
+
+def _names_from_few(
+    models: Sequence[ModelAnswers],
+    named: Mapping[str, tuple[Hashable, ...]],
+    complaints: Complaints,
+) -> tuple[Hashable, ...]:
+    """Return names for the unnamed columns of most models, if another model has as many tags."""
+    width = usual(model.array.shape[-1] for model in models if not isinstance(model.values, Coded))
+    fitting = [names for names in named.values() if len(names) == width]
+    if not fitting:
+        return ()
+    names = usual(fitting)
+    complaints.warn_of_names([one for one in models if named[one.name] == names], "tags", names)
+    return names
+
+
+def _without_lone_tags(
+    models: Sequence[ModelAnswers],
+    named: Mapping[str, tuple[Hashable, ...]],
+    complaints: Complaints,
+) -> Iterator[Sequence[Hashable]]:
+    """Yield the tags of each model, but not those by which one alone would widen every table."""
+    users = Counter(text for names in named.values() for text in {*map(text_of, names)})
     for model in models:
-        own = [tag for tag in named[model.name] if counts[text_of(tag)] == 1]
+        tags = named[model.name]
+        lone = [tag for tag in tags if users[text_of(tag)] == 1]
+        # Sets have rare tags, whereas a column that no other table has is a mistake.
+        allowed = 0 if model.classes and model.complete else _MOST_OWN_TAGS
         # Where a liar is tolerated, a tag of only one model cannot win.
-        if most_faults(len(models)) and len(own) > (
-            0 if model.classes and model.complete else _MOST_OWN_TAGS
-        ):
-            complaints.warn(f"only {model.name} has the tag {own[0]!r}, which is left out")
-            named[model.name] = tuple(tag for tag in named[model.name] if counts[text_of(tag)] > 1)
-        spelled |= {text_of(tag): tag for tag in named[model.name] if text_of(tag) not in spelled}
-    first = [*map(text_of, usual(model.classes for model in models))]
-    return tuple(
-        spelled[text] for text in dict.fromkeys([*first, *sorted(spelled)]) if text in spelled
-    )
+        if most_faults(len(models)) and len(lone) > allowed:
+            complaints.warn(f"only {model.name} has the tag {lone[0]!r}, which is left out")
+            tags = tuple(tag for tag in tags if users[text_of(tag)] > 1)
+        yield tags
 
 
 def _share_outside(numbers: AnyArray) -> float:

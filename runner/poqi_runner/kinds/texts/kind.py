@@ -19,7 +19,7 @@ from poqi_runner.kinds.classes.kind import compare, vote, write
 from poqi_runner.kinds.encoding import matched
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.texts.options import match_option
-from poqi_runner.kinds.texts.statements import TEXT_TYPES, Statement, read_text
+from poqi_runner.kinds.texts.statements import TEXT_TYPES, Statement, TextType, read_text
 from poqi_runner.kinds.truth import Known, true_labels
 from poqi_runner.reading.answers import MatchedAnswers, check_names, check_shapes
 from poqi_runner.reading.request import Match, Options
@@ -123,7 +123,7 @@ def _options_named(
 
 def _answers_stated(columns: list[_Column], text_type: str | None) -> list[_Column]:
     """Return the answer that each text states; the last of ``columns`` has the true ones."""
-    state = cache(partial(read_text, text_type=text_type))
+    state = cache(partial(read_text, text_type=cast("TextType | None", text_type)))
     questions = (
         _spelled(_told_apart([None if text is None else state(text) for text in row]))
         for row in zip(*columns, strict=True)
