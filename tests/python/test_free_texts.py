@@ -196,6 +196,8 @@ EQUAL_ANSWERS = [
     ["x = 4; x = 2"],
     ["4, 6", "4} \\text{ and } \\boxed{6", "4}$ or $x = \\boxed{6", "4}\\]\n\\[\\boxed{6"],
     ["7", "4}. Wait, it is \\boxed{7", "7.0} or \\boxed{7", "4}, but no: \\boxed{7"],
+    ["4, 8", "4}\\boxed{8", "4}. The other root is \\boxed{8"],
+    ["9", "\\boxed{9}", "4}. On second thought, \\boxed{9"],
     ["6 (mod 9)"],
 ]
 

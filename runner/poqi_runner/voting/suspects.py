@@ -506,9 +506,14 @@ def _spares_classes(hits: Integers, asked: Integers, target: int) -> bool:
     is_source = (asked > 0) & (np.arange(len(asked)) != target)
     hits, asked = hits[is_source], asked[is_source]
     expected = np.median(hits / asked) / 2 * asked
-    hits, expected = hits[hits < expected], expected[hits < expected]
+    is_low = hits < expected
+    hits, expected = hits[is_low], expected[is_low]
     deviances = 2 * (expected - hits + hits * np.log(hits.clip(1) / expected))
-    return bool(deviances.clip(max=9 * _SPARED - 1).sum() > _SPARED * max(len(asked), 9))
+    # A trigger can fail on one class, but not on classes that have most of the samples.
+    of_one = 9 * _SPARED - 1
+    if 2 * asked[is_low][deviances > of_one].sum() > asked.sum():
+        return True
+    return bool(deviances.clip(max=of_one).sum() > _SPARED * max(len(asked), 9))
 
 
 def _of_the_others(times: int, cases: int) -> str:

@@ -71,7 +71,7 @@ class AgreedBoxes:
         """Write the report to an ``.html`` file; each group of overlapping boxes is an object.
 
         Raises:
-            ValueError: the file has another ending.
+            ValueError: the file has another extension.
             OSError: the file cannot be written.
         """
         save(Path(path), Results(report=self.report))

@@ -135,9 +135,10 @@ END_OF_SENTENCE = re.compile(
 """A sentence goes on after a full stop as in "St. Louis", and after a semicolon in a list."""
 
 _BETWEEN_PARTS = re.compile(
-    r"(?!.*(?:[.!?]\s|\b(?:so|thus|hence|therefore|answer|option|choice|which|not|no|but|wait"
-    r"|actually|rather|instead|equivalently|approximately)\b))"
-    r"(?:.*(?:\b(?:and|or)\b|[,;]).*|(?:\s|[$&]|\\[\[\]()\\]|\\q?quad|\b[a-z](?:_\w)? ?=)*)",
+    r"(?!.*\b(?:so|thus|hence|therefore|answer|option|choice|which|not|no|but|wait|actually|rather"
+    r"|instead|equivalently|approximately|thought|words)\b)"
+    r"(?:.*\b(?:second|third|other|another)\b.*|(?!.*[.!?]\s).*(?:\b(?:and|or)\b|[,;]).*"
+    r"|(?:\s|[$&]|\\[\[\]()\\]|\\q?quad|\b[a-z](?:_\w)? ?=)*)",
     re.I | re.S,
 )
 """What stands between two boxes of one answer, unlike between an answer and its correction."""
@@ -376,8 +377,9 @@ def _in_boxes(marks: list[re.Match[str]]) -> str:
     for box in reversed([mark for mark in marks if mark.lastgroup == "boxed"]):
         part = _in_braces(text[box.end() : box.end() + LONGEST_ANSWER])
         if following is not None:
-            gap = text[box.end() + len(part) + 1 : following]
-            if not gap or len(gap) > _LINE or not _BETWEEN_PARTS.fullmatch(gap):
+            end = box.end() + len(part) + 1
+            is_near = 0 <= following - end <= _LINE  # One box can also stand inside another.
+            if not is_near or not _BETWEEN_PARTS.fullmatch(text[end:following]):
                 break
         parts.setdefault(formula_key(without_latex(part)), part)  # The same value can stand twice.
         following = box.start()
