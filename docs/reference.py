@@ -6,11 +6,13 @@ python docs/reference.py
 import ast
 import inspect
 import re
+from collections import defaultdict
 from collections.abc import Iterator
 from functools import cache
 from importlib import import_module
 from itertools import pairwise
 from pathlib import Path
+from textwrap import wrap
 
 from poqi.commands import COMMANDS, module_of
 from poqi.help import Parser
@@ -18,6 +20,9 @@ from poqi.help import Parser
 FOLDER = Path(__file__).parent / "reference"
 
 _NOTE = "<!-- Written by docs/reference.py; change the source, not this page. -->"
+
+_ONLY_CREATED = "Budget", "Question"
+"""Classes that users create and pass on.  Their methods serve the checker."""
 
 _SECTION = re.compile(
     r"^(Args|Attributes|Returns|Yields|Raises|Examples?):\n((?:(?:    .*)?\n)*)", re.M
@@ -43,14 +48,27 @@ def commands() -> str:
 
 
 def _without_repeats(help_text: str, command: str, first_with: dict[str, str]) -> str:
-    """Replace each group of options that an earlier command has, too, by that command's name."""
+    """Only name the options that an earlier command explains in the same words."""
     head, title, rest = help_text.rstrip("\n").partition("\noptions:\n")
-    usual, *groups = rest.split("\n\n")
-    for place, group in enumerate(groups):
-        first = first_with.setdefault(" ".join(group.split()), command)
-        if first != command:
-            groups[place] = f"{group.partition(':')[0]}: as for poqi {first}"
-    return "\n\n".join([head + title + usual, *groups])
+    if not title:
+        return head
+    groups = []
+    for group in f"options:\n{rest}".split("\n\n"):
+        heading, *options = re.split(r"\n(?=  -)", group)
+        lines, repeated = [heading], defaultdict[str, list[str]](list)
+        for option in options:
+            first = first_with.setdefault(" ".join(option.split()), command)
+            if first == command or first.startswith("cluster") or "--json" in option:
+                lines.append(option)
+            else:
+                repeated[first].append(option.split()[0])
+        for first, names in repeated.items():
+            text = f"as for poqi {first}: {' '.join(names)}"
+            lines += wrap(
+                text, 100, initial_indent="  ", subsequent_indent="    ", break_on_hyphens=False
+            )
+        groups.append("\n".join(lines))
+    return head + "\n" + "\n\n".join(groups)
 
 
 def python() -> str:
@@ -83,6 +101,8 @@ def _described(module: str, name: str) -> Iterator[str]:
         yield from (f"`{_signature(name, node)}`", _markdown(node))
         return
     yield _markdown(node)
+    if name in _ONLY_CREATED:
+        return
     kind = getattr(import_module(module), name)
     bases = [base for base in kind.__bases__ if base.__module__.startswith("poqi")]
     inherited = [_definitions(base.__module__)[base.__name__] for base in bases]
