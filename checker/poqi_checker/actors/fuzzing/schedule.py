@@ -38,6 +38,7 @@ class _Wave(NamedTuple):
         noise: how much chance decides the order of messages, beside their likeness to the focus.
         heard: the senders whose messages arrive.
         timers: the rank of the timers among the messages; None if no timer expires.
+        patience: how many steps in a row a process takes without an act.
         reach: how often a process may act on its way to the focus.
     """
 
@@ -45,6 +46,7 @@ class _Wave(NamedTuple):
     noise: float
     heard: frozenset[int]
     timers: float | None
+    patience: int
     reach: int
 
 
@@ -179,6 +181,7 @@ class Schedule:
             noise=random.choice((0.1, 0.4, 1.5)),
             heard=frozenset(one for one in everybody if random.random() < hearing),
             timers=random.choice((-1, random.random(), 0.9)) if has_timers or not focus else None,
+            patience=random.choice((1, 1, 2, 8)) * (len(everybody) + 1),
             reach=1 if focus is None else random.choice(_REACHES),
         )
         self._handlers.work += 15
@@ -251,7 +254,7 @@ class Schedule:
         reached = likeness(said.traits, wave.focus) if said and wave.focus else -1
         for _ in range(wave.reach + 1):
             known = len(steps)
-            local, act = self._until_act(local, ranked, steps)
+            local, act = self._until_act(local, ranked, steps, wave)
             if act is not None:
                 arrivals = (steps[-1].stimulus, *(arrival for arrival, _ in act.sends))
                 nearness = max([likeness(one.traits, wave.focus) for one in arrivals])
@@ -260,23 +263,25 @@ class Schedule:
                     best = nearness
                     length = len(steps)
                 acts += 1
-            if len(steps) == known or best == 1 or acts == wave.reach:
+            is_tired = act is None and len(steps) - known == wave.patience
+            if len(steps) == known or is_tired or best == 1 or acts == wave.reach:
                 break
         return steps[:length]
 
     def _until_act(
-        self, local: Local, ranked: list[Stimulus], steps: list[Step]
+        self, local: Local, ranked: list[Stimulus], steps: list[Step], wave: _Wave
     ) -> tuple[Local, Result | None]:
         """Try each stimulus until one leads to an act; append those with an effect to ``steps``."""
         world, handlers = self._world, self._handlers
         handlers.work += 2 + len(ranked) // 8
+        end = len(steps) + wave.patience
         for stimulus in ranked.copy():
             results = local.results.get(stimulus)
             if results is None:
                 results = handlers.results(local, stimulus)
             if not results:
                 continue
-            branch = self._random.randrange(len(results)) if len(results) > 1 else 0
+            branch = self._branch(results, wave) if len(results) > 1 else 0
             result = results[branch]
             after = result.after
             is_act = after.view is not local.view or bool(result.records or result.failure)
@@ -290,7 +295,22 @@ class Schedule:
             local = after
             if is_act:
                 return local, result
+            if len(steps) == end:
+                break
         return local, None
+
+    def _branch(self, results: Sequence[Result], wave: _Wave) -> int:
+        """Choose among the results of ``choose``; mostly one that sends what is like the focus."""
+        chance = self._random.random
+
+        def rank(branch: int) -> float:
+            sends = results[branch].sends
+            nearness = max((likeness(it.traits, wave.focus) for it, _ in sends), default=0.5)
+            return nearness + wave.noise * chance()
+
+        if not wave.focus:
+            return self._random.randrange(len(results))
+        return max(range(len(results)), key=rank)
 
     def _single_steps(self, count: int) -> None:
         """Take up to ``count`` steps, each drawn by itself; some kinds of steps are rare."""
