@@ -12,7 +12,7 @@ RandomFind: TypeAlias = tuple[str, ToldRun]
 
 _FIRST_TURN, _FIRST_TURN_WITH_LIARS = 10_000, 100_000
 """The work of random runs before any search.  Only with liars can they find what it cannot."""
-_SHARES = (1_000_000, 0.3), (19_000_000, 1.0)
+_SHARES = (1_000_000, 0.3), (3_000_000, 2.0), (16_000_000, 1.0)
 """For one stretch of the other work after another: its length, and what random runs get of it."""
 _LAST_SHARE = 0.15
 _GRACE = 300_000

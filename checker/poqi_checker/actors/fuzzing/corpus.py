@@ -24,9 +24,9 @@ from poqi_checker.actors.fuzzing.world import Step, World
 
 _GROUPS, _RIVALS = (1, 2, 4), 16
 """How many groups are drawn, and how many entries of each; the best of these is continued."""
-_PLAIN_SHARE = 0.15
+_PLAIN_SHARE = 0.3
 """How often the best entry is simply the least used one."""
-_MILESTONE_SHARE = 0.65
+_MILESTONE_SHARE = 0.55
 """How often both facts of the drawn pair are milestones."""
 _WHOLE_SHARE = 0.2
 """How often a run is continued with the steps that its two facts do not depend on."""

@@ -32,7 +32,7 @@ from poqi_checker.budget import count_work
 from poqi_checker.system import LearnedError, ModelError
 from poqi_traces.custom.trace import ToldRun
 
-_FRESH_SHARE, _FEW = 0.1, 20
+_FRESH_SHARE, _FEW = 0.08, 6
 """The least share of runs that begin in an initial state; it is half with so few kept runs."""
 _UNITS = 14
 """How many units of a budget's work are ten of those that the modules here count."""
@@ -148,7 +148,7 @@ class Fuzzer:
         # The last choice has no liars, and teaches them what honest processes say.
         faults = self._drawn_faults() if self.runs else self._target.choices[-1]
         if random.random() > max(_FRESH_SHARE, _FEW / (_FEW + corpus.size_for(faults))):
-            rivals = [faults, *(self._drawn_faults() for _ in range(random.randrange(3)))]
+            rivals = [faults, *(self._drawn_faults() for _ in range(random.randrange(4)))]
             faults, entry, steps = corpus.drawn(list(dict.fromkeys(rivals)))
             world = World(self._rules, faults, entry.initial)
             world.take_all(steps)
