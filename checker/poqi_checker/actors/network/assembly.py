@@ -23,7 +23,7 @@ from poqi_checker.actors.network.certificates import CertificateBuilder, SignerF
 from poqi_checker.actors.network.kinds import Fit, Kinds, TypeRules
 from poqi_checker.actors.network.terms import Form, Term, Terms
 from poqi_checker.actors.process import Signed
-from poqi_checker.budget import check_budget
+from poqi_checker.budget import check_budget, count_work
 
 _Place: TypeAlias = tuple[Hashable, ...]
 """The way from a message to one of its parts: the kind of each record, and the part's name."""
@@ -33,6 +33,7 @@ _SIGNED: _Place = (Signed, None), None
 """The place of the content of a message that is signed as a whole."""
 _MOST_CHANGES = 1_000_000
 """The number of replacements, repeated ones included, at which an assembly gives up."""
+_WORK_OF_A_CHANGE = 18
 
 
 class TooManyLiesError(Exception):
@@ -94,6 +95,7 @@ class Assembly:
         if self._changes > _MOST_CHANGES:
             raise TooManyLiesError
         if not self._changes % 1_000:
+            count_work(1_000 * _WORK_OF_A_CHANGE)
             check_budget()
         return self._is_unforged(changed)
 

@@ -97,6 +97,8 @@ class _Sieve(NamedTuple):
 
 _FEW_LIES = 30
 """The number of lies up to which trying each in every state is faster than a :class:`_Sieve`."""
+_WORK_OF_A_LIE = 25
+"""The work for making a lie an event of a process."""
 _WORK_OF_AN_IGNORED, _WORK_OF_A_HEEDED = 6, 200
 """The work for a message without an effect, and for one that then takes a full step."""
 
@@ -312,6 +314,7 @@ class MessageNetwork:
                 if self.kind.loses:
                     yield ProcessEvent(packet=packet, lost=True)
         for liar in self.lying:
+            count_work(_WORK_OF_A_LIE * len(self.lies))
             for lie in self.lies:
                 yield ProcessEvent(packet=Packet(liar, (process,), lie), lie=True)
 
