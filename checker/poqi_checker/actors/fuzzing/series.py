@@ -21,6 +21,11 @@ _STEPS = 400
 """The maximum number of steps in a random run of a check."""
 _LARGEST = 1_500_000
 """The :attr:`.Fuzzer.size` at which the runs forget all and begin again: some 150 MB."""
+_ADVANCE, _MOST_ADVANCE = 60, 1_800_000
+"""The work that the runs do in one piece, for each pair of messages that liars know, and at most.
+
+A search with many lies takes seconds to begin, and gives no turns meanwhile.
+"""
 _PATIENCE = 150
 """After how many runs without a new step the runs of a check end, if that is most of them."""
 
@@ -41,7 +46,7 @@ class CheckRuns:
         self.runs = 0
 
     def pieces(self) -> Iterator[RandomFind | None]:
-        """Yield None for each run that finds nothing, and otherwise its counterexamples."""
+        """Yield the counterexamples, and between them None after each piece of work."""
         found, last_news = set[str](), 0
         while self.runs - last_news < max(_PATIENCE, last_news):
             size = self._fuzzer.size
@@ -60,7 +65,10 @@ class CheckRuns:
                 self._notes = self._notes or list(self._fuzzer.notes())
                 self._fuzzer = Fuzzer(self._target, str(self.runs), _STEPS)
             found.update(violations)
-            yield from violations.items() if violations else [None]
+            yield from violations.items()
+            advance = min(_ADVANCE * self._fuzzer.models**2, _MOST_ADVANCE)
+            if not violations and (found or self._fuzzer.handlers.work > advance):
+                yield None
 
     def notes(self, found: Findings) -> Iterator[str]:
         """Yield the notes on errors, and for an undetermined result what the runs have seen."""
