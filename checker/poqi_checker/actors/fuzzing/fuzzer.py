@@ -127,12 +127,10 @@ class Fuzzer:
 
     def _run(self) -> dict[str, ToldRun]:
         self.handlers.work += _WORK_OF_RUN
-        world, entry = self._beginning()
-        facts = len(world.facts)
-        known, said = len(world.steps), len(world.said)
-        world.on_fact = self._corpus.note
+        world, entry, steps = self._beginning()
         try:
-            Schedule(world, self._liars, self._random, self._most_steps).run()
+            world.take_all(steps)
+            self._extend(world, entry)
             names = world.broken or world.stuck_with()
         except ModelError as error:
             # A property need not be written for values that only an invented lie brings about.
@@ -140,27 +138,33 @@ class Fuzzer:
                 raise
             self._errors[str(error)] = None
             return {}
-        if entry is not None:
-            entry.count_use(len(world.facts) - facts)
-        self._happened.update(world.steps[known:])
-        self._liars.learn(world.said[said:])
         found = {name: self._counterexample(world, name) for name in names}
         return {name: run for name, run in found.items() if run is not None}
 
-    def _beginning(self) -> tuple[World, Entry | None]:
-        """Return the run to extend, and the entry of the corpus that it comes from, if any."""
+    def _extend(self, world: World, entry: Entry | None) -> None:
+        """Add random steps to a run, and learn from them."""
+        known_facts = len(world.facts)
+        known_steps = len(world.steps)
+        known_messages = len(world.said)
+        world.on_fact = self._corpus.note
+        Schedule(world, self._liars, self._random, self._most_steps).run()
+        if entry is not None:
+            entry.count_use(len(world.facts) - known_facts)
+        self._happened.update(world.steps[known_steps:])
+        self._liars.learn(world.said[known_messages:])
+
+    def _beginning(self) -> tuple[World, Entry | None, Sequence[Step]]:
+        """Return an empty run, the entry of the corpus that it continues if any, and its steps."""
         random, corpus = self._random, self._corpus
         # The last choice has no liars, and teaches them what honest processes say.
         faults = self._drawn_faults() if self.runs else self._target.choices[-1]
         if random.random() > max(_FRESH_SHARE, _FEW / (_FEW + corpus.size_for(faults))):
             rivals = [faults, *(self._drawn_faults() for _ in range(random.randrange(4)))]
             faults, entry, steps = corpus.drawn(list(dict.fromkeys(rivals)))
-            world = World(self._rules, faults, entry.initial)
-            world.take_all(steps)
-            return world, entry
+            return World(self._rules, faults, entry.initial), entry, steps
         honest = [one for one in range(len(self.handlers.kinds)) if one not in faults.lying]
         initial = {one: random.choice(self.handlers.initial(one)) for one in honest}
-        return World(self._rules, faults, initial), None
+        return World(self._rules, faults, initial), None, ()
 
     def _drawn_faults(self) -> Faults:
         """Return a choice of faulty processes; mostly one with as many liars as there may be."""
