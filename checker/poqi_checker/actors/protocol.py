@@ -258,7 +258,10 @@ class Protocol(Runnable, Generic[Kind]):
             sweep = Sweep(self._runs(tested), engine, budget, folder)
             check_not_encoded(self._lies.messages if self._lies.assembles else ())
             found = explore_every_choice(
-                sweep, with_whole if self._lies_asked == "auto" else None, budget, random.pieces()
+                sweep,
+                with_whole if self._lies_asked == "auto" else None,
+                budget,
+                random.pieces(len(self._lies)),
             )
             assembles = self._lies.assembles and ONLY_WHOLE not in found.notes
             invents = False

@@ -28,7 +28,7 @@ QUICK = {(voting, "empty passes", 3), (register, "higher time", 0), (register, "
 @pytest.fixture
 def search_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """Turn the random runs off, so that they cannot make up for the search."""
-    monkeypatch.setattr(CheckRuns, "pieces", lambda runs: iter(()))
+    monkeypatch.setattr(CheckRuns, "pieces", lambda *arguments: iter(()))
     monkeypatch.setattr(turns, "_WORK_FOR_SHORTER", 0)
 
 

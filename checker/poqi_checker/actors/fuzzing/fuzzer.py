@@ -98,11 +98,6 @@ class Fuzzer:
             + 8 * handlers.state_count
         )
 
-    @property
-    def models(self) -> int:
-        """The number of messages that liars have learnt; 0 if nobody lies."""
-        return len(self._liars) if self._target.choices[0].lying else 0
-
     def run(self, settled: Collection[str] = ()) -> dict[str, ToldRun]:
         """Draw a run, and return a shrunk counterexample for each property that it violates.
 

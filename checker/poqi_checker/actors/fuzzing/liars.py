@@ -41,9 +41,6 @@ class Liars:
         self._kinds: list[list[Message]] = []
         self._echoes: dict[tuple[Stimulus, int], Stimulus] = {}
 
-    def __len__(self) -> int:
-        return len(self._learnt)
-
     def learn(self, messages: Iterable[Message]) -> None:
         """Keep messages that the honest code has sent, as models for lies."""
         for message in messages:

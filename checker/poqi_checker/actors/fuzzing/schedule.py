@@ -181,7 +181,7 @@ class Schedule:
             noise=random.choice((0.1, 0.4, 1.5)),
             heard=frozenset(one for one in everybody if random.random() < hearing),
             timers=random.choice((-1, random.random(), 0.9)) if has_timers or not focus else None,
-            patience=random.choice((1, 1, 2, 8)) * (len(everybody) + 1),
+            patience=random.choice((1, 2, 8, 8)) * (len(everybody) + 1),
             reach=1 if focus is None else random.choice(_REACHES),
         )
         self._handlers.work += 15

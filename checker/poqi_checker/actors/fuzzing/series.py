@@ -21,7 +21,7 @@ _STEPS = 400
 """The maximum number of steps in a random run of a check."""
 _LARGEST = 1_500_000
 """The :attr:`.Fuzzer.size` at which the runs forget all and begin again: some 150 MB."""
-_ADVANCE, _MOST_ADVANCE = 60, 1_800_000
+_ADVANCE, _MOST_ADVANCE = 100, 2_500_000
 """The work that the runs do in one piece, for each pair of messages that liars know, and at most.
 
 A search with many lies takes seconds to begin, and gives no turns meanwhile.
@@ -45,8 +45,12 @@ class CheckRuns:
         self._notes: list[str] = []
         self.runs = 0
 
-    def pieces(self) -> Iterator[RandomFind | None]:
-        """Yield the counterexamples, and between them None after each piece of work."""
+    def pieces(self, messages: int) -> Iterator[RandomFind | None]:
+        """Yield the counterexamples, and between them None after each piece of work.
+
+        ``messages`` is the number that the liars of the searches know at first.
+        """
+        advance = min(_ADVANCE * messages**2, _MOST_ADVANCE)
         found, last_news = set[str](), 0
         while self.runs - last_news < max(_PATIENCE, last_news):
             size = self._fuzzer.size
@@ -66,7 +70,6 @@ class CheckRuns:
                 self._fuzzer = Fuzzer(self._target, str(self.runs), _STEPS)
             found.update(violations)
             yield from violations.items()
-            advance = min(_ADVANCE * self._fuzzer.models**2, _MOST_ADVANCE)
             if not violations and (found or self._fuzzer.handlers.work > advance):
                 yield None
 
