@@ -22,7 +22,7 @@ from fractions import Fraction
 from inspect import signature
 from pathlib import Path
 from time import process_time
-from typing import TypedDict
+from typing import Literal, TypedDict
 from zipfile import ZipFile
 
 import poqi
@@ -36,7 +36,7 @@ class Keywords(TypedDict, total=False):
     """Settings of ``poqi.agree`` that say how to read a text."""
 
     extract: str
-    text_type: str
+    text_type: Literal["number"]
     options: list[str]
 
 

@@ -105,7 +105,8 @@ def decide(
             allowed = np.flatnonzero(tally.count >= support[tally.sample])
             is_alone = _stands_alone(tally.sample[allowed])
         rivals = allowed[~is_alone]
-        labels[tally.where], rules[tally.where] = clear, _CLEAR * (clear != UNDECIDED)
+        labels[tally.where] = clear
+        rules[tally.where] = np.where(clear == UNDECIDED, 0, _CLEAR)
         if len(rivals):
             rewards = None if independent else _rewards(tally, rivals, earns, earned)
             winners = _best(tally, rivals, scores, weights, rewards)

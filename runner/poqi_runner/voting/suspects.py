@@ -190,7 +190,13 @@ class _Comparison(NamedTuple):
     is_unanimous: NDArray[np.bool_]
 
     def part(self, chosen: "slice[int, int, None] | NDArray[np.bool_]") -> "_Comparison":
-        return self._make(column[chosen] for column in self)
+        return _Comparison(
+            self.others[chosen],
+            self.own[chosen],
+            self.sample[chosen],
+            self.is_firm[chosen],
+            self.is_unanimous[chosen],
+        )
 
 
 class _Counts(NamedTuple):

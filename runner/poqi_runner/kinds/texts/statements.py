@@ -212,7 +212,7 @@ def read_text(text: str, text_type: TextType | None = None) -> Statement | None:
 
 
 def _last_conclusion(said: list[Conclusion], text_type: TextType | None) -> Statement | None:
-    """Read the first of the conclusions ``said``, which stand last first, that is no remark."""
+    """Read the last conclusion that is not a remark; ``said`` begins with the last one."""
     last, denied = None, set()
     for conclusion, is_in_passing in said:
         if conclusion.startswith("not ") and (found := _typed(conclusion[4:], text_type)):
