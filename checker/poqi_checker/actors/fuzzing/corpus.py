@@ -18,9 +18,9 @@ from operator import attrgetter
 from random import Random
 
 from poqi_checker.actors.faults import Faults
-from poqi_checker.actors.fuzzing.handlers import Local
-from poqi_checker.actors.fuzzing.messages import Fact, Origin
-from poqi_checker.actors.fuzzing.world import Step, World
+from poqi_checker.actors.fuzzing.handlers import KnownState
+from poqi_checker.actors.fuzzing.messages import Fact, LieOrigin
+from poqi_checker.actors.fuzzing.world import RandomStep, World
 
 _GROUPS, _RIVALS = (1, 2, 4), 16
 """How many groups are drawn, and how many entries of each; the best of these is continued."""
@@ -50,7 +50,7 @@ class Pair:
 
     Attributes:
         hits: how many runs have brought about both facts.
-        uses: the sum of :attr:`Entry.uses` over its entries.
+        uses: the sum of :attr:`KeptRun.uses` over its entries.
         alone: the pair of each of the two facts with itself.
     """
 
@@ -62,7 +62,7 @@ class Pair:
         self.alone = self, self
 
 
-class Entry:
+class KeptRun:
     """A run that brings about two facts.
 
     Attributes:
@@ -73,8 +73,8 @@ class Entry:
 
     __slots__ = ("cost", "initial", "pair", "past", "steps", "uses")
     past: int
-    initial: Mapping[int, Local]
-    steps: Sequence[Step]
+    initial: Mapping[int, KnownState]
+    steps: Sequence[RandomStep]
 
     def __init__(self, pair: Pair, cost: int) -> None:
         self.pair = pair
@@ -102,12 +102,12 @@ class _Shelf:
     """
 
     def __init__(self) -> None:
-        self.entries: dict[int, Entry] = {}
-        self.groups: list[list[Entry]] = []
-        self.milestone_groups: list[list[Entry]] = []
-        self._by_key: dict[Hashable, list[Entry]] = {}
+        self.entries: dict[int, KeptRun] = {}
+        self.groups: list[list[KeptRun]] = []
+        self.milestone_groups: list[list[KeptRun]] = []
+        self._by_key: dict[Hashable, list[KeptRun]] = {}
 
-    def add(self, entry: Entry, families: Hashable, *, are_milestones: bool) -> None:
+    def add(self, entry: KeptRun, families: Hashable, *, are_milestones: bool) -> None:
         group = self._by_key.setdefault((families, are_milestones), [])
         if not group:
             self.groups.append(group)
@@ -117,7 +117,7 @@ class _Shelf:
 
 
 class Corpus:
-    """An :class:`Entry` for each choice of faulty processes and each pair of facts.
+    """An :class:`KeptRun` for each choice of faulty processes and each pair of facts.
 
     Attributes:
         size: the number of entries.
@@ -137,7 +137,7 @@ class Corpus:
     def note(self, world: World, fact: Fact) -> None:
         """Keep the run ``world`` for each pair with its new ``fact``, unless a better is kept."""
         shelf, own_past = self._shelves[world.faults], world.facts[fact]
-        has_invented = world.origin_of() is Origin.INVENTED
+        has_invented = world.origin_of() is LieOrigin.INVENTED
         slack = _SLACK if self._random.random() < _REPLACED else 0
         world.rules.handlers.work += len(world.facts) // 2
         number = fact.number
@@ -147,14 +147,14 @@ class Corpus:
         for other, its_past in reversed(world.facts.items()):
             past = own_past | its_past
             cost = past.bit_count()
-            if has_invented and world.origin_of(past) is Origin.INVENTED:
+            if has_invented and world.origin_of(past) is LieOrigin.INVENTED:
                 cost += _INVENTION
             its = other.number
             key = number << 32 | its if number < its else its << 32 | number
             entry = shelf.entries.get(key)
             is_new = entry is None
             if entry is None:
-                entry = shelf.entries[key] = Entry(self._pair(key, number, its), cost)
+                entry = shelf.entries[key] = KeptRun(self._pair(key, number, its), cost)
                 self.size += 1
             entry.pair.hits += 1
             if is_new or cost < entry.cost + slack:
@@ -178,11 +178,11 @@ class Corpus:
             pair.alone = first, second
         return self._pairs[key]
 
-    def drawn(self, choices: Sequence[Faults]) -> tuple[Faults, Entry, list[Step]]:
+    def drawn(self, choices: Sequence[Faults]) -> tuple[Faults, KeptRun, list[RandomStep]]:
         """Return a run to continue, for one of ``choices``; some of these must have an entry."""
         random = self._random
         rivals = [(entry, faults) for faults in choices for entry in self._rivals(faults)]
-        rank = attrgetter("uses") if random.random() < _PLAIN_SHARE else Entry.wear
+        rank = attrgetter("uses") if random.random() < _PLAIN_SHARE else KeptRun.wear
         entry, faults = min(rivals, key=lambda rival: rank(rival[0]))
         past = entry.past
         steps = entry.steps[: past.bit_length()]
@@ -192,7 +192,7 @@ class Corpus:
             steps = [step for index, step in enumerate(steps) if past >> index & 1]
         return faults, entry, list(steps)
 
-    def _rivals(self, faults: Faults) -> list[Entry]:
+    def _rivals(self, faults: Faults) -> list[KeptRun]:
         random, shelf = self._random, self._shelves[faults]
         groups = shelf.milestone_groups if random.random() < _MILESTONE_SHARE else []
         groups = groups or shelf.groups

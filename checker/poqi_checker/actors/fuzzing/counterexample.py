@@ -7,8 +7,8 @@ from typing import cast
 from poqi_checker.actors.explore import ProcessRunSetup
 from poqi_checker.actors.faults import Faults
 from poqi_checker.actors.freeze import Strict
-from poqi_checker.actors.fuzzing.messages import Message
-from poqi_checker.actors.fuzzing.world import Step, World
+from poqi_checker.actors.fuzzing.messages import RunMessage
+from poqi_checker.actors.fuzzing.world import RandomStep, World
 from poqi_checker.actors.process import Packet
 from poqi_checker.actors.run import SingleRun, repeat_while_learning, tell
 from poqi_checker.actors.state import ProcessEvent
@@ -29,7 +29,7 @@ def shrunk(world: World, name: str) -> World:
     start = World(world.rules, world.faults, world.initial)
     steps = tuple(world.steps)
     with suppress(ExhaustedError):
-        simpler: Sequence[Step] | None = steps
+        simpler: Sequence[RandomStep] | None = steps
         while simpler is not None:
             shrinker = Shrinker(start, tuple(simpler), name, skips=True)
             try:
@@ -42,20 +42,20 @@ def shrunk(world: World, name: str) -> World:
     return start
 
 
-def _with_a_lie_less(start: World, steps: Sequence[Step]) -> Iterator[Sequence[Step]]:
+def _with_a_lie_less(start: World, steps: Sequence[RandomStep]) -> Iterator[Sequence[RandomStep]]:
     """Yield the variants of a run in which a message of an honest process replaces a lie."""
     world = start.fork()
     for index, step in enumerate(steps):
         lie = step.stimulus.message
         if lie is not None and step.stimulus.sender in world.faults.lying:
             for arrival in world.arrivals(step.process):
-                if cast("Message", arrival.message).fact.family == lie.fact.family:
+                if cast("RunMessage", arrival.message).fact.family == lie.fact.family:
                     check_budget()
                     yield (*steps[:index], step._replace(stimulus=arrival), *steps[index + 1 :])
         world.take(step)
 
 
-def _violates(start: World, steps: Sequence[Step], name: str) -> bool:
+def _violates(start: World, steps: Sequence[RandomStep], name: str) -> bool:
     world = start.fork()
     for step in steps:
         if world.take(step) and name in world.broken:
@@ -112,7 +112,7 @@ def replayed(world: World, name: str, make_setup: Callable[[], ProcessRunSetup])
 
 
 def _deliveries(
-    step: Step, faults: Faults, sent: Sequence[Packet]
+    step: RandomStep, faults: Faults, sent: Sequence[Packet]
 ) -> Iterator[ProcessDelivery[ProcessEvent]]:
     """Yield the events of a search that may be ``step``, given the packets that are ``sent``."""
     process, sender = step.process, step.stimulus.sender

@@ -7,7 +7,7 @@ from functools import cached_property
 from itertools import count
 
 from poqi_checker.actors.explore import ProtocolSettings
-from poqi_checker.actors.fuzzing.handlers import Handlers, Local, Result
+from poqi_checker.actors.fuzzing.handlers import Handlers, KnownState, Result
 from poqi_checker.actors.fuzzing.messages import Stimulus
 from poqi_checker.actors.network.delivery import MessageNetwork
 from poqi_checker.actors.properties.observation import AttributeTracker
@@ -26,13 +26,13 @@ class Cuts:
         self._handlers = handlers
         self._settings = settings
         self._facts = MethodFacts()
-        self._results: dict[tuple[Local, Stimulus], tuple[Result, ...]] = {}
+        self._results: dict[tuple[KnownState, Stimulus], tuple[Result, ...]] = {}
 
     @cached_property
     def _tracker(self) -> AttributeTracker:
         return AttributeTracker(self._handlers.kinds)
 
-    def results(self, local: Local, stimulus: Stimulus) -> tuple[Result, ...]:
+    def results(self, local: KnownState, stimulus: Stimulus) -> tuple[Result, ...]:
         """Return a result for each branch of the event of a search that cuts this step."""
         whole = self._handlers.results(local, stimulus)
         if stimulus.timer == CRASH or not any(result.sends for result in whole):
@@ -46,7 +46,7 @@ class Cuts:
             self._results[local, stimulus] = tuple(self._result(local, it) for it in outcomes)
         return self._results[local, stimulus]
 
-    def _outcomes(self, local: Local, stimulus: Stimulus) -> list[ProcessOutcome]:
+    def _outcomes(self, local: KnownState, stimulus: Stimulus) -> list[ProcessOutcome]:
         process, settings = local.process, self._settings
         system = HandlerSystem(
             self._handlers.prototypes,
@@ -70,7 +70,7 @@ class Cuts:
             outcomes.append(outcome)
         return outcomes
 
-    def _result(self, local: Local, outcome: ProcessOutcome) -> Result:
+    def _result(self, local: KnownState, outcome: ProcessOutcome) -> Result:
         after = self._handlers.of_state(local.process, outcome.state)
         records = () if outcome.shown is None else outcome.shown.recorded
         return Result(after, self._handlers.sendings(after, outcome.sends), records)

@@ -13,13 +13,13 @@ from typing import NamedTuple
 
 from poqi_checker.actors.explore import ProcessRunSetup, ProtocolSettings
 from poqi_checker.actors.faults import Faults
-from poqi_checker.actors.fuzzing.corpus import Corpus, Entry
+from poqi_checker.actors.fuzzing.corpus import Corpus, KeptRun
 from poqi_checker.actors.fuzzing.counterexample import replayed, shrunk, without_idle_faults
 from poqi_checker.actors.fuzzing.handlers import Handlers
 from poqi_checker.actors.fuzzing.liars import Liars
-from poqi_checker.actors.fuzzing.messages import Origin
+from poqi_checker.actors.fuzzing.messages import LieOrigin
 from poqi_checker.actors.fuzzing.schedule import Schedule
-from poqi_checker.actors.fuzzing.world import Rules, Step, World
+from poqi_checker.actors.fuzzing.world import RandomStep, RunRules, World
 from poqi_checker.actors.process import Packet, Process
 from poqi_checker.actors.properties.safety import Conditions
 from poqi_checker.actors.state import (
@@ -78,10 +78,10 @@ class Fuzzer:
             records=records,
             is_fifo=target.settings.network.name == "fifo",
         )
-        self._rules = Rules(self.handlers, target.conditions, target.settings)
+        self._rules = RunRules(self.handlers, target.conditions, target.settings)
         self._liars = Liars(self.handlers, self._random, assembles=target.assembles)
         self._corpus = Corpus(self._random)
-        self._happened: Counter[Step] = Counter()
+        self._happened: Counter[RandomStep] = Counter()
         self._errors: dict[str, None] = {}
         most = len(target.choices[0].lying)
         self._worst = [faults for faults in target.choices if len(faults.lying) == most]
@@ -129,14 +129,14 @@ class Fuzzer:
             names = world.broken or world.stuck_with()
         except ModelError as error:
             # A property need not be written for values that only an invented lie brings about.
-            if world.origin_of() is Origin.HONEST:
+            if world.origin_of() is LieOrigin.HONEST:
                 raise
             self._errors[str(error)] = None
             return {}
         found = {name: self._counterexample(world, name) for name in names}
         return {name: run for name, run in found.items() if run is not None}
 
-    def _extend(self, world: World, entry: Entry | None) -> None:
+    def _extend(self, world: World, entry: KeptRun | None) -> None:
         """Add random steps to a run, and learn from them."""
         known_facts = len(world.facts)
         known_steps = len(world.steps)
@@ -148,7 +148,7 @@ class Fuzzer:
         self._happened.update(world.steps[known_steps:])
         self._liars.learn(world.said[known_messages:])
 
-    def _beginning(self) -> tuple[World, Entry | None, Sequence[Step]]:
+    def _beginning(self) -> tuple[World, KeptRun | None, Sequence[RandomStep]]:
         """Return an empty run, the entry of the corpus that it continues if any, and its steps."""
         random, corpus = self._random, self._corpus
         # The last choice has no liars, and teaches them what honest processes say.
@@ -176,7 +176,7 @@ class Fuzzer:
         for process, timers in enumerate(handlers.timers):
             named.update({self._handler(process, timer.event(process)): 0 for timer in timers})
         for to, message in handlers.addressed:
-            if message.origin is Origin.HONEST:
+            if message.origin is LieOrigin.HONEST:
                 event = ProcessEvent(packet=Packet(0, to, message.frozen))
                 receivers = [one for one in to if hasattr(handlers.kinds[one], "receive")]
                 named.update({self._handler(one, event): 0 for one in receivers})

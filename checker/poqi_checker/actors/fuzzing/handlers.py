@@ -8,8 +8,8 @@ from typing import NamedTuple, cast
 
 from poqi_checker.actors.diagnostics.errors import error_as_text
 from poqi_checker.actors.freeze import freeze_together, thaw
-from poqi_checker.actors.fuzzing.messages import Fact, Facts, Message, Messages, Stimulus
-from poqi_checker.actors.fuzzing.values import NeedsFreezingError, Value, Values, size_of_all
+from poqi_checker.actors.fuzzing.messages import Fact, FactTable, Messages, RunMessage, Stimulus
+from poqi_checker.actors.fuzzing.values import NeedsFreezingError, Value, ValueTable, size_of_all
 from poqi_checker.actors.process import Packet, Process, Turn, initial_attributes, timer_methods
 from poqi_checker.actors.properties.observation import AttributeTracker, Memory, Seen, load
 from poqi_checker.actors.state import CRASH, RESTART, START, ProcessState, crash, restart_after
@@ -34,7 +34,7 @@ class View:
         self.facts = facts
 
 
-class Local:
+class KnownState:
     """A state of one process; equal states are one object.
 
     Attributes:
@@ -81,7 +81,7 @@ class Failure(NamedTuple):
 class Result(NamedTuple):
     """What a method has done."""
 
-    after: Local
+    after: KnownState
     sends: tuple[Sending, ...] = ()
     records: tuple[tuple[Hashable, ...], ...] = ()
     failure: Failure | None = None
@@ -107,24 +107,24 @@ class Handlers:
     ) -> None:
         self.kinds = [type(one) for one in prototypes]
         self.tracker = AttributeTracker(self.kinds)
-        self.facts = Facts()
-        self._values = Values()
+        self.facts = FactTable()
+        self._values = ValueTable()
         self.messages = Messages(self._values, self.facts)
         self.timers = [list(map(self.messages.timer, timer_methods(it))) for it in self.kinds]
         self.work = 0
         self.calls = 0
-        self.addressed: dict[tuple[tuple[int, ...], Message], None] = {}
+        self.addressed: dict[tuple[tuple[int, ...], RunMessage], None] = {}
         self.prototypes = prototypes
         self._within = within
         self._records = records
         self._is_fifo = is_fifo
-        self._locals: dict[_LocalKey, Local] = {}
-        self._initial: dict[int, list[Local]] = {}
+        self._locals: dict[_LocalKey, KnownState] = {}
+        self._initial: dict[int, list[KnownState]] = {}
         self._views: dict[Hashable, View] = {}
         self._names: set[tuple[type[Process], tuple[str, ...]]] = set()
 
     @property
-    def states(self) -> Sequence[Local]:
+    def states(self) -> Sequence[KnownState]:
         """All states that were met."""
         return list(self._locals.values())
 
@@ -133,7 +133,7 @@ class Handlers:
         """The number of these states."""
         return len(self._locals)
 
-    def initial(self, process: int) -> Sequence[Local]:
+    def initial(self, process: int) -> Sequence[KnownState]:
         """Return the states after ``start``, in the order of :meth:`.HandlerSystem.initial`."""
         if process not in self._initial:
             results = self._branches(self._before_start(process), lambda one: one.start())
@@ -143,8 +143,8 @@ class Handlers:
             self._initial[process] = [self._with(it.after, unsent=it.sends) for it in results]
         return self._initial[process]
 
-    def results(self, local: Local, stimulus: Stimulus) -> tuple[Result, ...]:
-        """Return :attr:`Local.results` for a stimulus; call the method if they are not known."""
+    def results(self, local: KnownState, stimulus: Stimulus) -> tuple[Result, ...]:
+        """Return the results of a stimulus in a state; call the method if they are not known."""
         results = local.results.get(stimulus)
         if results is None:
             results = self._called(local, stimulus)
@@ -154,7 +154,7 @@ class Handlers:
             self.calls += 1
         return results
 
-    def _called(self, local: Local, stimulus: Stimulus) -> tuple[Result, ...]:
+    def _called(self, local: KnownState, stimulus: Stimulus) -> tuple[Result, ...]:
         timer = stimulus.timer
         if local.is_crashed or not local.is_within or bool(local.unsent) != (timer == START):
             return ()
@@ -178,7 +178,9 @@ class Handlers:
             return self._branches(self._before_start(local.process), restart, None)
         return self._branches(local, lambda one: getattr(one, timer)())
 
-    def _branches(self, local: Local, method: object, *arguments: object) -> tuple[Result, ...]:
+    def _branches(
+        self, local: KnownState, method: object, *arguments: object
+    ) -> tuple[Result, ...]:
         """Call ``method(process, *arguments)`` once for each way in which ``choose`` can answer."""
         results, script = list[Result](), list[int]()
         while True:
@@ -196,11 +198,11 @@ class Handlers:
             if not turn.chosen or not (script := turn.next_script()):
                 return tuple(results)
 
-    def _result(self, after: Local, turn: Turn) -> Result:
+    def _result(self, after: KnownState, turn: Turn) -> Result:
         records = tuple(turn.recorded) if self._records else ()
         return Result(after, self.sendings(after, turn.sent) if turn.sent else (), records)
 
-    def sendings(self, after: Local, packets: Sequence[Packet]) -> tuple[Sending, ...]:
+    def sendings(self, after: KnownState, packets: Sequence[Packet]) -> tuple[Sending, ...]:
         """Return the packets of a step that leads to the state ``after``, as arrivals."""
         sent = [(packet.to, self.messages.of(packet.message)) for packet in packets]
         # A loop over a set sends in an order that differs from one Python process to the next.
@@ -213,13 +215,13 @@ class Handlers:
                 after.is_within = False
         return tuple((self.messages.arrival(after.process, message), to) for to, message in sent)
 
-    def of_state(self, process: int, state: ProcessState) -> Local:
+    def of_state(self, process: int, state: ProcessState) -> KnownState:
         """Return the state that a search stores as ``state``."""
         attributes: dict[str, object] = {}
         load(attributes, state.memory, process, None)
-        return self._with(Local(self._key(process, attributes)), is_crashed=state.crashed)
+        return self._with(KnownState(self._key(process, attributes)), is_crashed=state.crashed)
 
-    def _process(self, local: Local, turn: Turn) -> Process:
+    def _process(self, local: KnownState, turn: Turn) -> Process:
         one = object.__new__(self.kinds[local.process])
         attributes = vars(one)
         if local.is_frozen:
@@ -232,9 +234,9 @@ class Handlers:
         attributes["_turn"] = turn
         return one
 
-    def _before_start(self, process: int) -> Local:
+    def _before_start(self, process: int) -> KnownState:
         # This state is not kept, since ``within`` may need attributes that only ``start`` sets.
-        return Local(self._key(process, initial_attributes(self.prototypes[process])))
+        return KnownState(self._key(process, initial_attributes(self.prototypes[process])))
 
     def _key(self, process: int, attributes: dict[str, object]) -> _LocalKey:
         attributes.pop("_turn", None)
@@ -248,13 +250,13 @@ class Handlers:
         return process, tuple(attributes), values, False, (), False
 
     def _with(
-        self, local: Local, *, unsent: tuple[Sending, ...] = (), is_crashed: bool = False
-    ) -> Local:
+        self, local: KnownState, *, unsent: tuple[Sending, ...] = (), is_crashed: bool = False
+    ) -> KnownState:
         key = local.process, local.names, local.values, local.is_frozen, unsent, is_crashed
         return self._locals.get(key) or self._new(key)
 
-    def _new(self, key: _LocalKey) -> Local:
-        local = Local(key)
+    def _new(self, key: _LocalKey) -> KnownState:
+        local = KnownState(key)
         self.work += _WORK_OF_STATE + local.size // 4
         kind = self.kinds[local.process]
         if (kind, local.names) not in self._names:
@@ -265,7 +267,7 @@ class Handlers:
         self._locals[key] = local
         return local
 
-    def _is_within(self, local: Local) -> bool:
+    def _is_within(self, local: KnownState) -> bool:
         if self._within is None:
             return True
         try:
@@ -274,7 +276,7 @@ class Handlers:
             # No run may reach this state.  If one does, the replay or the search reports it.
             return False
 
-    def _view(self, local: Local) -> View:
+    def _view(self, local: KnownState) -> View:
         read, kind = self.tracker.read[local.process], self.kinds[local.process]
         shown = tuple([it for it in zip(local.names, local.values, strict=True) if it[0] in read])
         key = local.process, shown, local.is_frozen

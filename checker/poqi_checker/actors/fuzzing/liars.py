@@ -12,7 +12,7 @@ from typing import cast
 
 from poqi_checker.actors.fuzzing.changes import Forge, Vocabulary
 from poqi_checker.actors.fuzzing.handlers import Handlers, Sending
-from poqi_checker.actors.fuzzing.messages import Message, Origin, Stimulus
+from poqi_checker.actors.fuzzing.messages import LieOrigin, RunMessage, Stimulus
 from poqi_checker.actors.fuzzing.world import World
 from poqi_checker.actors.network.constructors import UnmakeableError
 from poqi_checker.actors.network.terms import Form, Term
@@ -36,15 +36,15 @@ class Liars:
         self._messages = handlers.messages
         self._random = random
         self._vocabulary = Vocabulary()
-        self._learnt: set[Message] = set()
-        self._by_kind: dict[int, list[Message]] = {}
-        self._kinds: list[list[Message]] = []
+        self._learnt: set[RunMessage] = set()
+        self._by_kind: dict[int, list[RunMessage]] = {}
+        self._kinds: list[list[RunMessage]] = []
         self._echoes: dict[tuple[Stimulus, int], Stimulus] = {}
 
-    def learn(self, messages: Iterable[Message]) -> None:
+    def learn(self, messages: Iterable[RunMessage]) -> None:
         """Keep messages that the honest code has sent, as models for lies."""
         for message in messages:
-            if message not in self._learnt and message.origin < Origin.INVENTED:
+            if message not in self._learnt and message.origin < LieOrigin.INVENTED:
                 self._learnt.add(message)
                 self._vocabulary.learn(message.term)
                 family = message.fact.family
@@ -52,7 +52,7 @@ class Liars:
                     self._kinds.append(self._by_kind.setdefault(family, []))
                 self._by_kind[family].append(message)
 
-    def known_message(self) -> Message | None:
+    def known_message(self) -> RunMessage | None:
         """Return a message of some run, each kind as often as any other; None if there is none."""
         if not self._kinds:
             return None
@@ -64,7 +64,7 @@ class Liars:
             for liar in world.faults.lying:
                 echo = self._echoes.get((arrival, liar))
                 if echo is None:
-                    message = cast("Message", arrival.message)
+                    message = cast("RunMessage", arrival.message)
                     term = self._renamed(message.term, arrival.sender, liar)
                     echo = self._lie(liar, term, message.origin) or self._messages.arrival(
                         liar, message
@@ -85,7 +85,7 @@ class Liars:
         parts = [self._renamed(part, signer, liar) for part in term.parts]
         return self._messages.terms.made(head, parts)
 
-    def _lie(self, liar: int, term: Term, origin: Origin) -> Stimulus | None:
+    def _lie(self, liar: int, term: Term, origin: LieOrigin) -> Stimulus | None:
         """Return the arrival of a lie; None if no such message can exist."""
         try:
             message = self._messages.of(term.value)
@@ -94,7 +94,7 @@ class Liars:
         message.origin = min(message.origin, origin)
         return self._messages.arrival(liar, message)
 
-    def made_from(self, model: Message, world: World, *, invents: bool) -> Iterator[Stimulus]:
+    def made_from(self, model: RunMessage, world: World, *, invents: bool) -> Iterator[Stimulus]:
         """Yield a lie like the message ``model``, once for each liar; nothing if that fails."""
         random, lying, term = self._random, world.faults.lying, model.term
         origin = model.origin
@@ -108,15 +108,15 @@ class Liars:
                 term = forge.with_invention(term)
             term = forge.signed(term)
             if forge.has_invented:
-                origin = Origin.INVENTED
+                origin = LieOrigin.INVENTED
             elif term is not model.term:
-                origin = max(origin, Origin.CHANGED, world.origin_of())
+                origin = max(origin, LieOrigin.CHANGED, world.origin_of())
         elif model.signatures and random.random() < 0.5:
             signer = random.choice(model.signatures).head.label
             term = self._renamed(term, signer, random.choice(lying))
         for liar in lying:
             lie = self._lie(liar, term, origin)
-            if lie is not None and world.can_tell(cast("Message", lie.message)):
+            if lie is not None and world.can_tell(cast("RunMessage", lie.message)):
                 yield lie
 
     def of_twin(self, world: World, liar: int) -> list[Stimulus]:
@@ -141,8 +141,8 @@ class Liars:
                     sent += sends
                     due += [own for own, to in sends if liar in to]
         lies = list(dict.fromkeys(arrival for arrival, _ in sent))
-        messages = [cast("Message", lie.message) for lie in lies]
+        messages = [cast("RunMessage", lie.message) for lie in lies]
         for message in messages:
-            message.origin = min(message.origin, max(Origin.CHANGED, world.origin_of()))
+            message.origin = min(message.origin, max(LieOrigin.CHANGED, world.origin_of()))
         self.learn(messages)
         return lies

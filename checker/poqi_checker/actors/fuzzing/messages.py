@@ -5,21 +5,21 @@ from enum import Enum, IntEnum
 from typing import NamedTuple
 
 from poqi_checker.actors.freeze import thaw
-from poqi_checker.actors.fuzzing.values import Value, Values
+from poqi_checker.actors.fuzzing.values import Value, ValueTable
 from poqi_checker.actors.network.terms import Form, Term, Terms
 from poqi_checker.actors.process import Packet
 from poqi_checker.actors.state import ProcessEvent
 
 
-class Origin(IntEnum):
+class LieOrigin(IntEnum):
     """How far a message is from what honest processes send."""
 
     HONEST = 0
     """An honest process sends it in a run in which liars only repeat such messages."""
     CHANGED = 1
-    """It takes a lie that was put together from the parts of honest messages."""
+    """The message needs a lie that was put together from the parts of honest messages."""
     INVENTED = 2
-    """It takes a lie with a part that honest messages lack, such as a higher number."""
+    """The message needs a lie with a part that honest messages lack, such as a higher number."""
 
 
 class Fact(NamedTuple):
@@ -35,7 +35,7 @@ class Fact(NamedTuple):
     is_watched: bool
 
 
-class Facts:
+class FactTable:
     """The facts that were met so far."""
 
     def __init__(self) -> None:
@@ -48,14 +48,14 @@ class Facts:
         return self._facts.setdefault((number, content), Fact(len(self._facts), number, is_watched))
 
 
-class Message:
+class RunMessage:
     """A message, without its sender and its recipients.
 
     Attributes:
         signatures: all signatures in it, also those inside signed values.
         traits: a bit for its kind, for each plain value, and for each such value in its place.
         fact: the message apart from who has signed.
-        origin: the least :class:`Origin` with which it has occurred.
+        origin: the least :class:`LieOrigin` with which it has occurred.
     """
 
     def __init__(self, value: Value, term: Term, traits: int, fact: Fact) -> None:
@@ -68,7 +68,7 @@ class Message:
         )
         self.traits = traits
         self.fact = fact
-        self.origin = Origin.INVENTED
+        self.origin = LieOrigin.INVENTED
 
 
 class Stimulus:
@@ -82,7 +82,7 @@ class Stimulus:
     __slots__ = ("message", "number", "sender", "timer", "traits")
 
     def __init__(
-        self, number: int, timer: str = "", sender: int = -1, message: Message | None = None
+        self, number: int, timer: str = "", sender: int = -1, message: RunMessage | None = None
     ) -> None:
         self.number = number
         self.timer = timer
@@ -104,19 +104,19 @@ class Messages:
         stimuli: each stimulus, at its number.
     """
 
-    def __init__(self, values: Values, facts: Facts) -> None:
+    def __init__(self, values: ValueTable, facts: FactTable) -> None:
         self.terms = Terms()
         self.stimuli: list[Stimulus] = []
         self._values = values
         self._facts = facts
-        self._messages: dict[Value, Message] = {}
+        self._messages: dict[Value, RunMessage] = {}
         self._known: dict[Hashable, Stimulus] = {}
         self._bits: dict[Hashable, int] = {}
 
     def __len__(self) -> int:
         return len(self._messages)
 
-    def of(self, frozen: Hashable) -> Message:
+    def of(self, frozen: Hashable) -> RunMessage:
         """Return the message with a frozen value."""
         value = self._values.of_frozen(frozen)
         message = self._messages.get(value)
@@ -126,10 +126,10 @@ class Messages:
             for trait in (sort_of(term), *_traits(term, ())):
                 traits |= 1 << self._bits.setdefault(trait, len(self._bits))
             fact = self._facts.of(sort_of(term), _without_signers(term), is_watched=False)
-            message = self._messages[value] = Message(value, term, traits, fact)
+            message = self._messages[value] = RunMessage(value, term, traits, fact)
         return message
 
-    def arrival(self, sender: int, message: Message) -> Stimulus:
+    def arrival(self, sender: int, message: RunMessage) -> Stimulus:
         """Return the arrival of ``message`` from ``sender``."""
         key = sender, message
         return self._known.get(key) or self._new(key, "", sender, message)
@@ -138,7 +138,7 @@ class Messages:
         """Return the expiry of a timer, or a built-in event such as a crash."""
         return self._known.get(name) or self._new(name, name, -1, None)
 
-    def _new(self, key: Hashable, timer: str, sender: int, message: Message | None) -> Stimulus:
+    def _new(self, key: Hashable, timer: str, sender: int, message: RunMessage | None) -> Stimulus:
         stimulus = self._known[key] = Stimulus(len(self.stimuli), timer, sender, message)
         self.stimuli.append(stimulus)
         return stimulus

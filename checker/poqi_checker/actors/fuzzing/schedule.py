@@ -10,10 +10,10 @@ from collections.abc import Sequence
 from random import Random
 from typing import NamedTuple
 
-from poqi_checker.actors.fuzzing.handlers import Local, Result
+from poqi_checker.actors.fuzzing.handlers import KnownState, Result
 from poqi_checker.actors.fuzzing.liars import Liars
-from poqi_checker.actors.fuzzing.messages import Message, Stimulus, likeness
-from poqi_checker.actors.fuzzing.world import Step, World
+from poqi_checker.actors.fuzzing.messages import RunMessage, Stimulus, likeness
+from poqi_checker.actors.fuzzing.world import RandomStep, World
 from poqi_checker.budget import check_budget
 
 _PHASES, _WAVES = (1, 2, 4, 6), (1, 1, 2, 3, 6)
@@ -99,10 +99,10 @@ class Schedule:
     def _is_over(self) -> bool:
         return bool(self._world.broken) or len(self._world.steps) >= self._most_steps
 
-    def _take(self, step: Step) -> bool:
+    def _take(self, step: RandomStep) -> bool:
         return not self._is_over and self._world.take(step)
 
-    def _maybe_cut(self, step: Step) -> Step:
+    def _maybe_cut(self, step: RandomStep) -> RandomStep:
         """Return ``step``, or at times a variant in which its process crashes while it sends."""
         faults, random = self._world.faults, self._random
         if not faults.mid_step or step.process not in faults.crashing or step.is_lost:
@@ -117,7 +117,7 @@ class Schedule:
         random, rules = self._random, self._world.rules
         for process in self._honest:
             if self._world.states[process].unsent:
-                self._take(self._maybe_cut(Step(process, rules.start)))
+                self._take(self._maybe_cut(RandomStep(process, rules.start)))
         single_share = 0.5 if rules.network.arrives_once else _SINGLE_STEPS
         if random.random() < single_share:
             self._single_steps(random.choice((10, 30, self._most_steps)))
@@ -128,14 +128,14 @@ class Schedule:
         if self._world.judge.liveness and random.random() < 0.5:
             self._come_to_rest()
 
-    def _recent_message(self) -> Message | None:
+    def _recent_message(self) -> RunMessage | None:
         said = self._world.said
         if not said:
             return None
         age = int(self._random.expovariate(self._random.choice((1, 0.3, 0.1))))
         return said[-1 - age % len(said)]
 
-    def _make_lies(self) -> Message | None:
+    def _make_lies(self) -> RunMessage | None:
         """Put new lies on offer, and return the most promising one; None if none came about."""
         random, world, liars = self._random, self._world, self._liars
         made: list[Stimulus] = []
@@ -209,7 +209,7 @@ class Schedule:
                 if not self._take(self._maybe_cut(step)):
                     break
 
-    def _focus(self, lie: Message | None, *, has_timers: bool) -> Message | None:
+    def _focus(self, lie: RunMessage | None, *, has_timers: bool) -> RunMessage | None:
         chance = self._random.random()
         if lie is not None and chance < 0.65:
             return lie
@@ -241,13 +241,13 @@ class Schedule:
         self._handlers.work += 5 + len(offered)
         return sorted(ranks, key=ranks.__getitem__, reverse=True)
 
-    def _walk(self, process: int, ranked: list[Stimulus], wave: _Wave) -> Sequence[Step]:
+    def _walk(self, process: int, ranked: list[Stimulus], wave: _Wave) -> Sequence[RandomStep]:
         """Return steps of one process, up to the act that comes nearest to the focus.
 
         An *act* is a step that sends news, or that properties see.  Other steps are taken only on
         the way to an act, since they lose nothing by waiting.
         """
-        local, steps = self._world.states[process], list[Step]()
+        local, steps = self._world.states[process], list[RandomStep]()
         best, length, acts = -1.0, 0, 0
         said = self._world.last_said.get(process)
         # Timers help a process to catch up with the focus, and must not take it beyond.
@@ -269,8 +269,8 @@ class Schedule:
         return steps[:length]
 
     def _until_act(
-        self, local: Local, ranked: list[Stimulus], steps: list[Step], wave: _Wave
-    ) -> tuple[Local, Result | None]:
+        self, local: KnownState, ranked: list[Stimulus], steps: list[RandomStep], wave: _Wave
+    ) -> tuple[KnownState, Result | None]:
         """Try each stimulus until one leads to an act; append those with an effect to ``steps``."""
         world, handlers = self._world, self._handlers
         handlers.work += 2 + len(ranked) // 8
@@ -289,7 +289,7 @@ class Schedule:
             if after is local and not is_act:
                 continue
             handlers.work += 2
-            steps.append(Step(local.process, stimulus, branch))
+            steps.append(RandomStep(local.process, stimulus, branch))
             if stimulus.message is not None or stimulus is world.rules.crash:
                 ranked.remove(stimulus)
             local = after
@@ -332,13 +332,13 @@ class Schedule:
                 idle = 0
                 check_budget()
 
-    def _single_step(self, process: int) -> Step | None:
+    def _single_step(self, process: int) -> RandomStep | None:
         random, world, rules = self._random, self._world, self._world.rules
         arrivals = world.arrivals(process)
         self._handlers.work += 6 + len(arrivals) // 2
         is_fault = random.random() < self._fault_rate / 2
         if is_fault and rules.network.loses and arrivals and random.random() < 0.7:
-            return Step(process, random.choice(arrivals), is_lost=True)
+            return RandomStep(process, random.choice(arrivals), is_lost=True)
         offered = [*arrivals, *self._handlers.timers[process]]
         if is_fault and process in world.faults.crashing:
             offered = [rules.crash]
@@ -349,7 +349,7 @@ class Schedule:
         for stimulus in random.sample(offered, min(len(offered), 4)):
             results = self._handlers.results(world.states[process], stimulus)
             if results or (rules.network.arrives_once and stimulus in arrivals):
-                return Step(process, stimulus, random.randrange(len(results) or 1))
+                return RandomStep(process, stimulus, random.randrange(len(results) or 1))
         return None
 
     def _come_to_rest(self) -> None:
@@ -371,7 +371,7 @@ class Schedule:
     def _suffer_faults(self, process: int) -> None:
         random, world = self._random, self._world
         if process in world.faults.crashing and random.random() < 2 * self._fault_rate:
-            self._take(Step(process, world.rules.crash))
+            self._take(RandomStep(process, world.rules.crash))
         for arrival in world.arrivals(process) if world.rules.network.loses else ():
             if random.random() < self._fault_rate:
-                self._take(Step(process, arrival, is_lost=True))
+                self._take(RandomStep(process, arrival, is_lost=True))

@@ -63,7 +63,7 @@ def _length(leaf: object) -> int:
     return leaf.bit_length() if isinstance(leaf, int) else 0
 
 
-class Values:
+class ValueTable:
     """The values that were met so far."""
 
     def __init__(self) -> None:

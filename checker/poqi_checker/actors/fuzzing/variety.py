@@ -6,7 +6,7 @@ Each value multiplies the states of a search, so these are the first to simplify
 from collections import Counter
 
 from poqi_checker.actors.fuzzing.handlers import Handlers
-from poqi_checker.actors.fuzzing.messages import Origin
+from poqi_checker.actors.fuzzing.messages import LieOrigin
 from poqi_checker.actors.state import message_kind_as_text
 
 
@@ -22,7 +22,7 @@ def most_values(handlers: Handlers) -> str:
     messages = Counter(
         f"the message {message_kind_as_text(message.frozen)[:40]}"
         for message in sent
-        if message.origin < Origin.INVENTED
+        if message.origin < LieOrigin.INVENTED
     )
     leaders = [*attributes.most_common(1), *messages.most_common(1)]
     parts = [f"{name} ({count:,})" for name, count in leaders if count > 1]

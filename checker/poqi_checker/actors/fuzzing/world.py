@@ -13,9 +13,9 @@ from poqi_checker.actors.diagnostics.errors import NO_ERROR
 from poqi_checker.actors.explore import ProtocolSettings
 from poqi_checker.actors.faults import Faults
 from poqi_checker.actors.fuzzing.cuts import Cuts
-from poqi_checker.actors.fuzzing.handlers import Handlers, Local, Result, View
+from poqi_checker.actors.fuzzing.handlers import Handlers, KnownState, Result, View
 from poqi_checker.actors.fuzzing.judge import WORK_OF_JUDGING, Judge
-from poqi_checker.actors.fuzzing.messages import Fact, Message, Origin, Stimulus
+from poqi_checker.actors.fuzzing.messages import Fact, LieOrigin, RunMessage, Stimulus
 from poqi_checker.actors.network.channels import MessageCopy, Transit
 from poqi_checker.actors.network.terms import Term
 from poqi_checker.actors.process import Process
@@ -27,7 +27,7 @@ _WORK_OF_STEP = 6
 """The units of work for a step."""
 
 
-class Step(NamedTuple):
+class RandomStep(NamedTuple):
     """A step of a run.
 
     Attributes:
@@ -43,7 +43,7 @@ class Step(NamedTuple):
     is_cut: bool = False
 
 
-class Rules:
+class RunRules:
     """The processes, the network and the properties of a protocol, for all its random runs.
 
     Attributes:
@@ -61,7 +61,7 @@ class Rules:
         self.start = handlers.messages.timer(START)
         self.cuts = Cuts(handlers, settings)
         self.settled: Collection[str] = ()
-        self.doubts: dict[str, Step] = {}
+        self.doubts: dict[str, RandomStep] = {}
         self._conditions = conditions
         self._settings = settings
         self._judges: dict[tuple[int, ...], Judge] = {}
@@ -93,16 +93,16 @@ class World:
         on_fact: called with each new fact.
     """
 
-    def __init__(self, rules: Rules, faults: Faults, initial: Mapping[int, Local]) -> None:
+    def __init__(self, rules: RunRules, faults: Faults, initial: Mapping[int, KnownState]) -> None:
         self.rules = rules
         self.faults = faults
         self.judge = rules.judge(faults)
         self.initial = initial
         self.states = dict(initial)
-        self.steps: list[Step] = []
+        self.steps: list[RandomStep] = []
         self.inboxes: list[dict[Stimulus, int]] = [{} for _ in rules.handlers.kinds]
-        self.said: list[Message] = []
-        self.last_said: dict[int, Message] = {}
+        self.said: list[RunMessage] = []
+        self.last_said: dict[int, RunMessage] = {}
         self.signed: dict[Term, int] = {}
         self.facts: dict[Fact, int] = {}
         self.on_fact: Callable[[World, Fact], object] | None = None
@@ -111,7 +111,7 @@ class World:
         self._pasts = dict.fromkeys(initial, 0)
         self._transit: Transit = ()
         self._changed = 0
-        """The steps that deliver a lie whose origin is not :attr:`.Origin.HONEST`."""
+        """The steps that deliver a lie whose origin is not :attr:`.LieOrigin.HONEST`."""
         self._invented = 0
         views = self._views()
         self._seen = [view.seen for view in views]
@@ -147,17 +147,17 @@ class World:
         own = (it.process == process and not it.stimulus.timer for it in reversed(self.steps))
         return sum(takewhile(bool, own))
 
-    def origin_of(self, past: int = -1) -> Origin:
+    def origin_of(self, past: int = -1) -> LieOrigin:
         """Return the highest origin of a lie among some steps; by default among all."""
         if past & self._invented:
-            return Origin.INVENTED
-        return Origin.CHANGED if past & self._changed else Origin.HONEST
+            return LieOrigin.INVENTED
+        return LieOrigin.CHANGED if past & self._changed else LieOrigin.HONEST
 
-    def can_tell(self, lie: Message) -> bool:
+    def can_tell(self, lie: RunMessage) -> bool:
         """Return whether the liars have all signatures in a message."""
         return self._past_of_lie(lie) is not None
 
-    def _past_of_lie(self, lie: Message) -> int | None:
+    def _past_of_lie(self, lie: RunMessage) -> int | None:
         past = 0
         for signature in lie.signatures:
             if signature.head.label not in self.faults.lying:
@@ -181,7 +181,7 @@ class World:
         inboxes = self.inboxes
         return any(arrival not in inboxes[one] for arrival, to in result.sends for one in to)
 
-    def take(self, step: Step) -> bool:
+    def take(self, step: RandomStep) -> bool:
         """Take ``step`` if it is possible and changes something; return whether it was taken."""
         process, stimulus = step[:2]
         local = self.states[process]
@@ -206,7 +206,7 @@ class World:
         self._apply(step, result, past, origin)
         return True
 
-    def _result_of(self, step: Step, local: Local) -> Result | None:
+    def _result_of(self, step: RandomStep, local: KnownState) -> Result | None:
         """Return what the process does in a step; None if it has no such branch."""
         if step.is_cut:
             results = self.rules.cuts.results(local, step.stimulus)
@@ -219,12 +219,12 @@ class World:
         result = results[step.branch]
         return None if result.failure and NO_ERROR in self.rules.settled else result
 
-    def take_all(self, steps: Iterable[Step]) -> None:
+    def take_all(self, steps: Iterable[RandomStep]) -> None:
         """Take those of ``steps`` that are possible."""
         for step in steps:
             self.take(step)
 
-    def _past_of(self, step: Step) -> int | None:
+    def _past_of(self, step: RandomStep) -> int | None:
         """Return the steps that ``step`` depends on; None if its message does not exist yet."""
         process, stimulus = step[:2]
         past: int | None = 0
@@ -235,15 +235,15 @@ class World:
                 past = self.inboxes[process].get(stimulus)
         return None if past is None else past | self._pasts[process]
 
-    def _origin_of_step(self, step: Step, past: int) -> Origin:
+    def _origin_of_step(self, step: RandomStep, past: int) -> LieOrigin:
         if not self.faults.lying:
-            return Origin.HONEST
+            return LieOrigin.HONEST
         origin, lie = self.origin_of(past), step.stimulus.message
         if lie is not None and step.stimulus.sender in self.faults.lying:
             return max(origin, lie.origin)
         return origin
 
-    def _transit_after(self, step: Step, result: Result) -> Transit | None:
+    def _transit_after(self, step: RandomStep, result: Result) -> Transit | None:
         """Return the messages in transit after a step; None if the step is impossible."""
         network, transit, stimulus = self.rules.network, self._transit, step.stimulus
         self.rules.handlers.work += 2 * _WORK_OF_STEP + len(transit)
@@ -266,12 +266,12 @@ class World:
             return None
         return transit
 
-    def _apply(self, step: Step, result: Result, past: int, origin: Origin) -> None:
+    def _apply(self, step: RandomStep, result: Result, past: int, origin: LieOrigin) -> None:
         bit = 1 << len(self.steps)
         past |= bit
-        if origin is not Origin.HONEST:
+        if origin is not LieOrigin.HONEST:
             self._changed |= bit
-            if origin is Origin.INVENTED:
+            if origin is LieOrigin.INVENTED:
                 self._invented |= bit
         self.steps.append(step)
         before, after = self.states[step.process], result.after
@@ -293,8 +293,8 @@ class World:
         for event in result.records:
             yield self.rules.handlers.facts.of("recorded", event, is_watched=True)
 
-    def _send(self, arrival: Stimulus, to: Sequence[int], past: int, origin: Origin) -> None:
-        message = cast("Message", arrival.message)
+    def _send(self, arrival: Stimulus, to: Sequence[int], past: int, origin: LieOrigin) -> None:
+        message = cast("RunMessage", arrival.message)
         for recipient in to:
             self.inboxes[recipient].setdefault(arrival, past)
         for signature in message.signatures:
@@ -324,14 +324,14 @@ class World:
             self._history = rules.check_refinement(history, before, self._seen)
         self.broken = self._broken_with(views)
 
-    def due_steps(self, process: int) -> Iterator[Step]:
+    def due_steps(self, process: int) -> Iterator[RandomStep]:
         """Yield the steps of a process that fairness demands if they change something."""
         handlers = self.rules.handlers
         for stimulus in (self.rules.start, *self.arrivals(process), *handlers.timers[process]):
             results = handlers.results(self.states[process], stimulus)
             if results or (stimulus.message is not None and self.rules.network.arrives_once):
                 for branch in range(len(results) or 1):
-                    yield Step(process, stimulus, branch)
+                    yield RandomStep(process, stimulus, branch)
 
     def stuck_with(self) -> Sequence[str]:
         """Return the liveness properties that are violated because the run can end here."""
@@ -349,15 +349,15 @@ class World:
         """Return the safety properties that the run violates now."""
         return self.broken
 
-    def violates_in_the_end(self, name: str, cycle: Sequence[Step] = ()) -> bool:
+    def violates_in_the_end(self, name: str, cycle: Sequence[RandomStep] = ()) -> bool:
         """Return whether the run can end here, and then violates ``name``."""
         return name in self._pending.names and name in self.stuck_with()
 
 
-def _counts(is_assertion: bool, origin: Origin) -> bool:
+def _counts(is_assertion: bool, origin: LieOrigin) -> bool:
     """Return whether an error is a violation, if its step depends on lies of that origin.
 
     Real code drops a malformed message before a handler sees it, so only an ``assert`` is taken to
     speak about changed messages, and nothing about invented ones.
     """
-    return origin <= (Origin.CHANGED if is_assertion else Origin.HONEST)
+    return origin <= (LieOrigin.CHANGED if is_assertion else LieOrigin.HONEST)
