@@ -2,7 +2,7 @@
 
 A part is replaced by a value that honest messages have in its *place*, a number by one above or
 below all of theirs, and a certificate by one that is built from the signatures of the run.  The
-result is signed anew, so that it has only signatures that the liars can have.
+result is signed again, so that it has only signatures that the liars can have.
 """
 
 from collections import Counter, defaultdict
