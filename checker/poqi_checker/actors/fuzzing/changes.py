@@ -11,6 +11,7 @@ from random import Random
 from typing import NamedTuple, cast
 
 from poqi_checker.actors.fuzzing.messages import sort_of, tag_of
+from poqi_checker.actors.network.certificates import SignerFields
 from poqi_checker.actors.network.terms import Form, Term, Terms
 
 _NUMBERS = "numbers"
@@ -172,7 +173,9 @@ class Forge:
             # The rest of the message must speak of the value that the new signatures are for.
             if random.random() < 0.8:
                 differences = dict(_differences(old, new))
-                message = self._substituted(message, differences, under_signatures=False)
+                restated = self._substituted(message, differences, under_signatures=False)
+                is_hidden = restated is message and new is not old and not new.parts
+                message = self._with_other_field(message) if is_hidden else restated
             elements = self._votes_for(new, certificate)
         elif how == "mix":
             elements = self._mixed_votes(certificate)
@@ -184,6 +187,17 @@ class Forge:
             index = random.randrange(len(elements))
             elements[index] = self._element(elements[index], random.choice(alike))
         return self._with_part(message, spot.path, self._terms.made(certificate.head, elements))
+
+    def _with_other_field(self, message: Term) -> Term:
+        """Return ``message`` with another value in a field: a guess at what a hash stands for."""
+        options = [
+            (spot.path, value)
+            for spot in self._spots(message)
+            if len(spot.path) == 1 and not spot.part.signatures and spot.part is not tag_of(message)
+            for value in self._vocabulary.values(spot.places[0])
+            if value is not spot.part
+        ]
+        return self._with_part(message, *self._random.choice(options)) if options else message
 
     def _signatures_like(self, signature: Term) -> list[Term]:
         """Return the run's signatures under values of the same kind as ``signature`` has."""
@@ -247,7 +261,11 @@ class Forge:
         if path[0] >= len(term.parts):  # A substitution has merged two elements of a set.
             return term
         inner = self._with_part(term.parts[path[0]], path[1:], part)
-        return self._terms.replaced(term, path[0], inner)
+        changed = self._terms.replaced(term, path[0], inner)
+        has_numbers = any(it.parts and it.parts[0].head.kind is int for it in term.parts)
+        if has_numbers and _is_certificate(term.parts[path[0]]):  # They may be its signers.
+            return SignerFields(self._terms, [term]).matched(term, changed)
+        return changed
 
     def _substituted(
         self, term: Term, changes: Mapping[Term, Term], *, under_signatures: bool
