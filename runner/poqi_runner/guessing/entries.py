@@ -1,8 +1,7 @@
 """Tell whether the lists in a dict are all models, or the columns of a table.
 
 In ``{"id": [...], "ann": [...], "bob": [...]}`` the id must not vote, as it would not in a data
-frame.  The keys are the user's, so they can decide this.  The cells may be a liar's, so they can
-only cost their own entry its place.
+frame.  A wrong answer is no sign of a table, as any entry may be a liar's.
 """
 
 from collections import Counter
@@ -15,6 +14,7 @@ import numpy as np
 
 from poqi_runner.formats.coded import Coded, texts_of
 from poqi_runner.formats.table import Column, Table, thinned
+from poqi_runner.guessing.voters import key_pairs
 from poqi_runner.reading.containers import ALL_MODELS, value_column
 from poqi_runner.reading.names import COSTS, called_true, is_model, names_samples, words_of
 from poqi_runner.reading.schema import Schema
@@ -41,19 +41,29 @@ def _have_same_rows(one: Table, other: Table) -> bool:
 
 
 def table_of_entries(models: Mapping[str, Table], settings: Schema) -> Table | None:
-    """Return the entries as one table if a key says that its entry is no model; else None."""
-    names = [*models]
-    is_said = not {*settings.keys}.isdisjoint(names)
-    is_long = any(map(is_model, names)) and any(map(names_samples, names))
-    is_called = is_said or is_long or bool(called_true(names))
-    if not (is_called or any(map(_is_id_or_cost, names))):
-        return None
+    """Return the entries as one table if some of them are evidently no models; else None."""
     columns = _columns_of(models)
-    if not columns or not (is_called or _has_id_or_cost(columns)):
+    if not columns:
         return None
-    index = [one for one in models[names[0]].columns[:-1] if one.name not in columns]
-    given_names = {name: name for name in names}
+    is_said = not {*settings.keys}.isdisjoint(columns)
+    if not (is_said or called_true(columns) or _has_id_or_cost(columns) or _is_long(columns)):
+        return None
+    index = [one for one in next(iter(models.values())).columns[:-1] if one.name not in columns]
+    given_names = {name: name for name in columns}
     return Table(Path(ALL_MODELS), (*index, *columns.values()), given_names=given_names)
+
+
+def _is_long(columns: Mapping[str, Column]) -> bool:
+    """Return whether two columns together name each row, as a worker and a task do."""
+    # Models with probabilities can well be called "model" and "text".
+    keys = {name: one for name, one in columns.items() if not _has_floats(one)}
+    if any(map(is_model, keys)) and any(map(names_samples, keys)):
+        return len(_foreign(columns)) > 1 or any(key_pairs(keys, collisions=1))
+    return any(key_pairs(keys))
+
+
+def _has_floats(column: Column) -> bool:
+    return not isinstance(column.held, Coded) and column.held.dtype.kind == "f"
 
 
 def _is_id_or_cost(name: str) -> bool:
@@ -65,17 +75,17 @@ def _has_id_or_cost(columns: Mapping[str, Column]) -> bool:
 
     The name alone is too little: a model can be called ``vit_image`` or ``low_cost``.
     """
-    foreign = _foreign(columns)
+    called = [*filter(_is_id_or_cost, columns)]
+    if any(words_of(name) == "id" for name in called):
+        return True  # In a short table, the ids can all be numbers of classes as well.
+    foreign = _foreign(columns) if called else set()
     # Scores and numbers are all foreign to each other, so there only an id stands out.
     are_votes = 2 * len(foreign) < len(columns)
-    return any(
-        (name in foreign and are_votes) or (names_samples(name) and _can_be_id(columns[name]))
-        for name in filter(_is_id_or_cost, columns)
-    )
+    return any(are_votes or _can_be_id(columns[name]) for name in called if name in foreign)
 
 
 def _can_be_id(column: Column) -> bool:
-    return column.shape[0] > 1 and column.is_distinct and column.cells.dtype.kind != "f"
+    return names_samples(column.name) and column.is_distinct and not _has_floats(column)
 
 
 def descriptions_among(models: Mapping[str, Table]) -> list[str]:
@@ -85,6 +95,8 @@ def descriptions_among(models: Mapping[str, Table]) -> list[str]:
     would never win, but it would raise the number of models, and with it the votes that are needed.
     """
     columns = _columns_of(models)
+    if not columns:
+        return _beside_scores(models)
     if len(columns) < 3:
         return []
     counts = {name: len(own) for name, own in _values(columns).items()}
@@ -96,6 +108,15 @@ def descriptions_among(models: Mapping[str, Table]) -> list[str]:
         for name in many
         if name in foreign and (columns[name].is_distinct or not _often_agrees(name, columns))
     ]
+
+
+def _beside_scores(models: Mapping[str, Table]) -> list[str]:
+    """Return the flat entries that are called like true labels or ids, among arrays of scores."""
+    columns = {name: value_column(table) for name, table in models.items()}
+    flat = [name for name, one in columns.items() if one is not None and len(one.shape) == 1]
+    if 2 * len(flat) >= len(models):
+        return []
+    return [name for name in flat if called_true([name]) or names_samples(name)]
 
 
 def _cells(column: Column) -> list[str]:

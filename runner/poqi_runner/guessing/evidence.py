@@ -22,6 +22,7 @@ from poqi_runner.guessing.statistics import compete, constant_sum, kind_of_cells
 from poqi_runner.guessing.voters import (
     follows,
     has_lists,
+    keys_as_voters,
     several_voters_in_a_file,
     voters_left_out,
 )
@@ -72,6 +73,8 @@ def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
         if doubt := _not_scores(found, models, table):
             raise AmbiguousKindError(doubt, ("probabilities", "logits", "numbers"))
     _ask(_computed_model(models) or _no_vote(found, reading, table, request.kind), table)
+    if not request.models_in:
+        _ask(keys_as_voters(found, table), table)
     if len(found.models) == 1:
         return reading.with_warning(f"{table.path} has only one model, so nothing is voted on")
     split = None if request.parts[0].sample else split_samples(found, reading.samples)

@@ -5,10 +5,12 @@ Each test returns its doubt, or "".
 
 import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import combinations
+from math import comb
 
 from poqi_common.words import first_of
-from poqi_runner.formats.coded import Coded, texts_of
+from poqi_runner.formats.coded import Coded, are_distinct, texts_of
 from poqi_runner.formats.table import Column, Table
 from poqi_runner.guessing.statistics import agreement_of_models, argmax_of, kind_of_cells, one_hot
 from poqi_runner.guessing.votes import columns_that_vote, votes_in
@@ -22,6 +24,12 @@ _COMPARED_ROWS = 10_000
 
 _COMPARED_COLUMNS = 200
 """Maximum number of unused columns that are examined."""
+
+_COLLISIONS = 12
+"""Number of equal pairs of cells that chance would give, from which their absence is by design."""
+
+_NARROW = 12
+"""Number of columns up to which a table is searched for two that name its rows."""
 
 _FEW_LABELS = 20
 """Number of distinct words up to which cells such as ``a,b,a`` are votes, and not sentences."""
@@ -108,6 +116,54 @@ def has_lists(column: Column) -> bool:
     has_repeats = any(len({*own}) < len(own) for own in lists)
     is_varied = len({*map(tuple, lists)}) > 1
     return len(labels) <= _FEW_LABELS and has_repeats and is_varied
+
+
+def keys_as_voters(found: Found, table: Table) -> str:
+    """Doubt voters of which one, with another column, names the rows, as a worker and a task do."""
+    if len(found.files.models) > 1 or any(part.model for part in found.schemas):
+        return ""
+    voters = [name for name, key in found.used.items() if key == "answer" and name in table.scalars]
+    if len(voters) < 2 or len(found.models) != len(voters):
+        return ""
+    pair = next((pair for pair in key_pairs(table.scalars) if {*pair} & {*voters}), None)
+    if pair is None:
+        return ""
+    if (
+        agreement_of_models(one_hot([votes_in(table.scalars[name]) for name in voters]))
+        > SIGNIFICANT
+    ):
+        return ""
+    return (
+        f"{pair[0]} and {pair[1]} together name each row of {table.path}, so it may have a row for "
+        "each answer"
+    )
+
+
+def key_pairs(
+    columns: Mapping[str, Column], collisions: int = _COLLISIONS
+) -> Iterator[tuple[str, str]]:
+    """Yield the pairs of columns whose values repeat, but never together, in a narrow table.
+
+    ``collisions`` is the least number of repetitions that chance would give.
+    """
+    if len(columns) > _NARROW:
+        return
+    heads = {name: _first_cells(column) for name, column in columns.items()}
+    counts = {name: len(own.used) for name, own in heads.items()}
+    repeating = [name for name, own in heads.items() if 1 < counts[name] <= len(own.codes) / 2]
+    for one, other in combinations(repeating, 2):
+        pairs = heads[one].codes * len(heads[other].values) + heads[other].codes
+        by_chance = comb(len(pairs), 2) / (counts[one] * counts[other])
+        if by_chance >= collisions and are_distinct(pairs):
+            yield one, other
+
+
+def _first_cells(column: Column) -> Coded:
+    """Encode only the first cells of a column, which can have millions."""
+    held = column.held
+    if isinstance(held, Coded):
+        return held.take(slice(_COMPARED_ROWS))
+    return Coded.of(held[:_COMPARED_ROWS])
 
 
 def several_voters_in_a_file(found: Found) -> str:

@@ -267,7 +267,9 @@ def _column(cells: object) -> Column:
                 return Column("", array)
             objects = np.asarray(cells, np.object_)
             # Names for each pixel; but a list of pairs such as ("cat", 0.9) is not a mask.
-            if array.ndim > 1 and all(isinstance(one, str | None) for one in objects.flat):
+            # An array of objects with class numbers is a mask with gaps.
+            labels = str | int | None if isinstance(cells, np.ndarray) else str | None
+            if array.ndim > 1 and all(isinstance(one, labels) for one in objects.flat):
                 return Column("", Coded.of(objects).mapped(plain_value))
             cells = cells if isinstance(cells, list) else array.tolist()
     return column_of_objects("", [*cast("Iterable[object]", cells)])

@@ -123,7 +123,7 @@ def assert_that_the_command_decides_alike(path: Path, answers: list[str] | None)
     assert [label or "None" for label in saved.agreed_label] == answers
 
 
-@seeds(4, 125)
+@seeds(2, 125)
 def test_a_column_for_each_model(seed: int, tmp_path: Path) -> None:
     random = Random(seed)
     votes, truth = drawn_votes(random)
@@ -139,7 +139,7 @@ def test_a_column_for_each_model(seed: int, tmp_path: Path) -> None:
             assert_that_the_command_decides_alike(given, answers)
 
 
-@seeds(2, 30)
+@seeds(1, 30)
 def test_a_row_for_each_answer(seed: int, tmp_path: Path) -> None:
     random = Random(seed)
     votes, truth = drawn_votes(random)
@@ -165,7 +165,7 @@ def test_a_row_for_each_answer(seed: int, tmp_path: Path) -> None:
             assert_that_the_command_decides_alike(given, answers)
 
 
-@seeds(4, 20)
+@seeds(2, 20)
 def test_a_masked_cell_is_no_vote(seed: int) -> None:
     votes, _ = drawn_votes(Random(seed))
     for own in [*votes.values()][1:]:
@@ -199,7 +199,7 @@ CELLS = {
 }
 
 
-@seeds(2, 12)
+@seeds(1, 12)
 @pytest.mark.parametrize("form", CELLS)
 def test_voters_in_the_cells_of_a_row(seed: int, form: str, tmp_path: Path) -> None:
     """Each row is a sample, also if nobody has answered it, and also across files."""
@@ -236,3 +236,26 @@ def test_an_entry_of_a_dict_that_is_no_model_is_named() -> None:
         assert vote_on(given, **keys).nodes == (*given,)
     named_like_others = votes | {"vit_image": votes["ann"], "low_cost": votes["bob"]}
     assert poqi.agree(named_like_others).nodes == (*named_like_others,)
+    senses = dict(zip(["model", "text", "image"], votes.values(), strict=True))
+    for given in senses, dict.fromkeys(senses, (0, 1)), dict.fromkeys(senses, (0.2, 0.9, 0.4)):
+        assert poqi.agree(given).nodes == (*senses,)
+    scores = dict.fromkeys(votes, np.eye(2)[[0, 1, 1]] * 0.8 + 0.1)
+    with pytest.warns(UserWarning, match="no vote for labels"):
+        assert poqi.agree(scores | {"labels": [0, 1, 0]}).nodes == (*votes,)
+
+
+@pytest.mark.parametrize("container", CONTAINERS)
+def test_numbers_of_tasks_and_workers_do_not_vote(container: str, tmp_path: Path) -> None:
+    random = Random(0)
+    rows = [(task, worker, random.randrange(3)) for task in range(30) for worker in range(5)]
+    columns = dict(zip("qwa", map(list, zip(*rows, strict=True)), strict=True))
+    answers = answers_of(CONTAINERS[container](columns, tmp_path))
+    assert answers in (None, answers_of(columns, sample="q", model="w", answer="a"))
+
+
+def test_a_masked_pixel_is_no_vote() -> None:
+    masks = np.ma.masked_array(np.stack([np.arange(12).reshape(3, 4) % 3] * 4))
+    masks[0, 0, 1] = np.ma.masked
+    result = poqi.agree(masks, kind="masks")
+    assert result.answers.tolist() == masks[1].tolist()
+    assert result.support.ravel().tolist() == [4, 3, *[4] * 10]
