@@ -1,7 +1,7 @@
 """Tell whether the lists in a dict are all models, or the columns of a table.
 
 In ``{"id": [...], "ann": [...], "bob": [...]}`` the id must not vote, as it would not in a data
-frame.  A wrong answer is no sign of a table, as any entry may be a liar's.
+frame.  Wrong answers do not show a table, as any entry may be a liar's.
 """
 
 from collections import Counter
@@ -41,7 +41,7 @@ def _have_same_rows(one: Table, other: Table) -> bool:
 
 
 def table_of_entries(models: Mapping[str, Table], settings: Schema) -> Table | None:
-    """Return the entries as one table if some of them are evidently no models; else None."""
+    """Return the entries as one table if some of them are evidently not models; else None."""
     columns = _columns_of(models)
     if not columns:
         return None

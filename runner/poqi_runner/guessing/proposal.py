@@ -214,7 +214,7 @@ def _legends(groups: Sequence[_Group]) -> list[_Group]:
 def _sort_out_failed(
     failed: Sequence[tuple[Table, DataError]], read: Sequence[Table], files: GivenFiles
 ) -> None:
-    """Leave out the tables without a layout that are no models; the others become failed models.
+    """Leave out the tables without a layout, unless they look like models, which then fail.
 
     Raises:
         DataError: half of the models have failed.

@@ -82,7 +82,7 @@ def _possible_voters(
         for name in unused[:_COMPARED_COLUMNS]
         if name not in named and kind_of_cells([scalars[name]]) not in ("fraction", "nothing")
     }
-    # Beside scores, a column with a model's best class is no further voter.
+    # Beside scores, a column with a model's best class is not a further voter.
     return {
         name: cells
         for name, cells in columns.items()

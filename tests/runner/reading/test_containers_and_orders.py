@@ -1,4 +1,4 @@
-"""The same votes give the same answers in any container, in the order of the rows, or PoQI asks."""
+"""Equal votes give equal answers in any container, in the order of the rows, or PoQI asks."""
 
 import csv
 import json
