@@ -27,7 +27,7 @@ from poqi_core.interning import Numbering
 UNBORN, FAILED = -1, -2
 """The states of a process before ``start``, and after an error."""
 
-_STEPS_AT_ONCE = 10_000
+_STEPS_AT_ONCE, _CALLS_AT_ONCE = 10_000, 1_000
 _BITS = 16
 _FIELD = (1 << _BITS) - 1
 
@@ -215,7 +215,7 @@ class LoneProcess:
                 context.made.clear()
         for context in self.contexts:  # The list grows meanwhile.
             for given in list(self._each_variant(context.given)):
-                if context.made.get(given, 0) < len(context.calls):
+                while context.made.get(given, 0) < len(context.calls):
                     self._make_calls(context, given)
                     yield
             yield from self._apply(context)
@@ -225,8 +225,9 @@ class LoneProcess:
             raise NoProofError
 
     def _make_calls(self, context: Context, given: Given) -> None:
-        calls, signed = context.calls[context.made.get(given, 0) :], self._values.signed
-        context.made[given] = len(context.calls)
+        made, signed = context.made.get(given, 0), self._values.signed
+        calls = context.calls[made : made + _CALLS_AT_ONCE]
+        context.made[given] = made + len(calls)
         count_work(len(calls))
         held = frozenset[int]().union(*(signed(value) for _, value in given if value >= 0))
         for call, answer in zip(calls, self._effects.answers(given, calls), strict=True):
