@@ -358,6 +358,12 @@ class ProtocolRuns(Generic[Kind]):
         named = [one for one in found.results if self._is_reported(one)]
         return replace(found, results=tuple(named))
 
+    def copied(self) -> "ProtocolRuns[Kind]":
+        """Return the same runs, without what the searches have learnt about the protocol."""
+        return ProtocolRuns(
+            self.prototypes, self._conditions, self.faults, self.within, self._settings, self.lies
+        )
+
     def _without_liveness(self) -> "ProtocolRuns[Kind]":
         never = Conditions(self._conditions.never, {}, {}, {})
         return ProtocolRuns(

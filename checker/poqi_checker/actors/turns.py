@@ -36,6 +36,8 @@ _WORK_BEFORE_WHOLE, _PATIENCE = 20_000_000, 10
 """When whole messages are tried beside assembled ones, and how much longer those may then take."""
 _WORK_BEFORE_PROOF, _PROOF_SHARE, _PROOF_LEAD = 2_000_000, 10, 60_000_000
 """When a proof begins, how many times the searches' work it gets, and up to what lead."""
+_WORK_BEFORE_HONEST_PROOF, _HONEST_SHARE = 3_000_000, 0.1
+"""The same without liars, where a search mostly wins.  With logs, the proof gets an equal share."""
 
 TOO_MANY_LIES = "liars can put together more messages than were tried"
 """Reason for an undetermined verdict."""
@@ -91,7 +93,7 @@ class Sweep(Generic[Kind]):
         self._engine, self._budget, self._folder = engine, budget, folder
         self.has_liars = any(runs.faults.lying for runs in choices)
         self.is_saved, self.is_long = folder is not None, False
-        self.may_be_reduced = self.has_liars and engine == "auto" and not self.is_saved
+        self.may_be_reduced = engine == "auto" and not self.is_saved
         self._queue = deque(choices)
         self._parts: dict[ProtocolRuns[Kind], Findings] = {}
         self._known: dict[ProtocolRuns[Kind], int] = {}
@@ -112,8 +114,13 @@ class Sweep(Generic[Kind]):
         """Whether every property has a counterexample."""
         return self._budget.has_violated(self.choices[0].properties)
 
-    def take_turn(self, random: RandomTurns, most: float = math.inf) -> None:
-        """Search the next choice with at most so much work, beside that of the ``random`` runs."""
+    def take_turn(
+        self, random: RandomTurns, most: float = math.inf, proof: "_Proof[Kind] | None" = None
+    ) -> None:
+        """Search the next choice with at most so much work, beside that of the ``random`` runs.
+
+        Without liars a turn lasts until the search ends, so ``proof`` has its turns meanwhile.
+        """
         runs, budget, known = self.left[0], self._budget, len(self.lies)
         self._queue.rotate(-self._queue.index(runs) - 1)
         began, was_violated = budget.work.done - random.work, self.is_all_violated
@@ -126,6 +133,8 @@ class Sweep(Generic[Kind]):
             random.take_turn()
             if random.has_counterexample and self.is_all_violated and not was_violated:
                 return not self.is_saved
+            if proof is not None and not self.has_liars and proof.has_answered_beside(random):
+                return True
             return budget.work.done - random.work - began > most
 
         name = f"{self.choices.index(runs)}-{known}"
@@ -206,6 +215,7 @@ class _Proof(Generic[Kind]):
             runs.can_be_proved_by_splitting for runs in sweep.choices
         )
         self.is_found, self.has_counterexample, self.work = False, False, 0
+        self._began = budget.work.done
         self._prover: Prover[Kind] | None = None
         self._pieces: Iterator[None] = iter(())
 
@@ -213,34 +223,50 @@ class _Proof(Generic[Kind]):
     def work_due(self) -> int:
         """The length of the next turn; none is due before a search has turned out to be long."""
         searched = self._sweep.work
-        if not (self.is_open and (self._sweep.is_long or searched >= _WORK_BEFORE_PROOF)):
+        is_long = self._sweep.is_long or searched >= _WORK_BEFORE_PROOF
+        if not (self.is_open and self._sweep.has_liars and is_long):
             return 0
         return min(_PROOF_SHARE * (searched + 2 * _FIRST_TURN), _PROOF_LEAD + searched) - self.work
 
-    def take_turn(self, random: RandomTurns) -> None:
-        """Work on the proof for as long as is due, beside the ``random`` runs."""
+    def has_answered_beside(self, random: RandomTurns) -> bool:
+        """Take a turn in the middle of a search without liars; return whether that can end."""
+        searched = self._budget.work.done - self._began - random.work - self.work
+        if not self.is_open or searched < _WORK_BEFORE_HONEST_PROOF or self._sweep.is_all_violated:
+            return False
+        share = 1 if self._prover is not None and self._prover.logs else _HONEST_SHARE
+        if share * searched > self.work:
+            activity = self._budget.work.activity
+            self.take_turn(random, share * searched - self.work)
+            self._budget.work.activity = activity
+        return self.is_found or (self.has_counterexample and self._sweep.is_all_violated)
+
+    def take_turn(self, random: RandomTurns, due: float) -> None:
+        """Do so much work on the proof, beside that of the ``random`` runs."""
         # Lazy import: NumPy is slow to load, and most searches are over before they need it.
         from poqi_checker.actors.proof.prover import Prover
         from poqi_checker.actors.proof.values import NoProofError
 
-        budget, due = self._budget, self.work_due
+        budget, beside = self._budget, self._budget.beside()
         began = budget.work.done - random.work
         if self._prover is None:
-            self._prover = Prover(self._sweep.choices, budget)
+            # A search that is waiting must not miss a fact that the proof learns.
+            self._prover = Prover([runs.copied() for runs in self._sweep.choices], budget)
             self._pieces = self._prover.work()
         violations = len(budget.violated)
         try:
-            with bounded_by(budget):
+            with bounded_by(beside):
                 for _ in self._pieces:
                     budget.work.activity = self._prover.activity
                     random.take_turn()
-                    if budget.work.done - random.work - began > due or self._sweep.is_all_violated:
+                    is_over = budget.work.done - random.work - began > due
+                    if is_over or budget.exhausted or self._sweep.is_all_violated:
                         break
                     check_budget()
                 else:
                     self.is_found, self.is_open = True, False
         except (NoProofError, ExhaustedError):
             self.is_open, self._prover, self._pieces = False, None, iter(())
+        budget.exhausted = budget.exhausted or beside.exhausted
         self.has_counterexample |= len(budget.violated) > violations
         self.work += budget.work.done - random.work - began
 
@@ -262,7 +288,7 @@ class _Proof(Generic[Kind]):
         )
         if prover.logs:
             names = ", ".join(sorted({name for _, name in prover.logs}))
-            note += f", without {names}, each of which is treated as a log"
+            note += f", which leave out what is treated as a log: {names}"
         results = sweep.results(), prover.states, prover.steps
         count = len(sweep.choices)
         return Findings(*results, 0, True, 0, None, (note,), instances=count, finished=count)
@@ -290,18 +316,17 @@ def explore_every_choice(
     while (sweep.left or sweep.lies.is_cut) and budget.exhausted is None:
         may_limit = with_whole is not None and sweep.lies.has_assembled
         is_slow = sweep.work > _WORK_BEFORE_WHOLE and not sweep.is_saved
-        may_be_long = sweep.has_liars or random.has_counterexample
+        may_be_long = sweep.has_liars or random.has_counterexample or proof.has_counterexample
         if sweep.is_all_violated and may_be_long and not sweep.is_saved:
-            sweep.look_for_shorter_runs(
-                random, 0 if proof.has_counterexample else _WORK_FOR_SHORTER
-            )
+            for_shorter = 0 if proof.has_counterexample else _WORK_FOR_SHORTER
+            sweep.look_for_shorter_runs(random, for_shorter)
             break
-        if proof.work_due > 0:
-            proof.take_turn(random)
-            if proof.is_found:
-                random.finish()
-                if budget.exhausted is None:
-                    return proof.findings()
+        if proof.is_found:
+            random.finish()
+            if budget.exhausted is None:
+                return proof.findings()
+        elif proof.work_due > 0:
+            proof.take_turn(random, proof.work_due)
         elif whole is None and with_whole and may_limit and (is_slow or sweep.lies.is_cut):
             whole = with_whole()
         elif whole is not None and whole.left and (whole.work < sweep.work or not sweep.left):
@@ -312,7 +337,7 @@ def explore_every_choice(
             if whole is not None and not whole.left:
                 work = _WORK_BEFORE_WHOLE + _PATIENCE * whole.work - sweep.work
             if work > 0 and sweep.left:
-                sweep.take_turn(random, work)
+                sweep.take_turn(random, work, proof)
             elif whole is None:
                 break
             else:

@@ -24,6 +24,7 @@ SETS = (
         "len({s for s, v in self.log if v == value}) >= COUNT",
         "sum(1 for s, v in self.log if v != self.x) == COUNT",
         "len(self.log) == COUNT",
+        "len(votes := [s for s, v in self.log if v == value]) == COUNT and 0 in votes",
         "(0, VALUE) in self.log",
         "(sender, 1 - value) not in self.log",
         "any(v > self.x for _, v in self.log)",
@@ -118,7 +119,7 @@ def random_source(seed: int) -> str:
         timer=indent(random.choice((rule(), "pass", "pass")), " " * 8),
         receive=indent("\n".join(receive), " " * 8),
         arguments=(
-            f"liars=1, never={{{', '.join(sorted(never))}}}, "
+            f"liars={seed % 3 > 0:d}, never={{{', '.join(sorted(never))}}}, "
             "in_the_end={'moves': lambda all: any(one.x for one in all)}, "
             "settles={'agree': lambda all: len({one.x for one in all}) == 1}, "
             f"leads_to={{'follows': ({cause}, lambda all: len(all) < 2 or {goal}(all))}}"
@@ -133,6 +134,8 @@ PAIRS = [(x, y) for x in range(3) for y in range(3) if x or y]
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(turns, "_WORK_BEFORE_PROOF", 0)
     monkeypatch.setattr(turns, "_WORK_FOR_SHORTER", 0)
+    monkeypatch.setattr(turns, "_WORK_BEFORE_HONEST_PROOF", 0)
+    monkeypatch.setattr(turns, "_HONEST_SHARE", 100)
     monkeypatch.setattr(prover, "_VALUES_OF_A_LOG", 0)
     monkeypatch.setattr(CheckRuns, "pieces", lambda *arguments: iter(()))
 
@@ -162,6 +165,66 @@ def test_what_is_proved_holds_in_the_plain_search(seeds: range, tmp_path: Path) 
     print(proved)
     assert proved["safety with logs"]
     assert proved["liveness with logs"]
+
+
+BROADCAST = """
+from poqi import Process, Protocol
+
+class Node(Process):
+    def start(self):
+        self.is_ready, self.delivered, self.votes = False, None, {{}}
+        if self.me == 0:
+            self.send(self.everybody, ("offer", self.choose("a", "b")))
+
+    def count(self, kind, value):
+        return len(self.votes.get((kind, value), ()))
+
+    def receive(self, sender, message):
+        kind, value = message
+        if kind == "offer":
+            if sender == 0 and not hasattr(self, "has_echoed"):
+                self.has_echoed = True
+                self.send(self.everybody, ("echo", value))
+            return
+        self.votes.setdefault(message, set()).add(sender)
+        if not self.is_ready and (self.count("echo", value) > 2 or self.count("ready", value) > 1):
+            self.is_ready = True
+            self.send(self.everybody, ("ready", value))
+        if self.count("ready", value) >= {readies}:
+            self.delivered = self.delivered or value
+
+protocol = Protocol(
+    [Node] * 4,
+    liars=1,
+    never={{"two values": lambda all: len({{one.delivered for one in all}} - {{None}}) > 1}},
+    leads_to={{
+        "totality": (
+            lambda nodes: any(one.delivered for one in nodes),
+            lambda nodes: all(one.delivered for one in nodes),
+        )
+    }},
+)
+"""
+
+
+def is_proved(protocol: Protocol) -> bool:
+    """Return whether a check of some seconds ends with a proof by logs."""
+    budget = Budget()
+    budget.is_turn_over = lambda: budget.work.done > 8_000_000
+    found = protocol.check(budget=budget)
+    return found.verdict.value == "holds" and "as a log: votes" in found.notes[-1]
+
+
+@pytest.mark.long
+def test_brachas_broadcast_with_four_nodes_is_proved_with_totality(tmp_path: Path) -> None:
+    assert is_proved(loaded(BROADCAST.format(readies=3), tmp_path / "broadcast.py"))
+
+
+@pytest.mark.long
+def test_totality_is_not_proved_if_a_node_delivers_too_early(tmp_path: Path) -> None:
+    protocol = loaded(BROADCAST.format(readies=2), tmp_path / "broadcast.py")
+    assert is_proved(protocol.only(["two values"]))
+    assert not is_proved(protocol.only(["totality"]))
 
 
 UNUSUAL = """

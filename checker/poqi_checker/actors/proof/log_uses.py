@@ -52,6 +52,7 @@ class Query(NamedTuple):
         is_subscript: whether it looks at this key with brackets.
         selection: if it iterates over the log, code for a list with an item for each one it uses.
         is_blind: whether the order of a dictionary cannot matter, as when votes are counted.
+        is_list: whether it is a list comprehension over the log itself.
     """
 
     code: CodeType
@@ -60,6 +61,7 @@ class Query(NamedTuple):
     is_subscript: bool
     selection: CodeType | None
     is_blind: bool
+    is_list: bool
 
 
 class _Source:
@@ -233,6 +235,7 @@ def _query(path: list[ast.expr], log: ast.Attribute, owner: str) -> Query | None
         key is not None and isinstance(path[1], ast.Subscript),
         None if selection is None else compiled(selection),
         key is not None or _is_blind(path),
+        isinstance(path[-1], ast.ListComp) and path[1] is path[-1],
     )
 
 

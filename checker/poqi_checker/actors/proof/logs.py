@@ -154,6 +154,19 @@ class LogTables:
                 inner.add(self.values.thawed(element, reverses=reverses))
         return log
 
+    def lists_set(self, query: Query, initial: int) -> bool:
+        """Return whether a query makes a list from a set that was empty, in any order."""
+        return query.is_list and self.filled(initial, ()) == set()
+
+    def given_to(
+        self, query: Query, initial: int, entries: Sequence[int], *, reverses: bool = False
+    ) -> object:
+        """Return the log that a query gets: a list in place of a set whose order it can see."""
+        if not self.lists_set(query, initial):
+            return self.filled(initial, entries, reverses=reverses)
+        slots = (self.entries.values[entry].slot for entry in dict.fromkeys(entries))
+        return [self.values.thawed(slot[1], reverses=reverses) for slot in slots]
+
 
 def can_be_log(frozen: Hashable) -> bool:
     """Return whether a log can have this initial value."""
@@ -273,14 +286,15 @@ class Logs:
             contents, masks = self._results_of(name, use, _inputs(process, use, frame), frame)
         except Exception:
             raise self.refusal(name) from None
-        # An earlier query of this call may have ruled out some contents.
-        before = self.asked.get(contents, -1)
+        # An earlier query of this call may have ruled out some contents, but not orders of a set.
+        is_list = self._tables.lists_set(use, self.initial[name])
+        before = -1 if is_list else self.asked.get(contents, -1)
         options = [(mask & before, signatures) for mask, signatures in masks if mask & before]
         mask, signatures = Process.choose(process, *options)
         self.asked[contents] = mask
         self.signatures |= signatures
         entries = *contents.every[_lowest(mask)], *self._added_to(name)
-        return self._tables.filled(self.initial[name], entries, reverses=self._reverses)
+        return self._tables.given_to(use, self.initial[name], entries, reverses=self._reverses)
 
     def _added_to(self, name: str) -> tuple[int, ...]:
         entries = self._tables.entries.values
@@ -359,7 +373,8 @@ class Logs:
             slots = {it: slots[it] for it in slots if self._values.frozen[it[1]] == key}
         elif query.selection is not None and not (empty or self._is_nested.get(name)):
             slots = {it: slots[it] for it in slots if any(map(is_selected, slots[it]))}
-        in_every_order = type(empty) is dict and not query.is_blind
+        has_order = type(empty) is dict or tables.lists_set(query, initial)
+        in_every_order = has_order and not query.is_blind
         listed = tuple(sorted((slot, tuple(entries)) for slot, entries in slots.items()))
         if (listed, in_every_order) not in tables.contents:
             contents = Contents(dict(listed), in_every_order=in_every_order)
@@ -403,9 +418,9 @@ class _Evaluation:
         count_work(_WORK_OF_A_CONTENT * len(contents.every))
         tables, masks = self._tables, dict[int, int]()
         for index, content in enumerate(contents.every):
-            result = self._result(tables.filled(self._initial, (*content, *added)))
+            result = self._result(tables.given_to(self._query, self._initial, (*content, *added)))
             backwards = content[::-1] if self._query.is_blind else content
-            other = tables.filled(self._initial, (*backwards, *added), reverses=True)
+            other = tables.given_to(self._query, self._initial, (*backwards, *added), reverses=True)
             if self._result(_with_reversed_sets(other)) != result:
                 raise ValueError("the result depends on an order")
             masks[result] = masks.get(result, 0) | 1 << index
