@@ -147,6 +147,7 @@ class LabellingObserver(Generic[Shown, Seen]):
     ) -> None:
         """Wrap ``observer``; ``others`` names the properties that cells check."""
         self._others = others
+        self.in_the_end = getattr(observer, "in_the_end", True)
         self.start, self.observe, self._observer = observer.start, observer.observe, observer
         self._conditions = {_EFFECT + name: one.effect for name, one in liveness.items()}
         for name, one in liveness.items():

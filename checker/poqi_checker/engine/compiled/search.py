@@ -86,6 +86,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         """
         self.processes = processes = Processes(tables, observer) if processes is None else processes
         self._saver, self._alike = saver, alike
+        self._judges_ends = bool(getattr(observer, "in_the_end", True))
         self._symmetry: Symmetry | None = None
         self.automata = processes.automata
         self._initial = processes.initial()
@@ -141,7 +142,10 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
             complete = self._begin(budget, unfinished)
             while complete and self._sizes[-1]:
                 depth = len(self._sizes) - 1
-                self._open -= {name for name in self._open if limits.get(name, depth + 1) <= depth}
+                self._steps.note_sent(self._occurs)
+                # Whether a state is stuck shows only when it is expanded.
+                shortest = depth if self._judges_ends else depth + 1
+                self._open -= {name for name in limits if limits[name] <= shortest}
                 if not self._open:
                     self._save(depth + 1, self._transitions)
                     break
