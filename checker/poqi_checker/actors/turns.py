@@ -216,6 +216,7 @@ class _Proof(Generic[Kind]):
         )
         self.is_found, self.has_counterexample, self.work = False, False, 0
         self._began = budget.work.done
+        self._is_check_over = budget.is_turn_over
         self._prover: Prover[Kind] | None = None
         self._pieces: Iterator[None] = iter(())
 
@@ -247,6 +248,7 @@ class _Proof(Generic[Kind]):
         from poqi_checker.actors.proof.values import NoProofError
 
         budget, beside = self._budget, self._budget.beside()
+        beside.is_turn_over = self._is_check_over
         began = budget.work.done - random.work
         if self._prover is None:
             # A search that is waiting must not miss a fact that the proof learns.

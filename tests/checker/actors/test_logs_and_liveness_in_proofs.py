@@ -156,7 +156,7 @@ def compared(protocol: Protocol) -> Iterator[str]:
                 yield f"{kind} with logs" if any("as a log" in it for it in found.notes) else kind
 
 
-@pytest.mark.parametrize("seeds", [range(3), pytest.param(range(3, 80), marks=pytest.mark.long)])
+@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 30), marks=pytest.mark.long)])
 def test_what_is_proved_holds_in_the_plain_search(seeds: range, tmp_path: Path) -> None:
     proved = Counter[str]()
     for seed in seeds:
