@@ -32,6 +32,8 @@ from poqi_core.runs.lock_step_rounds import NodeInRound, RoundRules
 
 _WORK_OF_AN_EVENT = 10
 """The work of trying one event at a node."""
+_WORK_OF_A_NODE = 30
+"""The work for each node in a combination of what all nodes do in a round."""
 
 
 class ObservedNode(NamedTuple):
@@ -239,6 +241,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
             *(local.ends.items() for local in self._local_rounds_from(global_state))
         ):
             check_budget()
+            count_work(_WORK_OF_A_NODE * len(combination))
             ends = [end for end, _ in combination]
             losses = global_state.losses - sum([end.node.lost for end in ends])
             if losses >= 0:

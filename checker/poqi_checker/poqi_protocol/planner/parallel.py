@@ -205,8 +205,9 @@ class InstanceSweep:
         if evidence_first_applies(self._question):
             return [list(alike) for _, alike in groupby(instances, attrgetter("byzantine"))]
         are_quick = all(entry.name in self._composed for entry in self._wanted(thoroughness))
-        size = _IN_A_SHARE if are_quick and self._question.samples == 1 else 1
-        size = 1 if self._shortens else size
+        size = 1
+        if are_quick and self._question.samples == 1 and not self._shortens:
+            size = max(1, min(_IN_A_SHARE, len(instances) // self._limits.workers))
         return [instances[first : first + size] for first in range(0, len(instances), size)]
 
     def _search_share(
