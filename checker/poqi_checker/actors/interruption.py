@@ -19,7 +19,7 @@ MOST_IN_BURST = 10
 """The most messages in a burst, counted once for each recipient; each one doubles the cases."""
 
 
-class Moment(NamedTuple):
+class MomentOfSend(NamedTuple):
     """How far a method has got when it calls ``send``.
 
     Attributes:
@@ -32,8 +32,8 @@ class Moment(NamedTuple):
 
 
 def interruptions(
-    sent: Sequence[Packet], moments: Sequence[Moment], network: NetworkKind
-) -> Iterator[tuple[Moment, list[Packet]]]:
+    sent: Sequence[Packet], moments: Sequence[MomentOfSend], network: NetworkKind
+) -> Iterator[tuple[MomentOfSend, list[Packet]]]:
     """Yield each way to crash in a call: its moment, and the packets that have got out.
 
     ``moments`` has an element for each packet in ``sent``.

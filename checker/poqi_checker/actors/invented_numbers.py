@@ -30,7 +30,7 @@ def with_invented_numbers(
     """Return ``found`` with what invented numbers violate, and whether every run was searched.
 
     The liars of ``choices`` must have :class:`.LiesWithNumbers`.  An error that only such a
-    number brings about is no violation.
+    number brings about is not a violation.
     """
     holding = {one.name for one in found.results if one.verdict is Verdict.HOLDS}
     if not holding or budget.exhausted is not None:

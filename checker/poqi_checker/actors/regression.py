@@ -2,8 +2,8 @@
 
 A step is matched by its process, its timer or sender, and the value of its message.  A step that
 has no effect any more is skipped.  If a process now sends another message than it did, the run is
-followed both without that message and with it.  A lie has no such successor: if it is no message
-of this protocol, the run is not *recognised*, and nothing is known.
+followed both without that message and with it.  A lie has no such successor: if it is not a
+message of this protocol, the run is not *recognised*, and nothing is known.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence

@@ -22,7 +22,7 @@ from poqi_checker.actors.diagnostics.purity import (
     difference_as_text,
 )
 from poqi_checker.actors.freeze import Strict, freeze_together, same_types, thaw
-from poqi_checker.actors.interruption import Moment, interruptions
+from poqi_checker.actors.interruption import MomentOfSend, interruptions
 from poqi_checker.actors.network.delivery import MessageListener, MessageNetwork
 from poqi_checker.actors.network.signatures import Publication
 from poqi_checker.actors.order import Shuffle
@@ -65,7 +65,7 @@ class _MethodResult(NamedTuple):
     sends: tuple[Packet, ...]
     chosen: tuple[str, ...]
     records: tuple[tuple[Hashable, ...], ...] = ()
-    moments: tuple[Moment, ...] = ()
+    moments: tuple[MomentOfSend, ...] = ()
 
 
 @dataclass
@@ -367,7 +367,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         for result in whole:
             sent = [one for one in result.sends if not isinstance(one.message, Publication)]
             # The messages of a start or a restart are one burst at its end.
-            end = Moment(result.local.memory, len(result.chosen), len(result.records))
+            end = MomentOfSend(result.local.memory, len(result.chosen), len(result.records))
             moments = result.moments or [end] * len(sent)
             for moment, out in interruptions(sent, moments, self.network.kind):
                 key = Strict(moment.memory)
@@ -460,7 +460,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         while True:
             turn = Turn(process, self._kinds, script)
             one = process_with(kind, memory, turn, shuffle)
-            moments = list[Moment]()
+            moments = list[MomentOfSend]()
             if cut:
                 turn.on_send = partial(self._note_moment, moments)
             try:
@@ -517,10 +517,10 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
             raise FailureError from None
         return ((FAILURE, words), *memory)
 
-    def _note_moment(self, moments: list[Moment], one: Process) -> None:
+    def _note_moment(self, moments: list[MomentOfSend], one: Process) -> None:
         memory = self._tracker.remember(type(one), vars(one))
         records = len(one._turn.recorded) if self._records else 0
-        moments.append(Moment(memory, len(one._turn.chosen), records))
+        moments.append(MomentOfSend(memory, len(one._turn.chosen), records))
 
     def shown_at_first(self, process: int, state: ProcessState) -> Seen:
         """Return the attributes that properties read in the initial state ``state``."""

@@ -94,7 +94,7 @@ class Lies:
         return self._told.get(lying, ())
 
     def unusual(self, lying: tuple[int, ...]) -> frozenset[Strict]:
-        """Return the lies on which an error is no violation, such as empty certificates."""
+        """Return the lies on which an error is not a violation, such as empty certificates."""
         self.told_by(lying)
         return self._unusual.get(lying, frozenset())
 

@@ -7,7 +7,7 @@ names the kind, if
 - its value decides the type of another field, wherever it stands; or else
 - it is a text or an enum at the start of a message, or has the name ``kind`` or ``type``.
 
-In doubt a field is no tag, which gives liars more messages.
+In doubt a field is not a tag, which gives liars more messages.
 """
 
 from collections import defaultdict
@@ -117,7 +117,7 @@ class Fit(IntEnum):
 
     WELL = auto()
     DOUBTFUL = auto()
-    """It has None where such messages never do, or the reverse."""
+    """The lie has None where such messages never do, or the reverse."""
     ILL = auto()
 
 
