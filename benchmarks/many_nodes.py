@@ -29,7 +29,6 @@ from poqi_checker.verdict import Verdict
 COMMANDS = {
     "paper": (
         *(f"compare --paper -n {n} -f {f}" for n, f in ((5, 1), (7, 1), (7, 2))),
-        "check -n 7 -f 2 --samples 2 --network rounds",
         "check -n 4 -f 1 --samples 3 --property integrity",
     ),
     "7": tuple(f"check -n 7 -f {f} --labels 3 --engine composed --workers 2" for f in (1, 2, 3)),
