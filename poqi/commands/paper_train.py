@@ -1,4 +1,4 @@
-"""Train a network of the paper on one of its data sets.
+"""Train a neural network of the paper on one of its data sets.
 
 Examples:
   poqi paper train --network resnet20 --data-set cifar10 --epochs 10 --output resnet20.safetensors

@@ -135,7 +135,7 @@ def agree(
         kind: the kind of answers, if it cannot be inferred: ``votes``, ``probabilities``,
             ``logits`` or ``masks``; ``texts`` for free text from language models; ``numbers`` to
             agree on the median; ``multilabel`` for several labels per sample; or ``boxes`` for
-            bounding boxes from torchvision or transformers.  Masks of pictures that differ in size
+            bounding boxes from torchvision or transformers.  Masks of images that differ in size
             come as a list or dict for each model, and give :class:`AgreedMasks`.
         min_support: the minimum number of models that must support the agreed answer.  With fewer,
             the sample stays undecided.
@@ -164,7 +164,7 @@ def agree(
             and says what to do.
 
     Example:
-        Three of four models say that the first picture is a dog, and the last model has no answer
+        Three of four models say that the first image is a dog, and the last model has no answer
         for the second one:
 
         >>> import poqi

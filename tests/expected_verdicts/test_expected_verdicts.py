@@ -52,9 +52,9 @@ def check(file: Path, command: str, capsys: pytest.CaptureFixture[str]) -> None:
     found = {}
     for result in json.loads(capsys.readouterr().out)["results"]:
         steps = result["steps"]
-        length = f" in {steps} step{'s' * (steps > 1)}" if steps else ""
+        length = f" in {steps} step{'s' if steps > 1 else ''}" if steps else ""
         found[result["property"]] = (
-            result["verdict"] + length + " vacuously" * (result["vacuous"] is True)
+            result["verdict"] + length + (" vacuously" if result["vacuous"] is True else "")
         )
     if os.environ.get("POQI_REWRITE_MATRIX"):
         text = rewritten(file.read_text(encoding="utf-8"), command, expected, found)

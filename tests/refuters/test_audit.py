@@ -66,7 +66,7 @@ def swap(file, size, first, second):
 
 def drop_bodies(file, size, first, second):
     rows = (f"DELETE FROM {table} WHERE position <= {first}" for table in TABLES[1:])
-    run(file, *rows, f"UPDATE state SET first_body = {first + 1}" * (second % 3 > 0))
+    run(file, *rows, f"UPDATE state SET first_body = {first + 1}" if second % 3 else "")
 
 
 def zero_a_page(file, size, first, second):

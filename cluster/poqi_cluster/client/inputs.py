@@ -12,7 +12,7 @@ def load_inputs(path: str | Path) -> Inputs:
     """Read the inputs in a file.
 
     Args:
-        path: a picture; an array whose first axis indexes the inputs (``.npy``); a text on each
+        path: an image; an array whose first axis indexes the inputs (``.npy``); a text on each
             line (``.txt``); a JSON value on each line (``.jsonl``); or a JSON list (``.json``).
 
     Raises:

@@ -40,14 +40,14 @@ class Agreement(VoteFindings):
         return svg_of(self)
 
     def save(self, path: str | Path) -> None:
-        """Write the agreed answers or a picture to a file, overwriting any existing file.
+        """Write the agreed answers or an image to a file, overwriting any existing file.
 
         The extension of ``path`` selects the content:
 
         - ``.csv``, ``.tsv``, ``.json``, ``.jsonl``, ``.parquet``: the table of :meth:`to_frame`.
         - ``.npz``: the array ``labels``, and ``support`` and the others that say how sure it is;
           ``.npy``: only ``labels``.  Both also work for masks.
-        - ``.svg``, ``.png``: the picture of :meth:`svg`.  PNG needs ``pip install '.[pictures]'``.
+        - ``.svg``, ``.png``: the image of :meth:`svg`.  PNG needs ``pip install '.[pictures]'``.
         - ``.html``: the report that a notebook shows, as one page.
 
         Raises:

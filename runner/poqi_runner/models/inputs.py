@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from io import BytesIO
 from pathlib import Path
-from typing import TypeAlias, cast
+from typing import NamedTuple, TypeAlias, cast
 
 import numpy as np
 
@@ -454,37 +454,62 @@ def _of_records(
     """Split records into names, true labels and inputs.  A single field of texts gives texts."""
     fields = [*dict.fromkeys(name for one in records for name in one)]
     _check_named(columns, fields, path)
+    truth, sample, pictures, free = _roles_of_fields(records, fields, columns, path)
+    labels = _texts(records, truth) if truth else ()
+    used, leaks = [*columns.used] or pictures[:1], Leaks()
+    if not used:
+        candidates = {one: _TextColumn(records, one) for one in free}
+        known = labels or _in_rows(columns.labels, len(records))
+        leaks = leaks_among(candidates, known, truth or "", [*columns.classes, *{*columns.labels}])
+        used = [one for one in candidates if one not in leaks.withheld]
+    found = _inputs_in(records, used, pictures, path)
+    beside = [one for one in fields if one not in used and one not in pictures]
+    return replace(
+        found,
+        names=_distinct(_texts(records, sample), path or "the table") if sample else found.names,
+        truth=labels,
+        meaning=_meaning_of_fields(used, truth, sample),
+        columns={**found.columns, **{one: [*_cells(records, one)] for one in beside}},
+        revealing=tuple(one for one in beside if one == truth or one in leaks.withheld),
+        are_named=bool(columns.used),
+        warnings=leaks.warnings,
+    )
+
+
+class _FieldRoles(NamedTuple):
+    """The fields with the true labels, the names and images, and those that may be inputs."""
+
+    truth: str | None
+    sample: str | None
+    pictures: list[str]
+    free: list[str]
+
+
+def _roles_of_fields(
+    records: Sequence[dict[str, object]],
+    fields: list[str],
+    columns: InputColumns,
+    path: Path | None,
+) -> _FieldRoles:
+    """Take the roles that the user has named, and find the others."""
     free = [one for one in fields if one not in (*columns.used, columns.sample, columns.truth)]
+    # The last field that is left must be the input, whatever it is called.
     truth = columns.truth or _column_of_truth(free if fields[1:] else [], path)
     free = [one for one in free if one != truth]
     pictures = [one for one in (*columns.used, *free) if _are_pictures(_cells(records, one))]
     sample = columns.sample
     if sample is None and (columns.used or free[1:]):
         sample = _column_of_names(records, [one for one in free if one not in pictures])
-    labels = _texts(records, truth) if truth else ()
-    used, leaks = [*columns.used] or pictures[:1], Leaks()
-    if not used:
-        candidates = {one: _TextColumn(records, one) for one in free if one != sample}
-        known = labels or _in_rows(columns.labels, len(records))
-        leaks = leaks_among(candidates, known, truth or "", [*columns.classes, *{*columns.labels}])
-        used = [one for one in candidates if one not in leaks.withheld]
-    found = _inputs_in(records, used, pictures, path)
+    return _FieldRoles(truth, sample, pictures, [one for one in free if one != sample])
+
+
+def _meaning_of_fields(used: list[str], truth: str | None, sample: str | None) -> str:
     meaning = [f"the {'columns' if used[1:] else 'column'} {listed(used)}"]
     if truth:
         meaning.append(f"true labels: {truth}")
     if sample:
         meaning.append(f"names: {sample}")
-    beside = [one for one in fields if one not in used and one not in pictures]
-    return replace(
-        found,
-        names=_distinct(_texts(records, sample), path or "the table") if sample else found.names,
-        truth=labels,
-        meaning="; ".join(meaning),
-        columns={**found.columns, **{one: [*_cells(records, one)] for one in beside}},
-        revealing=tuple(one for one in beside if one == truth or one in leaks.withheld),
-        are_named=bool(columns.used),
-        warnings=leaks.warnings,
-    )
+    return "; ".join(meaning)
 
 
 def _inputs_in(

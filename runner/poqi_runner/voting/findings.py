@@ -1,4 +1,4 @@
-"""What a vote found, without any way to show it: tables, pictures and files build on this."""
+"""What a vote found, without any way to show it: tables, images and files build on this."""
 
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass
@@ -52,7 +52,7 @@ class VoteFindings:
         unreadable: the number of texts that state no clear answer, and so count as abstentions.
         truth: the true classes for the report, like ``labels``, with -1 where unknown; or None.
         previews: the inputs for the report: name of a sample, or its number as text -> a text, or
-            a small picture as PNG, JPEG or WebP.  Only the samples that are shown are looked up.
+            a small image as PNG, JPEG or WebP.  Only the samples that are shown are looked up.
         known: the samples whose answer the vote was given, and whom it left out; or None.
         run: what the nodes sent and decided, if their messages were simulated; or None.
         accuracy: the comparison that ``poqi evaluate`` makes; or None.

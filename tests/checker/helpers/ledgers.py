@@ -279,7 +279,7 @@ class Ledgers(System[Keeper, Event, Message, SignedHeads]):
         """Describe an event in words."""
         match event:
             case Deciding(has_entry):
-                return f"decides sample {state.sample}" + ", but gets no entry" * (not has_entry)
+                return f"decides sample {state.sample}{'' if has_entry else ', but gets no entry'}"
             case Restarting(None):
                 return "starts in the recovered cluster"
             case Restarting(kept):

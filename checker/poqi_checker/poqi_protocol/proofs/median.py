@@ -78,7 +78,8 @@ def _shown(model: z3.ModelRef) -> str:
 
     honest: Sequence[int] = value(LOWEST_HONEST), value(HIGHEST_HONEST)
     numbers = ", ".join(
-        f"{value(ASCENDING(index))}{'*' * (index in honest)}" for index in range(value(COUNT))
+        f"{value(ASCENDING(index))}{'*' if index in honest else ''}"
+        for index in range(value(COUNT))
     )
     return f"N={value(NODES)}, f={value(FAULTS)}: numbers {numbers} (honest: *)"
 

@@ -22,7 +22,7 @@ _SHOWN = 10
 """Maximum number of boxes in the printed table."""
 
 Detections: TypeAlias = dict[str, NDArray[np.float64] | list[Hashable] | list[int] | list[bool]]
-"""Boxes in one picture, in torchvision's format.
+"""Boxes in one image, in torchvision's format.
 
 - ``boxes``: the left, top, right and bottom edges; shape (boxes, 4).
 - ``labels``: the class of each box.
@@ -35,7 +35,7 @@ class AgreedBoxes:
     """Boxes on which models agree.  ``repr`` prints the first ten.
 
     Attributes:
-        answers: one dict per picture.  Each key below maps to a list or array with one entry per
+        answers: one dict per image.  Each key below maps to a list or array with one entry per
             agreed box:
 
             - ``boxes``: the median of each edge; shape (boxes, 4).
@@ -47,8 +47,8 @@ class AgreedBoxes:
             - ``scores``, if most models give any: the highest score that at least half of the
               models reach.
         vote: the vote on the groups of overlapping boxes.  Each group is a sample named
-            ``(picture index, group number)``.  Its ``liars_withstood`` is at most 1.
-        samples: the names of the pictures; empty if they have none.
+            ``(image index, group number)``.  Its ``liars_withstood`` is at most 1.
+        samples: the names of the images; empty if they have none.
     """
 
     answers: tuple[Detections, ...]
@@ -57,7 +57,7 @@ class AgreedBoxes:
 
     @property
     def detected(self) -> list[Detected]:
-        """The agreed boxes of each picture, as arrays; their scores are NaN if there are none."""
+        """The agreed boxes of each image, as arrays; their scores are NaN if there are none."""
         return [
             Detected(
                 np.asarray(picture["boxes"]),

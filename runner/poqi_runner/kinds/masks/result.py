@@ -1,4 +1,4 @@
-"""Class ``AgreedMasks``, the result of :func:`poqi.agree` for pictures that differ in size."""
+"""Class ``AgreedMasks``, the result of :func:`poqi.agree` for images that differ in size."""
 
 from collections.abc import Hashable
 from dataclasses import dataclass
@@ -18,12 +18,12 @@ from poqi_runner.report.vote import vote_report
 
 @dataclass(frozen=True, eq=False, repr=False)
 class AgreedMasks:
-    """Masks on which models agree, for pictures that differ in size.
+    """Masks on which models agree, for images that differ in size.
 
     Attributes:
-        vote: the vote on all pixels, one picture after the other.
-        samples: the names of the pictures; empty if they have none.
-        shapes: the shape of each picture.
+        vote: the vote on all pixels, one image after the other.
+        samples: the names of the images; empty if they have none.
+        shapes: the shape of each image.
     """
 
     vote: Agreement
@@ -32,17 +32,17 @@ class AgreedMasks:
 
     @property
     def labels(self) -> tuple[NDArray[np.int64], ...]:
-        """For each picture, the number of each pixel's agreed class, or -1."""
+        """For each image, the number of each pixel's agreed class, or -1."""
         return (*split_pixels(self.vote.labels, self.shapes),)
 
     @property
     def answers(self) -> tuple[NDArray[np.object_], ...]:
-        """For each picture, each pixel's agreed class, by name if classes have names, or None."""
+        """For each image, each pixel's agreed class, by name if classes have names, or None."""
         return (*split_pixels(self.vote.answers, self.shapes),)
 
     @property
     def support(self) -> tuple[NDArray[np.int64], ...]:
-        """For each picture, the number of models that gave each pixel its agreed class."""
+        """For each image, the number of models that gave each pixel its agreed class."""
         return (*split_pixels(self.vote.support, self.shapes),)
 
     def save(self, path: str | Path) -> None:
@@ -51,7 +51,7 @@ class AgreedMasks:
         A file that ends in ``.html`` gets the report.
 
         Raises:
-            ValueError: the file has another ending.
+            ValueError: the file has an unsupported extension.
             OSError: the file cannot be written.
         """
         save(Path(path), Results(arrays=self.arrays, report=self.report))
