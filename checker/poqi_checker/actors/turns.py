@@ -37,7 +37,7 @@ _WORK_BEFORE_WHOLE, _PATIENCE = 20_000_000, 10
 _WORK_BEFORE_PROOF, _PROOF_SHARE, _PROOF_LEAD = 2_000_000, 10, 60_000_000
 """When a proof begins, how many times the searches' work it gets, and up to what lead."""
 _WORK_BEFORE_HONEST_PROOF, _HONEST_SHARE = 3_000_000, 0.1
-"""The same without liars, where a search mostly wins.  With logs, the proof gets an equal share."""
+"""When a proof begins without liars, and its share.  With logs, it gets an equal share."""
 
 TOO_MANY_LIES = "liars can put together more messages than were tried"
 """Reason for an undetermined verdict."""

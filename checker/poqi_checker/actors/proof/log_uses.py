@@ -18,7 +18,7 @@ from types import CodeType, FrameType, FunctionType
 from typing import NamedTuple
 
 LOG, ATTRIBUTE = "_the_log", "_attribute_"
-"""In the code of a :class:`Query`: the name of the log, and the prefix for other attributes."""
+"""In the code of a :class:`LogQuery`: the name of the log, and the prefix for other attributes."""
 
 _BLIND_FUNCTIONS = len, set, frozenset
 _COPYING_FUNCTIONS = list, tuple
@@ -43,7 +43,7 @@ class Update(NamedTuple):
     is_nested: bool
 
 
-class Query(NamedTuple):
+class LogQuery(NamedTuple):
     """An expression that only reads a log.
 
     Attributes:
@@ -106,7 +106,7 @@ def is_assigned_later(kind: type, name: str) -> bool:
     return any((it.opname, it.argval) == ("STORE_ATTR", name) for it in instructions)
 
 
-def use_at(frame: FrameType, name: str) -> Update | Query | None:
+def use_at(frame: FrameType, name: str) -> Update | LogQuery | None:
     """Return the use of the attribute ``name`` that ``frame`` is loading; None for any other."""
     code = frame.f_code
     source = _source_of("".join(linecache.getlines(code.co_filename, frame.f_globals)))
@@ -211,7 +211,7 @@ class _Renaming(ast.NodeTransformer):
         return ast.Name(LOG if node.attr == self._log else ATTRIBUTE + node.attr, ast.Load())
 
 
-def _query(path: list[ast.expr], log: ast.Attribute, owner: str) -> Query | None:
+def _query(path: list[ast.expr], log: ast.Attribute, owner: str) -> LogQuery | None:
     """Return the last expression of ``path`` as a query; None if it has the log twice."""
 
     def renamed(node: ast.expr) -> ast.Expression:
@@ -228,7 +228,7 @@ def _query(path: list[ast.expr], log: ast.Attribute, owner: str) -> Query | None
     loads = (it for part in _codes_in(code) for it in dis.get_instructions(part))
     names = {it.argval for it in loads if it.opname in ("LOAD_NAME", "LOAD_GLOBAL")} - {LOG}
     key, selection = _key(path), _selection(path)
-    return Query(
+    return LogQuery(
         code,
         tuple(sorted(names)),
         None if key is None else compiled(key),

@@ -20,7 +20,7 @@ from typing import Any, NamedTuple, TypeAlias, cast
 from poqi_checker.actors.freeze import PLAIN, Strict, freeze, thaw
 from poqi_checker.actors.order import ReversedSet
 from poqi_checker.actors.process import Process
-from poqi_checker.actors.proof.log_uses import ATTRIBUTE, LOG, Query, Update, use_at
+from poqi_checker.actors.proof.log_uses import ATTRIBUTE, LOG, LogQuery, Update, use_at
 from poqi_checker.actors.proof.values import Values
 from poqi_checker.budget import count_work
 from poqi_core.interning import Numbering
@@ -44,7 +44,7 @@ Slot: TypeAlias = tuple[str, int, int]
 """``(log, number of the key or element, number of the element under the key or -1)``."""
 
 
-class Entry(NamedTuple):
+class LogEntry(NamedTuple):
     """An update of a log; ``value`` is the number of what a dictionary gets, or else -1."""
 
     slot: Slot
@@ -130,8 +130,8 @@ class LogTables:
 
     def __init__(self, values: Values) -> None:
         self.values = values
-        self.entries: Numbering[Entry] = Numbering()
-        self.uses: dict[tuple[CodeType, int, int], Update | Query | None] = {}
+        self.entries: Numbering[LogEntry] = Numbering()
+        self.uses: dict[tuple[CodeType, int, int], Update | LogQuery | None] = {}
         self.keys: dict[Hashable, int] = {}
         """Each key and element -> its number, to notice equal ones such as 1 and True."""
         self.contents: dict[Hashable, Contents] = {}
@@ -154,12 +154,12 @@ class LogTables:
                 inner.add(self.values.thawed(element, reverses=reverses))
         return log
 
-    def lists_set(self, query: Query, initial: int) -> bool:
+    def lists_set(self, query: LogQuery, initial: int) -> bool:
         """Return whether a query makes a list from a set that was empty, in any order."""
         return query.is_list and self.filled(initial, ()) == set()
 
     def given_to(
-        self, query: Query, initial: int, entries: Sequence[int], *, reverses: bool = False
+        self, query: LogQuery, initial: int, entries: Sequence[int], *, reverses: bool = False
     ) -> object:
         """Return the log that a query gets: a list in place of a set whose order it can see."""
         if not self.lists_set(query, initial):
@@ -263,7 +263,7 @@ class Logs:
         return self._tables.entries.values[entry].slot
 
     def refusal(self, name: str) -> NotALogError:
-        """Note that ``name`` is no log, in case the user's code catches the returned error."""
+        """Note that ``name`` is not a log, in case the user's code catches the error."""
         self.refused = self.refused or name
         return NotALogError(self._kind, self.refused)
 
@@ -307,7 +307,7 @@ class Logs:
         try:
             slot = name, self._key(name, key), self._key(name, second, key) if is_nested else -1
             value = self._constant(second) if form in (_SET, _SETDEFAULT) else -1
-            entry = self._tables.entries.number(Entry(slot, form, value))
+            entry = self._tables.entries.number(LogEntry(slot, form, value))
             if entry not in self._is_known:
                 self._tables.filled(self.initial[name], [entry])  # A set has no keys, for example.
         except Exception:
@@ -328,7 +328,7 @@ class Logs:
         return number
 
     def _results_of(
-        self, name: str, query: Query, inputs: dict[str, object], frame: FrameType
+        self, name: str, query: LogQuery, inputs: dict[str, object], frame: FrameType
     ) -> _Results:
         frozen = Strict(freeze(tuple(inputs.values())))
         key = id(query), frozen, self._added_to(name)
@@ -351,12 +351,12 @@ class Logs:
             self._results[key] = self._tables.results[shared]
         return self._results[key]
 
-    def _contents(self, name: str, query: Query, variables: dict[str, object]) -> Contents:
+    def _contents(self, name: str, query: LogQuery, variables: dict[str, object]) -> Contents:
         """Return the contents of those slots of a log that a query can notice."""
         tables, initial = self._tables, self.initial[name]
         empty, slots = tables.filled(initial, ()), self._slots[name]
         if type(empty) is defaultdict and not query.is_subscript:
-            raise ValueError("the keys that reading adds to a defaultdict are no entries")
+            raise ValueError("reading a defaultdict adds keys without an update")
 
         def is_selected(entry: int) -> bool:
             assert query.selection is not None
@@ -385,7 +385,7 @@ class Logs:
         return contents
 
 
-def _inputs(process: Process, query: Query, frame: FrameType) -> dict[str, object]:
+def _inputs(process: Process, query: LogQuery, frame: FrameType) -> dict[str, object]:
     """Return the attributes and the local variables that a query reads."""
     code, local, inputs = frame.f_code, frame.f_locals, dict[str, object]()
     for name in query.names:
@@ -404,7 +404,7 @@ class _Evaluation:
     """A query with the values of its variables."""
 
     def __init__(
-        self, tables: LogTables, initial: int, query: Query, variables: dict[str, object]
+        self, tables: LogTables, initial: int, query: LogQuery, variables: dict[str, object]
     ) -> None:
         self._tables, self._initial = tables, initial
         self._query, self._variables = query, variables
