@@ -143,8 +143,10 @@ def _scope(columns: Mapping[str, _Column]) -> str:
     proved = [f"repaired: {part}" for part in proved_part(columns["repaired"].question)]
     return scope_table(
         [
-            ("faults", "any choice of liars, any lies"),
-            ("bounds", f"{_SAMPLES} samples, all predictions of {question.labels} labels"),
+            (
+                "bounds",
+                f"{_SAMPLES} samples, {question.labels} labels, any predictions, liars and lies",
+            ),
             ("searched", "; ".join(extents) or "exhaustively, up to each violation"),
             ("trusted", "; ".join([REDUCTIONS, *proved])),
         ]

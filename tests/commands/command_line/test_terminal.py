@@ -46,7 +46,7 @@ def test_sentences_are_as_wide_as_the_terminal(
     command = ["check", "-n", "4", "-f", "1", "--predictions", "?AAB", "--views", "1"]
     assert main(command) == 1
     whole = capsys.readouterr().out
-    assert max(map(len, whole.splitlines())) > 200
+    assert max(map(len, whole.splitlines())) > 100
     for columns in ("60", "100"):
         monkeypatch.setenv("COLUMNS", columns)
         assert main(command) == 1
