@@ -473,7 +473,8 @@ class ProtocolRuns(Generic[Kind]):
         notes = [*guarded.notes()] if is_whole and not budget.violated else []
         if cells is not None and cells.has_overflown:
             notes.append(too_many_in_transit(self._settings.network.capacity))
-        notes += [BEYOND] * found.beyond
+        if found.beyond:
+            notes.append(BEYOND)
         return Findings.of(
             reported, found, budget, notes, guarded.messages(tables.messages_in(sent))
         )

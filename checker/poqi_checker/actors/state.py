@@ -130,7 +130,7 @@ def value_as_text(value: object) -> str:
     if isinstance(value, list | deque):
         return f"[{', '.join(map(value_as_text, value))}]"
     if isinstance(value, tuple) and kind is tuple:
-        return f"({', '.join(map(value_as_text, value))}{',' * (len(value) == 1)})"
+        return f"({', '.join(map(value_as_text, value))}{',' if len(value) == 1 else ''})"
     if isinstance(value, tuple) and kind.__repr__.__module__ == "collections":
         return _object(kind, zip(getattr(value, "_fields", ()), value, strict=True))
     has_own_words = kind.__repr__ is not object.__repr__

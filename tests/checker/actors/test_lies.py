@@ -135,7 +135,7 @@ def protocol_in(source: str) -> Protocol:
 
 
 def cases(names) -> list:
-    return [pytest.param(it, marks=[pytest.mark.long] * (it not in QUICK)) for it in names]
+    return [pytest.param(it, marks=() if it in QUICK else pytest.mark.long) for it in names]
 
 
 @pytest.mark.parametrize("name", cases(MISTAKES))

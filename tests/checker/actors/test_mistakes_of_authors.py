@@ -468,7 +468,7 @@ def test_a_search_without_end_says_what_grows(kinds: list[type[Process]], note: 
     found = Protocol(kinds, never={"anything": lambda all: False}).check(budget=Budget(states=0))
     assert found.exhausted is not None
     notes = [one for one in found.notes if "random run" not in one]
-    assert [note in one for one in notes] == [True] * (note is not None)
+    assert [note in one for one in notes] == ([] if note is None else [True])
 
 
 class Lazy(Process):

@@ -159,7 +159,10 @@ def features(drawn: RandomProtocol, searches: list[PlainSearch]) -> Iterator[str
     """Yield the features that have played a part in the plain search of a protocol."""
     environment = drawn.environment or Environment()
     yield from ["compared", environment.network, *["lossy"] * environment.loses]
-    yield from ["history"] * bool(environment.forbidden) + ["refines"] * bool(environment.allowed)
+    if environment.forbidden:
+        yield "history"
+    if environment.allowed:
+        yield "refines"
     if any(signatures(lie) for search in searches for lie in search.lies):
         yield "signatures and liars"
     sent = frozenset().union(*(search.messages_sent() for search in searches))

@@ -200,7 +200,8 @@ def _certifying(random: Random, processes: int) -> dict[tuple[str, int], list[tu
     """Return rules by which processes make certificates, keep them, pass them on and read them."""
 
     def moves_on() -> list[tuple[Any, ...]]:
-        return [("set", random.choice((1, 2)))] * (random.random() < 0.7)
+        assignment = "set", random.choice((1, 2))
+        return [assignment] if random.random() < 0.7 else []
 
     rules = {("'works'", 0): [("sign", random.choice((1, 1, 2))), *moves_on()]}
     for signer in random.choices(range(processes), k=2):

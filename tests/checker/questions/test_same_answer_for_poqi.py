@@ -109,7 +109,7 @@ def checked(options: str, folder: Path, seed: int, setup: str) -> object:
 @pytest.mark.parametrize(
     "options",
     [
-        "-n 4 -f 1 --network rounds --predictions ?AAB --views 1 --property view-consistency",
+        "-n 4 -f 1 --network rounds --predictions A?AB --views 1 --property view-consistency",
         "-n 7 -f 1 --samples 2 --property total-order",
         "-n 7 -f 2 --samples 2 --network rounds --property validity",
         "-n 6 -f 1",

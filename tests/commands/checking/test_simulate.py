@@ -87,7 +87,7 @@ def test_finding_nothing_is_undetermined_whatever_was_tried(capsys: Capture) -> 
     out = capsys.readouterr().out
     assert out.startswith("agreement  undetermined: no violation was found\n")
     assert "seed 3: 20 runs, " in out
-    assert out.endswith("finding nothing in them proves nothing.\n")
+    assert out.endswith("finding nothing in them proves nothing\n")
     assert "searched    runs 0 to 19 of seed 3, at random; finding nothing" in out
 
 

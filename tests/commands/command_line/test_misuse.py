@@ -23,7 +23,7 @@ check -n 4 -f 1 --predictions ?AA         | pattern ?AA has 3 letters for 4 node
 check -n 4 -f 1 --predictions ?AAx        | 'x' at place 4 of pattern '?AAx' is not a label
 check -n 4 -f 1 --predictions ?AAB,A?AB   | patterns ?AAB and A?AB have ? for different nodes
 check -n 4 -f 1 --byzantine 4             | node 4 does not exist; the nodes are 0 to 3
-check -n 4 -f 1 --byzantine 0,x           | --byzantine '0,x' is not a list of nodes
+check -n 4 -f 1 --byzantine 0,x           | --faulty-nodes '0,x' is not a list of nodes
 check -n 4 -f 1 --partition 0,1           | --partition:
 check -n 4 -f 1 --property terminaton     | did you mean termination?
 check -n 4 -f 1 --profile hopeful         | invalid choice: 'hopeful'

@@ -139,7 +139,8 @@ class ConditionObserver(Generic[Kind]):
     def properties(self) -> Sequence[str]:
         """The names of the properties to check."""
         # Without properties a search would end at once, so fall back to an empty name.
-        return (*[NO_ERROR] * self._reports_errors, *self._never) or ("",)
+        built_in = [NO_ERROR] if self._reports_errors else []
+        return (*built_in, *self._never) or ("",)
 
     def start(self) -> Seen | None:
         """Return None, because a process has no attributes before it starts."""
