@@ -346,7 +346,7 @@ class ProtocolRuns(Generic[Kind]):
         # Dropping messages changes how runs end, and ``full`` is the search without reductions.
         if liveness or engine not in ("auto", "fast"):
             if facts.drops and self._checkpoint is not None:
-                self._checkpoint.folder.begin_anew("drops messages, which this engine does not")
+                self._checkpoint.folder.start_again("drops messages, which this engine does not")
             facts.drops = False
         elif not facts.drops:
             states = _STATES_BEFORE_DROPPING if has_common_part else _STATES_BEFORE_CHANNELS
@@ -471,13 +471,19 @@ class ProtocolRuns(Generic[Kind]):
         # A resumed search has not taken every step, so it cannot tell which never have an effect.
         is_whole = found.complete and not (saved is not None and saved.is_resumed)
         notes = [*guarded.notes()] if is_whole and not budget.violated else []
-        if cells is not None and cells.has_overflown:
-            notes.append(too_many_in_transit(self._settings.network.capacity))
-        if found.beyond:
-            notes.append(BEYOND)
+        notes += self._notes_on_bounds(cells, is_left=found.beyond)
         return Findings.of(
             reported, found, budget, notes, guarded.messages(tables.messages_in(sent))
         )
+
+    def _notes_on_bounds(self, cells: ProtocolCells | None, *, is_left: bool) -> list[str]:
+        """Return a note if a channel has overflown, and one if a run has left the bounds."""
+        notes = []
+        if cells is not None and cells.has_overflown:
+            notes.append(too_many_in_transit(self._settings.network.capacity))
+        if is_left:
+            notes.append(BEYOND)
+        return notes
 
     def _cells(
         self,

@@ -52,7 +52,7 @@ class ReversedSet(set[Element]):
     def __init__(self, elements: Iterable[Element] = ()) -> None:
         super().__init__(elements)
         # A copy of a set can have another order than the set, if hashes collide.
-        self._elements = list(elements) if type(elements) is set else []
+        self._elements: list[Element] = list(elements) if type(elements) is set else []
 
     def __iter__(self) -> Iterator[Element]:
         is_unchanged = len(self._elements) == len(self) and self.issuperset(self._elements)
@@ -79,7 +79,9 @@ class ReversedFrozenSet(frozenset[Element]):
     __slots__ = ("normal",)
 
     def __init__(self, elements: Iterable[Element]) -> None:
-        self.normal = elements if type(elements) is frozenset else frozenset(super().__iter__())
+        self.normal: frozenset[Element] = (
+            elements if type(elements) is frozenset else frozenset(super().__iter__())
+        )
 
     def __iter__(self) -> Iterator[Element]:
         return reversed(list(self.normal))

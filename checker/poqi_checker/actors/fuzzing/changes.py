@@ -159,7 +159,6 @@ class Forge:
             return self._terms.of(not part.value)
         known = random.choice((values, self._vocabulary.values(_NUMBERS)))
         numbers = [number, *(it for it in map(_number_in, known) if type(it) is type(number))]
-        numbers = cast("list[int | float]", numbers)
         above, below = max(numbers) + 1, min(numbers) - 1
         return self._terms.of(random.choice((above, above, below, random.choice(numbers))))
 

@@ -283,7 +283,10 @@ class Handlers:
         view = self._views.get(key)
         if view is None:
             memory = tuple(sorted((name, local.frozen(value)) for name, value in shown))
-            facts = [self.facts.of((kind, name), value, is_watched=True) for name, value in shown]
+            of_class = cast("Hashable", kind)
+            facts = [
+                self.facts.of((of_class, name), value, is_watched=True) for name, value in shown
+            ]
             view = self._views[key] = View(Seen(local.process, memory), tuple(facts))
         return view
 

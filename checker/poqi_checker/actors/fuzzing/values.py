@@ -34,7 +34,9 @@ class Value:
         self._is_flat = all(part.is_constant for part in parts)
         self.is_constant: bool = self._is_flat and kind not in _MUTABLE
         self.size: int = 1 + sum(part.size for part in parts) + _length(leaf) // _BYTES_PER_PART
-        self.original = leaf if kind is object else self._built([it.original for it in parts])
+        self.original: object = (
+            leaf if kind is object else self._built([it.original for it in parts])
+        )
 
     def _built(self, parts: list[object]) -> object:
         if self._kind is dict:
@@ -98,7 +100,8 @@ class ValueTable:
         if isinstance(one, dict):
             elements = [*one, *one.values()]
         parts = self.of_all(elements, met)
-        key = kind, frozenset(parts) if kind is set or kind is frozenset else parts
+        content = frozenset(parts) if kind is set or kind is frozenset else parts
+        key = cast("Hashable", (kind, content))
         return self._values.get(key) or self._new(key, Value(kind, parts))
 
     def _of_other(self, one: object) -> Value:

@@ -4,14 +4,13 @@ A constructor can compute attributes, such as the hash of a block.  A receiver o
 run it, too.  So a liar changes only the arguments, and the rest is computed again.
 """
 
-from collections.abc import Callable, Collection, Hashable, Mapping
+from collections.abc import Collection, Hashable, Mapping
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import cache, cached_property
 from inspect import Parameter, signature
 from sys import stdlib_module_names
 from types import FunctionType
-from typing import cast
 
 from poqi_checker.actors.freeze import PLAIN, Frozen, Strict, freeze, thaw
 
@@ -26,9 +25,8 @@ def constructed(kind: type, arguments: Mapping[str, Hashable]) -> Hashable:
     Raises:
         UnmakeableError: the constructor raises an error.
     """
-    make = cast("Callable[..., object]", kind)
     try:
-        return freeze(make(**{name: thaw(value) for name, value in arguments.items()}))
+        return freeze(kind(**{name: thaw(value) for name, value in arguments.items()}))
     except Exception as error:
         raise UnmakeableError from error
 

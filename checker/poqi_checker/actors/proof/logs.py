@@ -15,7 +15,7 @@ from functools import partial
 from itertools import permutations, product
 from math import prod
 from types import CodeType, FrameType
-from typing import Any, NamedTuple, TypeAlias, cast
+from typing import NamedTuple, TypeAlias, cast
 
 from poqi_checker.actors.freeze import PLAIN, Strict, freeze, thaw
 from poqi_checker.actors.order import ReversedSet
@@ -137,22 +137,27 @@ class LogTables:
         self.contents: dict[Hashable, Contents] = {}
         self.results: dict[Hashable, _Results] = {}
 
-    def filled(self, initial: int, entries: Iterable[int], *, reverses: bool = False) -> Any:
+    def filled(
+        self, initial: int, entries: Iterable[int], *, reverses: bool = False
+    ) -> Collection[object]:
         """Return a new log with the ``initial`` value and these ``entries``."""
-        log: Any = thaw(self.values.frozen[initial])
+        log = thaw(self.values.frozen[initial])
+        # The form of an entry says which of these the log is.
+        elements, values = cast("set[object]", log), cast("dict[object, object]", log)
+        sets = cast("dict[object, set[object]]", log)
         for number in entries:
             (_, key, element), form, value = self.entries.values[number]
             first = self.values.thawed(key, reverses=reverses)
             if form == _ADD:
-                log.add(first)
+                elements.add(first)
             elif form == _SET:
-                log[first] = self.values.thawed(value, reverses=reverses)
+                values[first] = self.values.thawed(value, reverses=reverses)
             elif form == _SETDEFAULT:
-                log.setdefault(first, self.values.thawed(value, reverses=reverses))
+                values.setdefault(first, self.values.thawed(value, reverses=reverses))
             else:
-                inner = log[first] if form == _ADD_UNDER else log.setdefault(first, set())
+                inner = sets[first] if form == _ADD_UNDER else sets.setdefault(first, set())
                 inner.add(self.values.thawed(element, reverses=reverses))
-        return log
+        return cast("Collection[object]", log)
 
     def lists_set(self, query: LogQuery, initial: int) -> bool:
         """Return whether a query makes a list from a set that was empty, in any order."""
@@ -195,7 +200,7 @@ def _is_plain(value: object) -> bool:
 class _Recorder:
     """Stands for a log in an update, and notes the entry."""
 
-    def __init__(self, note: Callable[..., None], *, is_nested: bool) -> None:
+    def __init__(self, note: "partial[None]", *, is_nested: bool) -> None:
         self._note, self._is_nested = note, is_nested
         self._under: tuple[object, ...] = (_ADD,)
 

@@ -127,7 +127,8 @@ class Looks(Generic[Kind]):
         ) -> list[int] | None:
             if may_cycle[state]:
                 return []
-            return rests[graph.owners[state]].sent_in(graph.states[state], required, is_possible)
+            owner = int(graph.owners[state])
+            return rests[owner].sent_in(graph.states[state], required, is_possible)
 
         return self._as_arrays(ends)._replace(rest=rest)
 

@@ -21,7 +21,7 @@ from poqi_checker.poqi_protocol.compositional.engine import engine_for
 from poqi_checker.poqi_protocol.compositional.node import Leave, ViewEvent
 from poqi_checker.poqi_protocol.compositional.transitions import concrete_events, ways_to_leave
 from poqi_checker.poqi_protocol.compositional.view import Group
-from poqi_core.messages.prediction import Label, label_of
+from poqi_core.messages.prediction import Batch, Label, label_of
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import Decided, Undecided
 from poqi_core.step import step
@@ -112,6 +112,7 @@ class _NodeAlone:
             chances = [random.choice(_CHANCES_TO_DECIDE) for _ in self._instance.predicted]
             while self.goes_on(here):
                 own = here.state.prediction
+                assert not isinstance(own, Batch), "the published protocol has no batches"
                 label = random.randrange(self._engine.labels) if own is None else label_of(own)
                 decides = random.random() < chances[here.state.sample]
                 ways = list(self.ways(here, label))
