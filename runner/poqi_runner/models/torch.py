@@ -198,7 +198,7 @@ def _colours_of(network: "Module") -> int:
 
     for layer in network.modules():
         if isinstance(layer, torch.nn.Conv2d):
-            return layer.in_channels
+            return int(layer.in_channels)
     # A scripted or exported network has only the weights of its layers.
     return next((one.shape[1] for one in network.parameters() if one.ndim == 4), 0)
 
