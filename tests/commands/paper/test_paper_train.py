@@ -116,8 +116,8 @@ def test_the_help_names_the_default_values(capsys: Capture) -> None:
 
     assert main(["paper", "train", "--help"]) == 0
     printed = " ".join(capsys.readouterr().out.split())
-    assert f"number of epochs ({EPOCHS}, as in the paper)" in printed
-    assert f"checkpoints of the training ({SAVE_EVERY})" in printed
+    assert f"number of epochs (default: {EPOCHS}, as in the paper)" in printed
+    assert f"checkpoints of the training (default: {SAVE_EVERY})" in printed
 
 
 def test_an_interrupt_says_that_it_can_go_on(
