@@ -84,8 +84,9 @@ def test_ctrl_c_ends_with_what_is_known(command: str, monkeypatch: pytest.Monkey
 
 
 def test_workers_do_not_outlive_the_command() -> None:
+    with_workers = "check -n 7 -f 2 --labels 3 --workers 2"
     process = subprocess.Popen(
-        [sys.executable, "-m", "poqi", *SWEEP.split()], start_new_session=True
+        [sys.executable, "-m", "poqi", *with_workers.split()], start_new_session=True
     )
     deadline = time.monotonic() + 240
     while len(members(process.pid)) < 3:
