@@ -382,7 +382,7 @@ def main() -> None:
     for nodes in arguments.nodes or [4, 7]:
         print(f"\n{nodes} nodes, {most_faults(nodes)} may lie; {os.cpu_count()} CPUs")
         print(f"{'':<55}requests  decisions    labels     p50     p99   CPU time")
-        print(f"{'':<55}     a s        a s       a s      ms      ms ms/decision")
+        print(f"{'':<55}      /s         /s        /s      ms      ms ms/decision")
         with TemporaryDirectory() as folder:
             lab = Lab(Path(folder) / "lab", nodes, arguments.port)
             programs = ProcessPoolExecutor(_PROGRAMS)

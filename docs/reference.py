@@ -29,6 +29,9 @@ _SECTION = re.compile(
 )
 """Pattern for a section of a docstring: its title, and its indented lines."""
 
+_OPTIONS_IN_USAGE = re.compile(r"(?:\s+\[-(?:[^][]|\[[^]]*\])*\]){3,}\s*?(?= \S|$)")
+"""Pattern for three or more optional arguments in a row; the list below the usage has them."""
+
 
 def commands() -> str:
     """Return the page that has the help of every command."""
@@ -52,9 +55,15 @@ def _without_repeats(help_text: str, command: str, first_with: dict[str, str]) -
     head, title, rest = help_text.rstrip("\n").partition("\noptions:\n")
     if not title:
         return head
+    usage, gap, purpose = head.partition("\n\n")
+    head = _OPTIONS_IN_USAGE.sub(" [options]", usage) + gap + purpose
     groups = []
     for group in f"options:\n{rest}".split("\n\n"):
         heading, *options = re.split(r"\n(?=  -)", group)
+        first = first_with.setdefault(" ".join(group.split()), command)
+        if first != command and heading != "options:" and not first.startswith("cluster"):
+            groups.append(f"{heading} as for poqi {first}")
+            continue
         lines, repeated = [heading], defaultdict[str, list[str]](list)
         for option in options:
             first = first_with.setdefault(" ".join(option.split()), command)
@@ -76,12 +85,14 @@ def python() -> str:
     listed = (FOLDER / "compatibility.md").read_text(encoding="utf-8")
     table = listed.split("\n## Python\n")[1].split("\n## ")[0]
     parts = [_NOTE, "# Python", "Every later release [keeps these names](compatibility.md#python)."]
+    first_with: dict[ast.FunctionDef, str] = {}
     for module, names in re.findall(r"^\| `(.+?)` \| (.*) \|$", table, re.M):
         parts.append(f"## {module}")
         for name in re.findall(r"`(\w+)`", names):
             value = getattr(import_module(module), name)
             if inspect.isclass(value) or inspect.isfunction(value):
-                parts += [f"### {module}.{name}", *_described(value.__module__, value.__name__)]
+                parts.append(f"### {module}.{name}")
+                parts += _described(value.__module__, value.__name__, first_with)
     return "\n\n".join(parts) + "\n"
 
 
@@ -94,8 +105,11 @@ def _definitions(module: str) -> dict[str, ast.ClassDef | ast.FunctionDef]:
     }
 
 
-def _described(module: str, name: str) -> Iterator[str]:
-    """Yield the paragraphs about a function, or about a class and its public members."""
+def _described(module: str, name: str, first_with: dict[ast.FunctionDef, str]) -> Iterator[str]:
+    """Yield the paragraphs about a function, or about a class and its public members.
+
+    A method that several classes inherit is described once; ``first_with`` says where.
+    """
     node = _definitions(module)[name]
     if isinstance(node, ast.FunctionDef):
         yield from (f"`{_signature(name, node)}`", _markdown(node))
@@ -119,7 +133,10 @@ def _described(module: str, name: str) -> Iterator[str]:
             is_property = any("property" in ast.unparse(mark) for mark in member.decorator_list)
             title = name if called == "__init__" else f"{name}.{called}"
             shown = title if is_property else _signature(title, member)
-            yield f"**`{shown}`**: {_markdown(member)}"
+            if (first := first_with.setdefault(member, title)) == title:
+                yield f"**`{shown}`**: {_markdown(member)}"
+            else:
+                yield f"**`{title}`**: As `{first}`."
 
 
 def _fields(node: ast.ClassDef | ast.FunctionDef) -> str:

@@ -167,7 +167,7 @@ def test_the_figures_of_the_readme_are_those_of_table_i() -> None:
 def test_the_references_are_those_of_the_code(page: str) -> None:
     text_of = runpy.run_path(str(ROOT / "docs" / "reference.py"))["PAGES"][page]
     written = (ROOT / "docs" / "reference" / page).read_text(encoding="utf-8")
-    assert written == text_of(), "write them anew: python docs/reference.py"
+    assert written == text_of(), "regenerate them: python docs/reference.py"
 
 
 def test_the_reference_has_every_field_of_an_agreement() -> None:

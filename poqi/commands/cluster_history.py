@@ -93,7 +93,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     add("--until", type=_time, metavar="TIME", help="list what was before this time")
     add("--input", type=Path, action="append", default=[], metavar="FILE", help="find this file")
     add("--text", action="append", default=[], metavar="TEXT", help="find this text")
-    add("--last", type=whole_number_from(1), metavar="N", help=f"list the last N lines ({_LAST})")
+    add("--last", type=whole_number_from(1), metavar="N", help=f"lines to list (default: {_LAST})")
     add_file_option(parser)
     add("--json", action="store_true", help="print one JSON object for each line")
     add("--out", type=Path, metavar="FILE", help="write all votes as a table for poqi evaluate")

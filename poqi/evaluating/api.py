@@ -60,7 +60,7 @@ class Certification:
         """Write the report to an ``.html`` file.
 
         Raises:
-            ValueError: the file has another ending.
+            ValueError: the file has another extension.
             OSError: the file cannot be written.
         """
         save(Path(path), Results(report=self.report))

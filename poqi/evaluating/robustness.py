@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from poqi.checking.scope_table import scope_table
 from poqi.evaluating.certification import CertificationRequest, certify_protocol
 from poqi.evaluating.harm import Placement
 from poqi_checker.poqi_protocol.worst_case import RepairedProtocol
@@ -104,7 +105,7 @@ class Robustness:
         """Write the report to an ``.html`` file.
 
         Raises:
-            ValueError: the file has another ending.
+            ValueError: the file has another extension.
             OSError: the file cannot be written.
         """
         save(Path(path), Results(report=self.report))
@@ -127,15 +128,22 @@ class Robustness:
     @property
     def scope(self) -> str:
         """Sentence that states which samples, rules and liars the figures cover."""
-        harm = "a majority vote" if self.rows[-1].guaranteed is None else "the guarantee"
-        changed = ", ".join(Rules(changed_readings=self.readings).changes)
         return (
-            f"Scope: {self.samples:,} samples, profile hardened with f = "
-            f"{self.faults}{changed and f' and {changed}'}; random lies: one run each; "
+            f"Scope: {self.samples:,} samples, {_protocol_of(self)}; random lies: one run each; "
             "guaranteed: against every lie and every order of messages; one machine: guaranteed "
-            f"by a majority vote on one trusted machine; ties and undecided samples count as "
-            f"wrong; pair: the one that harms {harm} most."
+            "by a majority vote on one trusted machine; ties and undecided samples count as "
+            f"wrong; pair: {_worst_pair_of(self)}."
         )
+
+
+def _protocol_of(answer: Robustness) -> str:
+    changed = ", ".join(Rules(changed_readings=answer.readings).changes)
+    return f"profile hardened with f = {answer.faults}{changed and f' and {changed}'}"
+
+
+def _worst_pair_of(answer: Robustness) -> str:
+    harm = "a majority vote" if answer.rows[-1].guaranteed is None else "the guarantee"
+    return f"the one that harms {harm} most"
 
 
 def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robustness:
@@ -212,4 +220,12 @@ def as_text(answer: Robustness) -> str:
     for who, figures in _titled_rows(answer):
         shares = ("-" if share is None else percent(share) for share in figures)
         rows.append([who, *map(str.rjust, shares, map(len, _HEADER[1:]))])
-    return "\n".join([fitted(answer.sentence), "", table(rows), "", fitted(answer.scope)])
+    scope = [
+        ("protocol", _protocol_of(answer)),
+        ("bounds", f"{answer.samples:,} samples; ties and undecided samples count as wrong"),
+        ("random lies", "one run each"),
+        ("guaranteed", "against every lie and every order of messages"),
+        ("one machine", "guaranteed by a majority vote on one trusted machine"),
+        ("worst pair", _worst_pair_of(answer)),
+    ]
+    return "\n".join([fitted(answer.sentence), "", table(rows), "", scope_table(scope)])

@@ -94,7 +94,8 @@ def check_save_labels(path: Path | None, endings: Sequence[str]) -> None:
     """Check before a vote that ``--save-labels`` can write a file with one of ``endings``.
 
     Raises:
-        CommandError: the file has another ending, needs a missing package, or cannot be written.
+        CommandError: the file has another extension, needs a missing package, or cannot be
+            written.
     """
     if path is not None:
         try:

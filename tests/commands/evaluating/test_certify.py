@@ -35,7 +35,7 @@ def command(data: Path, *options: str) -> list[str]:
     return ["certify", *where, *options]
 
 
-def test_every_method_has_a_row_and_the_last_line_is_the_scope(
+def test_every_method_has_a_row_and_the_last_lines_are_the_scope(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(command(data, "-f", "1")) == 0
@@ -47,10 +47,13 @@ def test_every_method_has_a_row_and_the_last_line_is_the_scope(
     assert rows["PoQI, paper"][3] == "100.00", "a silent primary blocks everybody"
     assert rows["PoQI, hardened"][2:4] == ["0.00", "0.00"], "agrees, and ends"
     assert rows["majority voting"][0] == "33.33", "a tie of two against two counts as lost"
-    assert shown.out.splitlines()[-1] == (
-        "Scope: 12 samples of 4 nodes with quorums for f=1; any 1 of them faulty (4 choices); "
-        "every view to begin with; messages in any order, also in lock-step rounds."
-    )
+    assert shown.out.splitlines()[-5:] == [
+        "Scope",
+        "  protocol    N=4 nodes, with quorums for f=1",
+        "  faults      any 1 of them faulty (4 choices)",
+        "  network     messages in any order, also in lock-step rounds",
+        "  bounds      12 samples, each from every start view",
+    ]
 
 
 def test_the_figures_of_one_choice_of_faulty_nodes_as_json(

@@ -37,7 +37,11 @@ def test_a_sentence_a_table_and_the_scope(capsys: pytest.CaptureFixture[str]) ->
         f"{worst:.1f} % of the samples, whatever the liar does; if two lie, for "
         f"{pair.split()[-2]} %."
     )
-    assert scope.startswith("Scope: 40 samples, profile hardened with f = 2;")
+    assert scope.splitlines()[:3] == [
+        "Scope",
+        "  protocol    profile hardened with f = 2",
+        "  bounds      40 samples; ties and undecided samples count as wrong",
+    ]
 
 
 @pytest.mark.long
