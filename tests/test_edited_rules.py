@@ -42,6 +42,7 @@ def answered(core: Path, question: str) -> dict[str, Any]:
     return found
 
 
+@pytest.mark.slow
 def test_a_rule_that_orders_labels(tmp_path: Path) -> None:
     """If a rule depends on the order of labels, the checker cannot treat labels as symmetric.
 

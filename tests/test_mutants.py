@@ -363,6 +363,7 @@ def expected(question: str) -> dict[str, str]:
     return {question: PASSES} if question.startswith("test_") else verdicts(ROOT, question)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mutant", MUTANTS, ids=lambda mutant: mutant.meaning)
 def test_a_mistake_in_the_core_is_noticed(mutant: Mutant, tmp_path: Path) -> None:
     copy_with(tmp_path, mutant.file, (mutant.within, mutant.before, mutant.after))

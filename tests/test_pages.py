@@ -35,6 +35,7 @@ def is_shown(printed: str, shown: str) -> bool:
     return re.fullmatch(pattern, without_times(printed).strip(), re.S) is not None
 
 
+@pytest.mark.slow
 def test_the_commands_print_what_the_readme_shows(tmp_path: Path, monkeypatch, capsys) -> None:
     """The commands run in their order on the page, as some read files that earlier ones wrote."""
     monkeypatch.chdir(tmp_path)
@@ -77,6 +78,7 @@ def test_the_files_that_a_page_names_exist(page: str) -> None:
     assert [name for name in named if not (ROOT / name).exists()] == []
 
 
+@pytest.mark.slow
 def test_files_and_names_of_the_code_on_pages_exist() -> None:
     """The files, functions and fields that the pages mention exist in the code.
 
@@ -149,6 +151,7 @@ def test_the_pages_that_the_code_names_exist() -> None:
     assert [name for name in sorted(named) if not (ROOT / name).exists()] == []
 
 
+@pytest.mark.slow
 def test_the_site_builds_without_a_broken_link_or_a_lost_page(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "mkdocs", "build", "--site-dir", str(tmp_path)]
     ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)

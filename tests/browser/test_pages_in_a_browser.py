@@ -45,6 +45,7 @@ def cursor(page: Page) -> str:
     return page.locator(".step[aria-current=step] .number").inner_html()
 
 
+@pytest.mark.slow
 def test_the_keyboard_goes_through_the_steps_and_shows_every_state(
     page: Page, tmp_path: Path
 ) -> None:
@@ -106,6 +107,7 @@ def test_all_text_stands_out_from_its_background(page: Page, tmp_path: Path, sch
     assert min(measured) >= 4.5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [375, 768])
 def test_a_small_screen_scrolls_the_drawing_and_not_the_page(
     page: Page, tmp_path: Path, width: int
@@ -117,6 +119,7 @@ def test_a_small_screen_scrolls_the_drawing_and_not_the_page(
     expect(page.locator(".card.moved")).to_be_visible()
 
 
+@pytest.mark.slow
 def test_on_a_phone_each_step_is_told_with_buttons_to_go_on_and_back(
     page: Page, tmp_path: Path
 ) -> None:
@@ -168,6 +171,7 @@ def test_what_a_hostile_file_says_is_shown_and_not_run(browser: Browser, tmp_pat
     page.close()
 
 
+@pytest.mark.slow
 def test_one_explores_by_choosing_and_goes_back(page: Page, tmp_path: Path) -> None:
     trace = by_name()["forged final"].trace()
     (tmp_path / "run.itf.json").write_text(poqi_traces.write(trace), encoding="utf-8")

@@ -109,6 +109,7 @@ def assert_a_plain_search_agrees(
         assert (counted.states, counted.transitions) == (len(plain.depths), plain.transitions)
 
 
+@pytest.mark.slow
 def test_a_simple_search_finds_the_same_states_and_violations() -> None:
     for mistake in (None, "hasty"):
         assert_a_plain_search_agrees(two_phase_commit.model(mistake=mistake))
@@ -166,6 +167,7 @@ def test_the_states_are_as_many_as_others_have_published(name: str) -> None:
     assert found.states * copies == states
 
 
+@pytest.mark.slow
 def test_the_levels_and_transitions_are_those_that_tlc_reports() -> None:
     """The expected numbers are TLC's, from ``manifest.json`` in the TLA+ Examples repository.
 

@@ -77,6 +77,7 @@ def test_known_answers_are_matched_to_the_names_of_samples_and_classes() -> None
     assert by_scores.labels.tolist() == TRUTH.tolist()
 
 
+@pytest.mark.slow
 def test_true_labels_only_measure_and_not_on_the_known_samples(tmp_path: Path, capsys) -> None:
     table = pd.DataFrame(panel() | {"truth": CLASSES[TRUTH]})
     assert poqi.agree(table, truth="truth").known is None

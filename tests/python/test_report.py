@@ -177,6 +177,7 @@ def test_names_are_shown_as_they_are() -> None:
     assert cards(result._repr_html_()) == ["sample 0 <i> agreed 2 <b>&amp;, eve 'x\" 1 \\u200fbob"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_sparse", [False, True])
 def test_the_page_stays_small_with_many_models_and_classes(is_sparse: bool) -> None:
     random = np.random.default_rng(0)

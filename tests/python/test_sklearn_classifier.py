@@ -38,6 +38,7 @@ class Poisoned(KNeighborsClassifier):
         return self
 
 
+@pytest.mark.slow
 def test_it_holds_although_a_model_is_poisoned() -> None:
     images, labels = load_digits(return_X_y=True)
     names = np.array(["zero", "one", "two", "three", "four", *"56789"])[labels]

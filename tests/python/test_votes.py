@@ -209,6 +209,7 @@ def test_a_node_that_uses_two_spellings_is_taken_at_its_word() -> None:
         assert poqi.agree([["a", "A"], ["a", "A"], ["a", "A"]]).answers.tolist() == ["a", "A"]
 
 
+@pytest.mark.slow
 def test_open_questions_can_have_any_number_of_answers() -> None:
     """Here 20,000 questions get 40,000 different answers.
 

@@ -30,6 +30,7 @@ def promised(file: Path) -> str | None:
     return None if found[1] == "nothing" else found[1]
 
 
+@pytest.mark.slow
 @needs_tlc
 @pytest.mark.parametrize(
     "file",

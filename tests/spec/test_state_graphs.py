@@ -79,6 +79,7 @@ def found(row: Configuration) -> Explored | None:
     return explored(row.instance, row.network, MOST, row.inputs)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "row",
     [

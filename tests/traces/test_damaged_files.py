@@ -69,6 +69,7 @@ def _with_another_piece(data: bytes, chance: random.Random) -> bytes:
     return data[:start] + chance.choice((*pieces, data[elsewhere:][:50])) + data[end:]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seeds", [range(250), pytest.param(range(600, 2_600), marks=pytest.mark.long)]
 )

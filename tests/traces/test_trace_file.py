@@ -83,6 +83,7 @@ def _with_each_leaf_changed(value: Json) -> Iterator[Json]:
             yield [0]
 
 
+@pytest.mark.slow
 def test_no_edit_of_a_state_goes_unnoticed() -> None:
     for snapshot in by_name()["two words with vectors"].trace().snapshots:
         for changed in _with_each_leaf_changed(encode(poqi_traces.Snapshot, snapshot)):

@@ -67,6 +67,7 @@ def two_leaders(servers):
     return len(terms) > len(set(terms))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [Server, Forgetful])
 def test_a_server_must_keep_its_vote_over_a_restart(kind: type[Server]) -> None:
     election = Protocol(

@@ -118,6 +118,7 @@ def explored(seed: int) -> tuple[int, int, int]:
     return found.states, found.transitions, found.depth
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [range(20), pytest.param(range(20, 300), marks=pytest.mark.long)])
 def test_no_effect_of_a_message_is_missed(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(explore, "what_grows", lambda system: ())  # Stubbed for speed.

@@ -169,6 +169,7 @@ def test_a_broadcast_with_too_many_parts_is_refused() -> None:
         Protocol([BestEffort] * 12, crashes=1, mid_step_crashes=True).check("full")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", [{"mid_step_crashes": True}, {"may_lie": Watcher}])
 def test_a_saved_search_belongs_to_its_options(option: dict, tmp_path) -> None:
     Protocol([Clock, Watcher], crashes=1, liars=1).check("full", save=tmp_path)

@@ -138,6 +138,7 @@ def cases(names) -> list:
     return [pytest.param(it, marks=() if it in QUICK else pytest.mark.long) for it in names]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", cases(MISTAKES))
 def test_a_liar_breaks_a_protocol_that_lacks_one_check(name: str) -> None:
     source, check, rest = MISTAKES[name]

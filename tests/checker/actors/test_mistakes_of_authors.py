@@ -454,6 +454,7 @@ class Echo(Process):
         self.send(sender, number + 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kinds", "note"),
     [
@@ -655,6 +656,7 @@ def waits_for_ever(all):
     return Endless.waits(all[0])
 
 
+@pytest.mark.slow
 def test_a_method_that_never_returns_is_ended_and_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("poqi_checker.actors.diagnostics.errors._CHECK_EVERY", 0.05)
     (result, _) = Protocol([Endless], never={"anything": lambda all: False}).check().results

@@ -124,6 +124,7 @@ def content(held: dict[str, Any]) -> str:
     return str([written(held[name], known) for known in [{}] for name in sorted(held)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [range(150), pytest.param(range(9_000), marks=pytest.mark.long)])
 def test_every_state_is_that_of_a_plain_program(seeds: range) -> None:
     for seed in seeds:

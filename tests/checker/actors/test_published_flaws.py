@@ -15,6 +15,7 @@ def protocol(file: str, name: str) -> Protocol:
     return runpy.run_path(str(MODELS / f"{file}.py"))[name]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("file", "name"),
     [

@@ -161,6 +161,7 @@ def spelled_both_ways() -> list[object]:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("spelling", "container"), spelled_both_ways())
 def test_liars_build_certificates_also_empty_ones_but_forge_none(spelling, container) -> None:
     for mistake in ("votes twice", "takes no votes"):

@@ -90,6 +90,7 @@ def told(found: Findings) -> tuple[object, ...]:
     return found.states, found.transitions, results
 
 
+@pytest.mark.slow
 def test_a_search_goes_on_where_it_was_stopped(tmp_path: Path) -> None:
     whole = walkers().check("fast")
     found, parts = in_parts(walkers(), tmp_path / "search", whole.states // 5)
@@ -98,6 +99,7 @@ def test_a_search_goes_on_where_it_was_stopped(tmp_path: Path) -> None:
     assert told(walkers().check(save=tmp_path / "search")) == told(whole)
 
 
+@pytest.mark.slow
 def test_the_search_of_another_protocol_does_not_go_on(tmp_path: Path) -> None:
     walkers().check(budget=Budget(states=300), save=tmp_path)
     with pytest.raises(ModelError, match="name another folder"):

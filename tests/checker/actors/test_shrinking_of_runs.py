@@ -53,6 +53,7 @@ def speakers_with(liars: int) -> Protocol[Speaker]:
     return Protocol([Speaker] * 3, never={"heard both": heard_both}, liars=liars)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("liars", "beginning"),
     [(0, "speaker 1: said = 'no', heard = set(); speaker 2: said = 'yes'"), (1, "speaker 1 can")],

@@ -88,6 +88,7 @@ class FewRecords:
         assert len(self.voters) < 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("voter", [Voter, Spoiler])
 @pytest.mark.parametrize("more", [{}, {"history": {"few": FewRecords}, "network": "fifo"}], ids=len)
 def test_the_answer_is_that_of_a_search_without_symmetry(

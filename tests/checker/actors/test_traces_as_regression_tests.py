@@ -191,6 +191,7 @@ def test_a_fix_that_raises_an_error_is_none(tmp_path: Path) -> None:
         theatre(["ticket"], lambda it: it.is_valid).assert_fixed(path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_values", [True, False])
 @pytest.mark.parametrize(
     "written", [lambda *parts: ("seat", *parts), lambda *parts: ["ticket", *parts]]

@@ -62,6 +62,7 @@ def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["?AB", "A?A", "AB?A"])
 def test_nodes_settle_on_exactly_the_evidence_that_the_checker_lists(pattern: str) -> None:
     """The evidence contains every honest prediction, and at most one from the faulty node."""

@@ -72,6 +72,7 @@ ABLATIONS = {
 """Name in the specification -> (rule, what replaces it, the property that must then fail)."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["gap", "signatures", "origin", pytest.param("commits", marks=pytest.mark.long)]
 )

@@ -41,6 +41,7 @@ def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says() -> N
     assert verdict(in_rounds) == ("holds", None)
 
 
+@pytest.mark.slow
 def test_a_liar_decides_alone_if_one_number_is_enough() -> None:
     alone = replace(NUMBERS, support=1)
     question = Question(2, 1, alone, predictions=parse_patterns("?B"), properties=(RANGE,))

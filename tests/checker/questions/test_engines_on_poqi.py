@@ -31,6 +31,7 @@ def assert_same_answers(question: Question, one: QuestionResult, other: Question
         assert mine.vacuous == theirs.vacuous or evidence_first_applies(question), told
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first_seed", "instances", "states"),
     [(922, 9, 300), pytest.param(10_000, 2_000, 2_000, marks=pytest.mark.long)],

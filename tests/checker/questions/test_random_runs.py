@@ -89,6 +89,7 @@ def small_questions() -> Iterator[Question]:
             yield next(source)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [8, pytest.param(1_000, marks=pytest.mark.long)])
 def test_random_runs_never_contradict_the_exhaustive_search(count: int) -> None:
     """If a random run violates a property, the exhaustive search finds a run at most as long."""
@@ -125,6 +126,7 @@ def occurring(run: Run) -> set[str]:
     return occurs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", NETWORKS)
 def test_everything_that_a_fault_and_a_network_can_do_occurs(network: str) -> None:
     asked = 0
@@ -161,6 +163,7 @@ def test_five_nodes_are_split_by_a_random_run(capsys: Capture) -> None:
     assert result["steps"] >= 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("profile", "network"),
     [("hardened", "asynchronous"), ("hardened", "rounds"), ("synchronous", "rounds")],
@@ -186,6 +189,7 @@ def test_a_partition_delays_messages_if_it_ends_and_loses_them_if_not(capsys: Ca
         assert report["verdict"] == verdict
 
 
+@pytest.mark.slow
 def test_the_report_does_not_depend_on_the_number_of_workers(
     capsys: Capture, tmp_path: Path
 ) -> None:
@@ -199,6 +203,7 @@ def test_the_report_does_not_depend_on_the_number_of_workers(
     assert alone[0]["runs"] == 40
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["asynchronous", "lossy"])
 def test_a_hundred_nodes(network: str) -> None:
     losses = 50 if network == "lossy" else 0

@@ -185,6 +185,7 @@ def compare_with_the_oracle(first_seed: int, number: int) -> set[bool | None]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first_seed", "number"), [(24, 4), pytest.param(24, 500, marks=pytest.mark.long)]
 )

@@ -94,6 +94,7 @@ def test_shortest_runs_are_only_searched_in_instances_that_can_have_them() -> No
     assert (early.shortest, early.engine) == (False, "composed")
 
 
+@pytest.mark.slow
 def test_composed_views_find_the_same_counterexamples_as_the_reduced_engine() -> None:
     """The ``composed`` and ``reduced`` engines are compared on random variants of the protocol.
 

@@ -69,6 +69,7 @@ def compare_with_a_plain_search(
     assert expected <= violated
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("instances", "most"), [(12, 400), pytest.param(500, 20_000, marks=pytest.mark.long)]
 )
@@ -77,6 +78,7 @@ def test_byzantine_nodes(instances: int, most: int) -> None:
     compare_with_a_plain_search(questions_in_small_rounds(0), instances, most, expected)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("instances", "most"), [(15, 400), pytest.param(600, 10_000, marks=pytest.mark.long)]
 )

@@ -35,6 +35,7 @@ def holds_alone(question: Question) -> bool:
 TIMERS = replace(PAPER, timeout="vote")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "question",
     [
@@ -59,6 +60,7 @@ def test_the_plain_search_agrees(question: Question) -> None:
     assert replace(alone, engine="full") == plain
 
 
+@pytest.mark.slow
 def test_where_nobody_decides_integrity_stays_vacuous() -> None:
     question = question_of("ABC,ABC")
     assert not holds_alone(question)
@@ -85,6 +87,7 @@ def _if_the_primary_has_most(node: Node) -> bool:
     return node.state.rewards[node.primary] == max(node.state.rewards) >= Fraction(1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keeps", [_always, _if_labels_differ, _if_the_primary_has_most])
 def test_a_rule_that_keeps_a_decided_conflict_is_noticed(
     keeps, monkeypatch: pytest.MonkeyPatch

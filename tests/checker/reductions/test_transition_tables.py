@@ -94,6 +94,7 @@ NEVER = Property(
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("patterns", "readings", "views"),
     [

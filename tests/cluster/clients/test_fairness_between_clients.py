@@ -24,6 +24,7 @@ class HangingModel(QuickModel):
         return tuple(map(int, inputs[:, 0]))
 
 
+@pytest.mark.slow
 def test_an_input_that_hangs_every_model_delays_others_once_and_briefly(tmp_path, monkeypatch):
     monkeypatch.setattr(queue, "_LONG", 0.2)
 
@@ -102,6 +103,7 @@ class DeadlyModel(QuickModel):
         return tuple(ABSTAINS if label == 66 else label for label in labels)
 
 
+@pytest.mark.slow
 def test_an_input_that_crashes_all_models_costs_no_other_input_its_label(tmp_path):
     async def scenario(lab):
         asked = lab.nodes[0].classify(inputs(1, 66, 3, 4))

@@ -53,6 +53,7 @@ def test_a_history_that_has_stopped_is_unhealthy_and_fails_its_audit(tmp_path, c
     run_with_operators(tmp_path, capsys, scenario, nodes=[0])
 
 
+@pytest.mark.slow
 def test_a_damaged_history_is_unhealthy_and_does_not_stop_the_backup_of_others(tmp_path, capsys):
     archive = tmp_path / "lab.tgz"
 

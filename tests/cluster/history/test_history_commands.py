@@ -165,6 +165,7 @@ EDITS = [
 ]
 
 
+@pytest.mark.slow
 def test_an_audit_names_the_node_at_which_any_row_was_changed_or_removed(run):
     files = files_of(Path("lab"))
     assert "audit passed" in run(f"audit lab {named_files()} --since early --save early")
@@ -196,6 +197,7 @@ def test_only_running_nodes_make_a_history_current(run):
     assert "too few running nodes" in run(f"audit lab {named_files()}", 3)
 
 
+@pytest.mark.slow
 def test_an_audit_of_what_is_new_finds_any_change_there_and_reads_nothing_old(run):
     files, early = files_of(Path("lab")), Path("early").read_text("utf-8")
     nightly = f"audit lab {named_files()} --since early --only-new"
@@ -315,6 +317,7 @@ def test_reading_the_history_needs_a_right_of_its_own(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_a_cluster_without_a_history_begins_one(tmp_path, capsys):
     folder = tmp_path / "lab"
     cluster = description_in(create_cluster(folder))
@@ -379,6 +382,7 @@ def test_the_last_whole_history_cannot_leave_and_a_lost_one_is_begun_again(
     run_with_operators(tmp_path, capsys, scenario, nodes=[0])
 
 
+@pytest.mark.slow
 def test_a_recovery_begins_another_history_that_shows_what_was_lost(run, tmp_path, monkeypatch):
     async def decide(lab):
         with monkeypatch.context() as patch:  # Only the journals have this decision.
@@ -431,6 +435,7 @@ def verifier(tmp_path_factory):
     return verified
 
 
+@pytest.mark.slow
 def test_go_verifies_head_inclusion_and_consistency(run, verifier):
     run("history lab --tiles export")
     run("prove early.cert --cluster lab")

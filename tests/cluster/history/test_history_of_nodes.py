@@ -35,6 +35,7 @@ def labels_found(folder):
     return [node.labels for node in found.nodes]
 
 
+@pytest.mark.slow
 def test_a_node_that_jumps_or_joins_fetches_what_it_lacks(tmp_path, monkeypatch):
     monkeypatch.setattr(requests, "_MOST", 0)  # Peers keep no proofs, so a late node must jump.
 

@@ -29,6 +29,7 @@ from poqi_cluster.node.loop import ClusterNode
 from poqi_cluster.server.service import Service
 
 
+@pytest.mark.slow
 def test_a_node_whose_disk_is_gone_is_replaced_while_clients_ask(tmp_path):
     answers = {}
 
@@ -58,6 +59,7 @@ def test_a_node_whose_disk_is_gone_is_replaced_while_clients_ask(tmp_path):
     check_journals(lab)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("killed", [(1,), (0, 1, 2, 3)])
 def test_nodes_that_are_killed_between_two_epochs_get_to_the_next(tmp_path, killed):
     """All nodes stop after deciding a membership change, but before they have its proof.
@@ -81,6 +83,7 @@ def test_nodes_that_are_killed_between_two_epochs_get_to_the_next(tmp_path, kill
     check_journals(run_lab(tmp_path, scenario))
 
 
+@pytest.mark.slow
 def test_a_node_that_was_away_while_members_changed_believes_the_proof(tmp_path):
     async def scenario(lab):
         await lab.ask(1)
@@ -203,6 +206,7 @@ def test_a_change_that_too_few_have_approved_is_refused(tmp_path):
     run_lab(tmp_path, scenario)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("changes", [2, pytest.param(25, marks=pytest.mark.long)])
 def test_no_answer_is_lost_while_nodes_are_replaced_and_killed(tmp_path, changes):
     """In each change, one node is replaced, and another one is killed at a random moment."""
@@ -269,6 +273,7 @@ def test_a_node_just_stops_if_its_folder_was_put_aside_when_it_left(tmp_path, mo
         asyncio.run(service.run())
 
 
+@pytest.mark.slow
 def test_a_node_refuses_a_change_after_which_too_few_would_run(tmp_path):
     async def scenario(lab):
         await lab.kill(3)

@@ -24,6 +24,7 @@ async def join(operators, number, folder):
     await operators.start(folder, number)
 
 
+@pytest.mark.slow
 def test_a_new_node_must_run_before_the_others_need_it_to_decide(tmp_path, capsys):
     """Node 3 of 4 is lost, and the operator adds a fifth node.
 
@@ -51,6 +52,7 @@ def test_a_new_node_must_run_before_the_others_need_it_to_decide(tmp_path, capsy
     run_with_operators(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_add_uses_the_folder_that_a_refused_add_has_made(tmp_path, capsys):
     """The command ``add`` makes a folder, but is refused because node 3 is down.
 
@@ -83,6 +85,7 @@ def test_add_uses_the_folder_that_a_refused_add_has_made(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_nothing_is_put_aside_if_too_few_are_there_to_decide(tmp_path, capsys):
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
@@ -131,6 +134,7 @@ def test_new_keys_that_others_approve_are_not_written_over(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_a_node_that_has_moved_up_is_not_removed_by_mistake(tmp_path, capsys):
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder
@@ -158,6 +162,7 @@ def test_a_node_that_has_moved_up_is_not_removed_by_mistake(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_a_new_cluster_is_made_of_two_nodes_that_are_left_of_four(tmp_path, capsys):
     async def scenario(operators):
         lab, folder = operators.lab, operators.lab.folder

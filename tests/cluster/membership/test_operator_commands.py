@@ -115,6 +115,7 @@ def test_a_client_of_the_first_release_is_told_which_file_to_copy(tmp_path, caps
     run_with_operators(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_operators_who_have_one_node_each_approve_a_change_one_after_another(tmp_path, capsys):
     async def scenario(operators):
         lab, folder = operators.lab, tmp_path / "operator"

@@ -61,6 +61,7 @@ def test_keys_are_rotated_only_in_the_folder_from_which_the_node_runs(tmp_path, 
     run_on_machines(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_replace_brings_back_no_old_settings(tmp_path, capsys):
     async def scenario(operators):
         folder = operators.lab.folder
@@ -131,6 +132,7 @@ def test_recover_keeps_only_the_nodes_that_are_left(tmp_path, capsys):
     run_on_machines(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_a_node_moves_to_another_machine_and_its_old_folder_cannot_run(tmp_path, capsys):
     async def scenario(operators):
         lab, folder, old = operators.lab, operators.lab.folder, operators.machine(2)
@@ -227,6 +229,7 @@ def test_the_backup_of_one_node_restores_the_cluster_with_new_keys(tmp_path, cap
     run_on_machines(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_a_backup_is_whole_while_nodes_begin_new_journals(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr("poqi_cluster.storage.journal._LONGEST_JOURNAL", 20_000)
     monkeypatch.setattr("poqi_cluster.node.replica.STATE_EVERY", 5)

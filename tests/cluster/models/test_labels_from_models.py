@@ -186,6 +186,7 @@ def label(rows):
 """
 
 
+@pytest.mark.slow
 def test_an_input_that_ends_the_process_of_the_model_takes_no_other_one_its_label(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -89,6 +89,7 @@ def test_scores_are_found_beside_labels_and_of_two_rows_one_is_named() -> None:
         assert server.asked["outputs"] == [{"name": "scores"}]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "said", ['{"error": "no memory"}', "Traceback (most recent call last):\n  ...\nno memory\n"]
 )

@@ -43,6 +43,7 @@ def _impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     stop_the_clock(monkeypatch)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("_impatient")
 def test_a_leader_that_announces_nonsense_is_replaced(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
@@ -61,6 +62,7 @@ def test_a_leader_that_announces_nonsense_is_replaced(tmp_path: Path) -> None:
     run_lab(tmp_path, scenario)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("_impatient")
 def test_a_leader_that_announces_something_else_again_and_again_is_replaced(
     tmp_path: Path,
@@ -94,6 +96,7 @@ def test_wrong_sizes_do_not_move_labels_to_other_inputs(tmp_path: Path) -> None:
     run_lab(tmp_path, scenario)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("_impatient")
 def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
@@ -122,6 +125,7 @@ def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(tmp_p
     run_lab(tmp_path, scenario)
 
 
+@pytest.mark.slow
 def test_a_peer_that_asks_for_the_same_again_and_again_costs_little_memory(tmp_path: Path) -> None:
     async def scenario(lab: Lab) -> None:
         large = np.full((1, 300_000), 7, np.uint8)

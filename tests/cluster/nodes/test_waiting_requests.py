@@ -42,6 +42,7 @@ def test_nodes_that_come_back_to_a_backlog_answer_it(tmp_path, monkeypatch):
     run_lab(tmp_path, scenario)
 
 
+@pytest.mark.slow
 def test_requests_whose_clients_have_left_are_dropped_by_all_nodes(tmp_path):
     async def scenario(lab):
         await lab.kill(2, 3)
@@ -57,6 +58,7 @@ def test_requests_whose_clients_have_left_are_dropped_by_all_nodes(tmp_path):
     run_lab(tmp_path, scenario)
 
 
+@pytest.mark.slow
 def test_a_long_request_goes_over_a_slow_link_once_and_holds_up_no_other(tmp_path, monkeypatch):
     """A short request is answered while the long one is still in transit.
 

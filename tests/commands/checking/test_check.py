@@ -95,6 +95,7 @@ def test_an_unchecked_final_decision_is_found_and_its_run_replays(
     assert json.loads(path.read_text(encoding="utf-8"))["states"] == states, "it is repeatable"
 
 
+@pytest.mark.slow
 def test_four_of_seven_is_a_dead_zone(capsys: Capture) -> None:
     """Four nodes predict the primary's label A and three predict B, so the view never ends.
 

@@ -7,6 +7,8 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+import pytest
+
 CORE = Path(__file__).parents[3] / "poqi_core"
 QUESTION = ("-n", "2", "-f", "0", "--predictions", "AB", "--views", "1", "--property", "agreement")
 
@@ -33,6 +35,7 @@ def compare(
     )
 
 
+@pytest.mark.slow
 def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     """The edited rule raises the quorum from one node to two, so neither node decides any more."""
     shutil.copytree(CORE, tmp_path / CORE.name)
@@ -51,6 +54,7 @@ def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     assert "quorum 1\n" in found.stdout
 
 
+@pytest.mark.slow
 def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> None:
     """``poqi compare`` must run the old ``poqi_core`` with the old ``traces`` package.
 
@@ -81,6 +85,7 @@ def test_without_a_change_there_is_nothing_to_compare(tmp_path: Path) -> None:
     assert "nothing is changed" in found.stderr or "nothing to compare" in found.stderr
 
 
+@pytest.mark.slow
 def test_a_reading_is_compared_without_a_repository(tmp_path: Path) -> None:
     """Comparing readings must not need git: after ``pip install`` there is no repository."""
     shutil.copytree(CORE, tmp_path / CORE.name)

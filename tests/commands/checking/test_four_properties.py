@@ -35,6 +35,7 @@ def test_the_four_come_first_and_one_sample_proves_no_order(options, capsys) -> 
     assert ["holds" in line for line in lines[1:4]] == [options[-4:] != "AAAA", False, False]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [

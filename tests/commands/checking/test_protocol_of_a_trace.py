@@ -111,6 +111,7 @@ def test_a_protocol_is_recognised_by_its_source(trace, source: str, is_one, caps
     assert ("is not seen to define a protocol" in said) != is_one
 
 
+@pytest.mark.slow
 def test_a_trace_of_a_membership_change_is_replayed(tmp_path: Path) -> None:
     file = str(tmp_path / "run.json")
     change = "check --profile hardened -n 4 -f 1 --members 0,1,2,new --byzantine 0 --stolen 1"

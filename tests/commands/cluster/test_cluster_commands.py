@@ -88,6 +88,7 @@ def test_a_client_that_was_interrupted_gets_no_answer_to_another_question(
     assert cluster.classify(digits[1]).labels == (2,)
 
 
+@pytest.mark.slow
 def test_an_image_is_classified_and_the_certificate_holds_without_a_network(
     lab: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -156,6 +157,7 @@ def _request(
     return data
 
 
+@pytest.mark.slow
 def test_programs_speak_http_and_json(lab: Path) -> None:
     token = (lab / "token").read_text().strip()
     inputs = load_inputs(lab / "images" / "3.png")
@@ -243,6 +245,7 @@ def _kill(folder: Path) -> None:
         fcntl.flock(lock, fcntl.LOCK_EX)
 
 
+@pytest.mark.slow
 def test_the_others_go_on_while_a_node_is_frozen_and_after_it_was_killed(lab: Path) -> None:
     victim = _processes(lab / "node2")
     for pid in victim:
@@ -263,6 +266,7 @@ def test_the_others_go_on_while_a_node_is_frozen_and_after_it_was_killed(lab: Pa
     assert again.wait(PATIENCE) == 0
 
 
+@pytest.mark.slow
 def test_a_node_that_cannot_write_stops_and_says_why(lab: Path) -> None:
     journal = lab / "node2" / "journal"
     _kill(lab / "node2")

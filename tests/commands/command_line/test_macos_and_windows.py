@@ -33,6 +33,7 @@ def run_on(system: str, *arguments: str, folder: Path) -> subprocess.CompletedPr
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("system", ["macos", "windows"])
 def test_check_evaluate_certify_and_agree_work(system: str, tmp_path: Path) -> None:
     ran = run_on(system, "-c", MAIN_JOB, folder=tmp_path)

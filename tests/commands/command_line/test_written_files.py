@@ -22,6 +22,7 @@ def trace(tmp_path: Path) -> str:
     return str(path)
 
 
+@pytest.mark.slow
 def test_a_command_replaces_its_own_output_and_no_other_file(
     tmp_path: Path, trace: str, capsys: Capture
 ) -> None:
@@ -64,6 +65,7 @@ def test_an_earlier_counterexample_is_called_that(trace: str, capsys: Capture) -
     assert "no counterexample was found; " in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("closed", [">&-", "2>&-"])
 def test_a_verdict_needs_no_open_streams(closed: str) -> None:
     command = f'"{sys.executable}" -m poqi {" ".join(CHECK)} {closed}'.replace("?", "\\?")

@@ -72,6 +72,7 @@ def test_without_any_decision_there_are_no_messages_for_each(report, printed) ->
     assert "for each decided sample" not in printed([[0], [1], [2], [3]], [0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", ["--profile paper", "--profile literal --network asynchronous"])
 def test_the_parts_of_a_faulty_run_fit_each_other(report, options: str) -> None:
     result = report(PERFECT, TRUE, f"--faulty-nodes 1,4 {options}")

@@ -132,6 +132,7 @@ def assert_lawful(
         assert not after.conflicts
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(config=configs(), seed=SEEDS, length=st.integers(1, 60))
 def test_law_step_is_pure_and_total(config: Config, seed: int, length: int) -> None:
@@ -180,6 +181,7 @@ def perform(config: Config, random: Random, length: int) -> SimulatedNodes:
     return nodes_of_run
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(config=configs(), seed=SEEDS, length=st.integers(1, 300))
 def test_law_of_every_step_of_a_run(config: Config, seed: int, length: int) -> None:

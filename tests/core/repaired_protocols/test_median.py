@@ -60,6 +60,7 @@ def test_arrays_have_the_same_middle_as_their_columns() -> None:
         assert list(zip(*map(np.ravel, whole), strict=True)) == parts
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "faults", "profile"),
     [(4, 1, HARDENED), (5, 1, HARDENED), (7, 2, HARDENED), (3, 1, SYNCHRONOUS)],

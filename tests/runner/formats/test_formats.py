@@ -241,6 +241,7 @@ def long(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
     return tmp_path
 
 
+@pytest.mark.slow
 def test_the_first_samples_need_no_more_than_the_first_rows(long: Path) -> None:
     """Later rows are counted but not parsed, so an error in the last row does not matter."""
     reading = first(long)
@@ -254,6 +255,7 @@ def test_the_first_samples_need_no_more_than_the_first_rows(long: Path) -> None:
             poqi.agree(long)
 
 
+@pytest.mark.slow
 def test_a_missing_row_is_noticed_even_if_few_samples_are_read(long: Path) -> None:
     """One of two models lacks a row, which would misalign all of its later samples."""
     for path in long.glob("m1.*"):
@@ -277,6 +279,7 @@ def test_rows_of_several_lines_and_empty_ones_are_counted_right(tmp_path: Path) 
     assert reading.truth.values.tolist() == TRUE[:5].tolist()
 
 
+@pytest.mark.slow
 def test_all_labels_tell_whether_they_count_from_1(long: Path) -> None:
     """A file numbers the three classes 1 to 3 instead of 0 to 2, so label 1 is read as class 0.
 
@@ -368,6 +371,7 @@ def test_a_cell_that_is_lacking_between_spaces_is_noticed(tmp_path: Path) -> Non
         poqi.agree(tmp_path)
 
 
+@pytest.mark.slow
 def test_the_names_of_many_samples_are_compared_quickly() -> None:
     names = tuple(f"{sample}.png" for sample in range(20_000))
     answers = dict.fromkeys(names, "cat")

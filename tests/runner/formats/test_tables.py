@@ -180,6 +180,7 @@ MANY = pd.DataFrame({"cat": np.linspace(0.01, 0.99, 5000), "dog": np.linspace(0.
 IMAGES = [f"{row}.png" for row in range(5000)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("ending", "write"),
     [

@@ -93,6 +93,7 @@ def test_a_further_model_does_not_even_load_the_others() -> None:
     assert calls() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["zoo.py", "helper.py", "weights.npy", "net.onnx"])
 def test_a_change_of_anything_that_the_model_uses_is_noticed(file: str) -> None:
     Path("net.onnx").write_bytes(b"weights")
@@ -120,6 +121,7 @@ READERS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("what", READERS)
 def test_each_way_to_read_something_counts_for_each_model(
     what: str, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
@@ -151,6 +153,7 @@ def test_each_way_to_read_something_counts_for_each_model(
     assert cached() == [0, 0]
 
 
+@pytest.mark.slow
 def test_what_does_not_change_a_model_costs_nothing_unless_it_is_asked_afresh(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -378,6 +381,7 @@ def test_estimators_get_the_columns_of_a_table_as_they_were_fitted() -> None:
         poqi.ask(["plain.joblib"], table.to_dict("records"), cache="records")
 
 
+@pytest.mark.slow
 def test_a_server_is_asked_again_if_it_answers_otherwise() -> None:
     def output(*data: float) -> dict[str, object]:
         return {"name": "scores", "datatype": "FP32", "shape": [1, 2], "data": data}

@@ -155,6 +155,7 @@ def test_both_kinds_of_servers_are_waited_for_until_the_deadline(api: Api) -> No
     assert api.asked.count("trickle") <= 9  # Eight at a time, and none after the deadline.
 
 
+@pytest.mark.slow
 def test_a_panel_gives_its_page_and_keeps_its_secrets(
     api: Api, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

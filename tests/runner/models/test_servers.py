@@ -54,6 +54,7 @@ def test_one_model_under_several_names_is_named_beside_the_guarantees(
         assert warning in repr(poqi.agree("poqi-outputs"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["chat", "function"])
 def test_the_cache_never_mixes_two_models(form: str) -> None:
     loaded = ["old"]
@@ -101,6 +102,7 @@ def test_only_what_can_change_an_answer_is_in_the_key(monkeypatch: pytest.Monkey
         assert len(requests) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "failure",
     [

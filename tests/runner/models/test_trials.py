@@ -65,6 +65,7 @@ ALL = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("functions", "labels", "place"),
     [one if one in QUICK else pytest.param(*one, marks=pytest.mark.long) for one in ALL],
@@ -89,6 +90,7 @@ def test_a_trial_is_as_accurate_as_the_full_run(
         assert (accuracy and accuracy["nodes"]) == (full and full["nodes"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["column", "list", "table"])
 def test_a_trial_of_numbers(place: str, capsys: pytest.CaptureFixture[str]) -> None:
     command = [*command_for("size size size", [0.5, 1.5, 2.5], place), "--kind=numbers"]

@@ -28,6 +28,7 @@ def ask(texts: list[str] = TEXTS) -> tuple[object, int]:
     return poqi.agree(asked).answers[-1], len(Path("calls.log").read_text())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("imports", ["import os, xgboost", "import os, brings_loader"])
 @pytest.mark.parametrize("answer", ["SIZE", "str(SIZE)", "[SIZE == n for n in (0.0, 1.0, 2.0)]"])
 def test_a_module_with_a_compiled_loader_is_checked(
@@ -55,6 +56,7 @@ def test_a_module_with_a_compiled_loader_is_checked(
             sys.modules.pop(name, None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["runs/7/best.pt", "best.npz", "linked/best.pkl"])
 def test_a_checkpoint_that_appears_is_noticed(
     file: str, tmp_path_factory: pytest.TempPathFactory

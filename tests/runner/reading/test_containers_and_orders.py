@@ -123,6 +123,7 @@ def assert_that_the_command_decides_alike(path: Path, answers: list[str] | None)
     assert [label or "None" for label in saved.agreed_label] == answers
 
 
+@pytest.mark.slow
 @seeds(2, 125)
 def test_a_column_for_each_model(seed: int, tmp_path: Path) -> None:
     random = Random(seed)

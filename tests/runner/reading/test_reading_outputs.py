@@ -142,6 +142,7 @@ def networks(classes: int, samples: int = 500) -> list[NDArray[np.float64]]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("classes", "decimals"), [(2, 2), (10, 2), (100, 3), (1000, 4)])
 def test_logits_and_probabilities_are_told_apart(
     tmp_path: Path, classes: int, decimals: int

@@ -123,6 +123,7 @@ def test_a_conflict_on_the_last_sample_stays_undecided_without_intervention() ->
     assert all(node.labels == (None,) for node in run.honest)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["rounds", "asynchronous"])
 def test_the_first_samples_of_real_networks_end_as_counting_heads_says(network: str) -> None:
     columns = read(shipped_outputs("cifar10")).answers.labels[:, :150].T.tolist()

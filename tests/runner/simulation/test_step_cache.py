@@ -66,6 +66,7 @@ def settings_of_runs(draw: st.DrawFn) -> tuple[list[list[int]], str, tuple[int, 
     return labels.tolist(), draw(st.sampled_from(list(ATTACKS))), tuple(sorted(faulty)), seed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", list(READINGS))
 @settings(max_examples=5)
 @given(setting=settings_of_runs(), asynchronous=st.booleans())
