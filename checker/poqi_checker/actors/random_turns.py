@@ -12,17 +12,22 @@ RandomFind: TypeAlias = tuple[str, ToldRun]
 
 _FIRST_TURN, _FIRST_TURN_WITH_LIARS = 10_000, 100_000
 """The work of random runs before any search.  Only with liars can they find what it cannot."""
-_SHARES = (1_000_000, 0.3), (3_000_000, 2.0), (16_000_000, 1.0)
-"""For one stretch of the other work after another: its length, and what random runs get of it."""
+_SHORT_SEARCH, _SHORT_SEARCH_WITH_LIARS = (3_000_000, 0.05), (2_000_000, 0.2)
+"""The other work that counts as a short search, and the small share that random runs get of it.
+
+Without liars most of that work is compiled, and takes far less time than it counts.
+"""
+_LONG_SEARCH = (3_000_000, 2.0), (16_000_000, 1.0)
+"""For one further stretch after another: its length, and what random runs get of it."""
 _LAST_SHARE = 0.15
 _GRACE = 300_000
 """The work for which a find is held back, since a small search finds a shortest run meanwhile."""
 
 
-def _due(others: int) -> float:
+def _due(others: int, shares: Iterable[tuple[int, float]]) -> float:
     """Return the work that is due to random runs when the others have done so much."""
     due = 0.0
-    for length, share in _SHARES:
+    for length, share in shares:
         due += share * min(others, length)
         others = max(0, others - length)
     return due + _LAST_SHARE * others
@@ -51,6 +56,7 @@ class RandomTurns:
         """
         self._pieces, self._budget, self._properties = iter(pieces), budget, properties
         self._first_turn = _FIRST_TURN_WITH_LIARS if has_liars else _FIRST_TURN
+        self._shares = _SHORT_SEARCH_WITH_LIARS if has_liars else _SHORT_SEARCH, *_LONG_SEARCH
         self._began = budget.work.done
         self.work = 0
         self.has_counterexample = False
@@ -98,7 +104,8 @@ class RandomTurns:
         budget = self._budget
         if self._held or budget.exhausted or budget.has_violated(self._properties):
             return False
-        return self.work < self._first_turn + _due(budget.work.done - self._began - self.work)
+        others = budget.work.done - self._began - self.work
+        return self.work < self._first_turn + _due(others, self._shares)
 
     def _store_held(self) -> None:
         if self._held is not None:
