@@ -41,7 +41,7 @@ from poqi_checker.actors.process import Process
 from poqi_checker.actors.properties.history import Histories, history_rule
 from poqi_checker.actors.properties.refinement import abstraction_of
 from poqi_checker.actors.properties.safety import Condition, Conditions, Kind
-from poqi_checker.actors.regression import Fate, Follower
+from poqi_checker.actors.regression import Fate, Follower, with_fields_swapped
 from poqi_checker.actors.result import Findings, ModelResult, SearchedLies, scope_of_search
 from poqi_checker.actors.run import repeat_while_learning
 from poqi_checker.actors.runnable import Runnable
@@ -385,10 +385,11 @@ class Protocol(Runnable, Generic[Kind]):
         asked = self.only([name, *(self.history if records else ())]) if name else self
         return asked._with_lies_of(run)
 
-    def _with_lies_of(self, run: ToldRun) -> "Protocol[Kind]":
+    def _with_lies_of(self, run: ToldRun, *, swaps: bool = False) -> "Protocol[Kind]":
         """Return a copy whose liars send whole messages and the lies of ``run``.
 
-        The result is the protocol itself if the run has no lies, or does not give their values.
+        With ``swaps`` they also send each of these lies with fields swapped.  The result is the
+        protocol itself if the run has no lies, or does not give their values.
         """
         texts = dict.fromkeys(step.message for step in run.every if step.liars)
         if not (self.liars and texts and all(texts)):
@@ -397,9 +398,12 @@ class Protocol(Runnable, Generic[Kind]):
         self._runs(lies=lies)
         reader = Reader(map(type, self._prototypes), lies.messages)
         try:
-            lies.learn(map(reader.message, texts))
+            told = list(map(reader.message, texts))
         except UnreadableError:
             return self
+        lies.learn(told)
+        if swaps and self._lies.assembles:
+            lies.learn(chain.from_iterable(map(with_fields_swapped, told)))
         with_lies = copy(self)
         with_lies._lies = lies
         return with_lies
@@ -426,7 +430,7 @@ class Protocol(Runnable, Generic[Kind]):
             return Follower(make_setup(), run, name, self._lies.messages).fate()
 
         self._runs()  # Learns which messages honest processes send.
-        for make_setup in self._setups_to_replay(alone._with_lies_of(run)):
+        for make_setup in self._setups_to_replay(alone._with_lies_of(run, swaps=True)):
             try:
                 fates.append(repeat_while_learning(partial(fate_in, make_setup)))
             except DepartureError as error:

@@ -3,17 +3,22 @@
 A step is matched by its process, its timer or sender, and the value of its message.  A step that
 has no effect any more is skipped.  If a process now sends another message than it did, the run is
 followed both without that message and with it.  A lie has no such successor: if it is not a
-message of this protocol, the run is not *recognised*, and nothing is known.
+message of this protocol, the run is not *recognised*, and nothing is known.  Fields of one type may
+have been exchanged, which no type shows, so messages are also tried with such fields swapped.
 """
 
-from collections.abc import Hashable, Iterable, Iterator, Sequence
-from itertools import product
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from enum import Enum, auto
+from itertools import combinations, islice, permutations, product
 from typing import NamedTuple, TypeAlias, cast
 
 from poqi_checker.actors.diagnostics.errors import NO_ERROR
 from poqi_checker.actors.explore import ProcessRunSetup
 from poqi_checker.actors.literals import literal
-from poqi_checker.actors.network.terms import Term, Terms
+from poqi_checker.actors.network.constructors import UnmakeableError
+from poqi_checker.actors.network.terms import Form, Term, Terms
 from poqi_checker.actors.process import Packet
 from poqi_checker.actors.properties.observation import Seen
 from poqi_checker.actors.replay import beginnings_of, require_processes
@@ -37,6 +42,8 @@ _LOST, _CHOOSING = "never gets", ", choosing "
 """How the text of a step tells of a lost message, and of the results of ``choose``."""
 _MOST_RUNS = 500
 """The most ways to follow a run that are tried side by side."""
+_FEW_FIELDS = 4
+"""The number of fields of one type up to which all their orders are tried."""
 
 
 class Fate(NamedTuple):
@@ -49,6 +56,16 @@ class Fate(NamedTuple):
 
     violated: str = ""
     doubt: str = ""
+
+
+class _Matching(Enum):
+    """Which message stands for the one in a stored step."""
+
+    SAME = auto()
+    SUCCESSOR = auto()
+    """The same message if it has an effect; otherwise a swapped one, or a new one."""
+    SWAPPED = auto()
+    """A swapped message if it has an effect; otherwise as for :attr:`SUCCESSOR`."""
 
 
 class _Way(NamedTuple):
@@ -81,6 +98,38 @@ def _outline(message: Term) -> set[Hashable]:
         for name, part in term.fields.items() or ((None, part) for part in term.parts):
             found.add((term.kind, name, part if part.is_text else part.head.kind))
     return found
+
+
+def with_fields_swapped(message: Hashable) -> Iterator[Hashable]:
+    """Yield a frozen message with the fields of one type in each other order.
+
+    All records of one shape change alike, such as the votes in a certificate.
+    """
+    terms = Terms()
+    whole = terms.of(message)
+
+    def changed(term: Term, model: Term, sources: Mapping[Hashable, Hashable]) -> Term:
+        parts = term.parts
+        if term.form is Form.RECORD and term.shape == model.shape:
+            parts = tuple(term.fields[sources.get(name, name)] for name in term.head.names)
+        return terms.made(term.head, [changed(part, model, sources) for part in parts])
+
+    records = {part.shape: part for part in whole.walk() if part.form is Form.RECORD}
+    for record in records.values():
+        for sources in _other_orders(record):
+            with suppress(UnmakeableError):
+                yield changed(whole, record, sources).value
+
+
+def _other_orders(record: Term) -> Iterator[dict[Hashable, Hashable]]:
+    """Yield the ways to exchange fields of one type; among many fields, only two at a time."""
+    by_shape = defaultdict[Hashable, list[Hashable]](list)
+    for name, part in record.fields.items():
+        by_shape[part.shape].append(name)
+    for names in by_shape.values():
+        for some in [names] if len(names) <= _FEW_FIELDS else combinations(names, 2):
+            for order in islice(permutations(some), 1, None):
+                yield dict(zip(some, order, strict=True))
 
 
 class Follower:
@@ -122,32 +171,30 @@ class Follower:
         states = [
             beginnings_of(system, it, begins) or system.initial(it) for it in system.processes
         ]
-        for first, substitutes in product(product(*states), (False, True)):
-            self._follow(SingleRun(self._setup, first), substitutes=substitutes)
+        for first, matching in product(product(*states), _Matching):
+            self._follow(SingleRun(self._setup, first), matching)
             if self._violated == self._name:
                 break
         return Fate(self._violated, self._doubt)
 
-    def _follow(self, run: _Run, *, substitutes: bool) -> None:
+    def _follow(self, run: _Run, matching: _Matching) -> None:
         steps, name = self._stored.steps, self._name
-        ways = self._after(_Way(run), steps, 1, substitutes=substitutes)
+        ways = self._after(_Way(run), steps, 1, matching)
         for way in ways:
-            cycles = self._after(
-                way, self._stored.for_ever, len(steps) + 1, substitutes=substitutes
-            )
+            cycles = self._after(way, self._stored.for_ever, len(steps) + 1, matching)
             for cycle in {(), *(it.deliveries[len(way.deliveries) :] for it in cycles)}:
                 if way.run.violates_in_the_end(name, cycle):
                     self._violated = name
 
     def _after(
-        self, way: _Way, steps: Sequence[ToldStep], first: int, *, substitutes: bool
+        self, way: _Way, steps: Sequence[ToldStep], first: int, matching: _Matching
     ) -> list[_Way]:
         """Return the ways on through ``steps``, of which the first has the number ``first``."""
         ways = [way]
         for number, step in enumerate(steps, first):
             if self._note_violations(ways):
                 return []
-            ways = [it for way in ways for it in self._next(way, number, step, substitutes)]
+            ways = [it for way in ways for it in self._next(way, number, step, matching)]
             if len(ways) > _MOST_RUNS:
                 self._doubt = f"there are too many ways to take step {number}"
                 del ways[_MOST_RUNS:]
@@ -162,7 +209,7 @@ class Follower:
             self._violated = self._violated or NO_ERROR
         return self._violated == self._name
 
-    def _next(self, way: _Way, number: int, step: ToldStep, substitutes: bool) -> list[_Way]:
+    def _next(self, way: _Way, number: int, step: ToldStep, matching: _Matching) -> list[_Way]:
         """Return the ways after one stored step."""
         process = self._processes[step.process]
         if step.event != event_as_text(ProcessEvent(START), str):
@@ -170,19 +217,29 @@ class Follower:
             way = next(self._taken(way, 0, process, [ProcessEvent(START)]), way)
         events = [it for it in self._system.events(process, way.run.sent) if self._fits(it, step)]
         same = [event for event in events if self._has_message(event, step)]
-        ways = list(self._taken(way, number, process, same))
-        if step.liars and self._name != NO_ERROR:
-            ways = [it for it in ways if NO_ERROR not in it.run.violated()]
+        ways = self._taken_for(step, way, number, same)
+        if matching is _Matching.SWAPPED or (matching is _Matching.SUCCESSOR and not ways):
+            swapped = [it for it in events if it not in same and _is_swapped(it, step)]
+            ways = self._taken_for(step, way, number, swapped) or ways
         if step.liars and not any(self._is_of_protocol(event, way.run) for event in same):
             self._doubt = f"the lie in step {number} is not a message of the protocol any more"
         if ways:
             return _closest(ways, step)
-        if substitutes and step.upon and not step.liars:
+        if matching is not _Matching.SAME and step.upon and not step.liars:
             ways = list(self._taken(way, number, process, filter(self._is_new, events)))
             if same and self._system.network.kind.name == "fifo":  # A new message is in the way.
-                return [it for on in ways for it in self._next(on, number, step, True)] or [way]
+                return [it for on in ways for it in self._next(on, number, step, matching)] or [way]
             return [it for it in ways if self._senders(it) == step.upon] or ways or [way]
         return [way]
+
+    def _taken_for(
+        self, step: ToldStep, way: _Way, number: int, events: Iterable[ProcessEvent]
+    ) -> list[_Way]:
+        """Return the ways with one of ``events`` for ``step``, unless a lie raises an error."""
+        ways = self._taken(way, number, self._processes[step.process], events)
+        if step.liars and self._name != NO_ERROR:
+            return [it for it in ways if NO_ERROR not in it.run.violated()]
+        return list(ways)
 
     def _taken(
         self, way: _Way, number: int, process: int, events: Iterable[ProcessEvent]
@@ -230,6 +287,13 @@ class Follower:
         lie = self._terms.of(cast("Packet", event.packet).message)
         sent = (_outline(self._terms.of(packet.message)) for packet in run.sent)
         return _outline(lie) <= self._outline.union(*sent)
+
+
+def _is_swapped(event: ProcessEvent, step: ToldStep) -> bool:
+    """Return whether the message of an event may be that of ``step`` in another order."""
+    if event.packet is None or not step.message:
+        return False
+    return _letters(literal(event.packet.message)) == _letters(step.message)
 
 
 def _closest(ways: list[_Way], step: ToldStep) -> list[_Way]:

@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import dataclass
+from itertools import permutations
 from pathlib import Path
 
 import pytest
@@ -212,3 +213,22 @@ def test_a_lie_of_another_protocol_is_not_skipped(written, has_values, tmp_path:
         with_liar(written, "ay").assert_fixed(path)
     with_liar(written, "no").assert_fixed(path)
     with_liar(as_stored, "bx").assert_fixed(path)
+
+
+@pytest.mark.parametrize("liars", [0, 1])
+@pytest.mark.parametrize("order", list(permutations(range(3)))[1:])
+def test_fields_of_one_type_in_another_order_fix_nothing(order, liars, tmp_path: Path) -> None:
+    def with_fields(order, forbidden) -> Protocol:
+        def written(numbers):
+            return "ticket", *(numbers[field] for field in order)
+
+        tickets = [(1, 2, 3), (4, 5, 6)] if liars else [(1, 2, 6)]
+        return theatre(
+            list(map(written, tickets)), lambda it: it == written(forbidden), liars=liars
+        )
+
+    path = tmp_path / "run.itf.json"
+    saved(with_fields(range(3), (1, 2, 6)), path)
+    with pytest.raises(AssertionError, match="still violates"):
+        with_fields(order, (1, 2, 6)).assert_fixed(path)
+    with_fields(order, (0.5, 0.5, 0.5)).assert_fixed(path)
