@@ -13,7 +13,7 @@ reconstructed backwards, level by level.
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from itertools import chain, islice
+from itertools import chain
 from operator import ne
 from typing import TYPE_CHECKING, Generic, cast
 
@@ -57,9 +57,6 @@ from poqi_checker.system import (
 
 if TYPE_CHECKING:
     from poqi_checker.engine.compiled.liveness import CompiledStateGraph
-
-_MOST_IMAGES = 24
-"""How many images of a state are traced back under symmetry; each takes a pass over a level."""
 
 
 class FastEngine(Generic[State, Event, Message, Shown, Seen]):
@@ -399,7 +396,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         look = partial(Visited.alike, examples=list(examples), level=level, classes=seen)
         stored = chain.from_iterable(map(self._vectors, self._store.each(look)))
         for state in stored:
-            for image in islice(self._images(state), _MOST_IMAGES):
+            for image in self._images(state):
                 if violates(self.processes, name, image):
                     yield image
 
@@ -409,7 +406,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         found = (self._stored_predecessors(image, level) for image in images)
         # A step leads from each of these to ``state`` with some processes swapped.  So if they are
         # swapped back, a step leads to ``state`` itself.
-        for stored in chain.from_iterable(islice(filter(None, found), _MOST_IMAGES)):
+        for stored in chain.from_iterable(found):
             for before in self._images(stored):
                 is_near = sum(map(ne, before, state[: len(self.automata)])) <= 1
                 if is_near and self.processes.step_between(before, state) is not None:
