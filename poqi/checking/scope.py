@@ -35,7 +35,7 @@ def rows_of_subject(profile: str, question: Question) -> list[tuple[str, str]]:
     """Return what :func:`subject_of` says, as rows of a table."""
     return [
         ("protocol", f"{_protocol(profile, question)}, N={question.nodes}, f={question.faults}"),
-        ("network", _network(question)),
+        ("network", _network(question).removeprefix("network of ")),
         ("faults", _faults(question)),
         ("predictions", _predictions(question).removeprefix("predictions ")),
         ("bounds", f"{counted(question.samples, 'sample')}, {_length_of_sample(question)}"),
@@ -79,20 +79,21 @@ def _protocol(profile: str, question: Question) -> str:
     return ", ".join([profile, *changes])
 
 
-def _length_of_sample(question: Question) -> str:
+def _length_of_sample(question: Question, each: str = "per sample") -> str:
     """Describe the bound on the views or ballots of a sample."""
     if question.config.has_ballots:
         if agreement_is_proved(question):
             return "any number of ballots"
-        return f"{counted(question.ballots_a_sample, 'ballot')} a sample"
+        return f"{counted(question.ballots_a_sample, 'ballot')} {each}"
     views = question.views_a_sample
     conflict = " (up to a conflict)" if views == question.config.conflict_after else ""
-    return f"{counted(views, 'view')} a sample{conflict}"
+    return f"{counted(views, 'view')} {each}{conflict}"
 
 
 def _bounds(question: Question) -> str:
     """Describe the bounds, and what is proved beyond them."""
-    bounds = f"{counted(question.samples, 'sample')} from view 0, {_length_of_sample(question)}"
+    length = _length_of_sample(question, "a sample")  # The JSON field keeps its released words.
+    bounds = f"{counted(question.samples, 'sample')} from view 0, {length}"
     if agreement_is_proved(question):
         proof = "poqi prove" if question.config.has_ballots else "Dolev and Strong, 1983"
         bounds += (

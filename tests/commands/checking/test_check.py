@@ -57,7 +57,7 @@ def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
         "  network     asynchronous network (the paper assumes synchrony)",
         "  faults      node 0 Byzantine, any lies, with one label more than honest nodes use",
         "  predictions ?AABB",
-        "  bounds      1 sample, 1 view a sample",
+        "  bounds      1 sample, 1 view per sample",
         "  searched    exhaustively: every run within these bounds",
     ]
     assert ask(capsys, command.removeprefix("check "), 1)["scope"] == (

@@ -142,7 +142,7 @@ def run_settings(trace: Trace) -> dict[str, str]:
         "predictions": ", ".join(
             briefly([pattern(predicted, config.nodes) for predicted in run.predicted])
         )
-        + f"   (a letter a node, from node 0; {_signs(run)})",
+        + f"   (one letter per node, from node 0; {_signs(run)})",
         "network": f"{_network(run)}, from view {run.start_view}{_bounds(trace)}",
         "readings": _readings(trace),
         COMMAND: trace.origin.command,
@@ -176,9 +176,9 @@ def _bounds(trace: Trace) -> str:
     if samples is not None:
         bounds.append(counted(samples, "sample"))
     if run.views is not None:
-        bounds.append(f"at most {counted(run.views, 'view')} a sample")
+        bounds.append(f"at most {counted(run.views, 'view')} per sample")
     if run.ballots is not None:
-        bounds.append(f"at most {counted(run.ballots, 'ballot')} a sample")
+        bounds.append(f"at most {counted(run.ballots, 'ballot')} per sample")
     return "".join(f"; {bound}" for bound in bounds)
 
 
