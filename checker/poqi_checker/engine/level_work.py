@@ -20,6 +20,8 @@ _STATES_IN_PYTHON, _STATES_BEFORE_LIVENESS = 2_500, 14_000
 """The states that a search expands in plain Python; the compiled liveness check is slow to load."""
 _CALLS_A_STATE = 120
 """The work for each state above which compiled code gains little, as it cannot speed up calls."""
+_LATER_CALLS = 1.5
+"""The work for a new state of a process, relative to the first ones, which meet fewer messages."""
 _WORK_OF_A_STATE = (50_000, 15), (500_000, 3), (math.inf, 1)
 """Up to so many states: the work for each.  It falls from plain Python's to compiled code's."""
 _MOST_IN_PYTHON = 5_000_000
@@ -92,5 +94,5 @@ class LevelWork(Generic[State, Event, Message, Shown, Seen]):
         own = work.done - self._began - (work.given - self._given)
         if size >= _FEWEST_STATES and self._states >= self._least:
             if own <= _CALLS_A_STATE * self._states:
-                self._work_a_process_state = own // max(process_states, 1) // 2
+                self._work_a_process_state = int(_LATER_CALLS * own / max(process_states, 1))
                 self.begin_large()
