@@ -18,6 +18,7 @@ from poqi_checker.verdict import Verdict
 from poqi_common.errors import Exit
 from poqi_common.output import STANDARD_STREAM, print_answer, write_result
 from poqi_common.terminal import fitted
+from poqi_common.words import counted
 from poqi_core.version import format_fields
 from poqi_traces import OwnTrace, Trace, write, write_own
 
@@ -92,7 +93,7 @@ def report_of_search(
     if search.instances > 1:
         effort.append(f"{search.finished} of {search.instances} cases searched")
     if search.states and has_counts:
-        effort += [f"{search.states:,} states", f"{search.transitions:,} transitions"]
+        effort += [counted(search.states, "state"), counted(search.transitions, "transition")]
     if engines:
         effort.append(f"engine {' and '.join(engines)}")
     effort.append(f"{seconds:.1f} s")
