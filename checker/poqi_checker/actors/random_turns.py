@@ -12,7 +12,7 @@ RandomFind: TypeAlias = tuple[str, ToldRun]
 
 _FIRST_TURN, _FIRST_TURN_WITH_LIARS = 10_000, 100_000
 """The work of random runs before any search.  Only with liars can they find what it cannot."""
-_SHORT_SEARCH, _SHORT_SEARCH_WITH_LIARS = (3_000_000, 0.05), (2_000_000, 0.2)
+_SHORT_SEARCH, _SHORT_SEARCH_WITH_LIARS = (4_000_000, 0.05), (2_000_000, 0.2)
 """The other work that counts as a short search, and the small share that random runs get of it.
 
 Without liars most of that work is compiled, and takes far less time than it counts.
