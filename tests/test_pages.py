@@ -51,7 +51,7 @@ def test_the_commands_print_what_the_readme_shows(tmp_path: Path, monkeypatch, c
     assert f"&& {SESSIONS[0][0]}```" in README.split("\n## ")[0], "it is the first command"
     assert screens[0].count("\n") <= 23
     assert Path("slide.svg").read_bytes() == (ROOT / "docs" / "agreement.svg").read_bytes(), (
-        "draw it anew: poqi show --svg docs/agreement.svg out.itf.json"
+        "draw it again: poqi show --svg docs/agreement.svg out.itf.json"
     )
 
 
