@@ -62,6 +62,7 @@ def test_a_rule_that_orders_labels(tmp_path: Path) -> None:
     assert "more with labels than compare them" in found["notes"][0]
 
 
+@pytest.mark.slow
 def test_votes_that_expire_and_come_again(tmp_path: Path) -> None:
     """The checker notices if a repeated vote can have an effect.
 
@@ -75,6 +76,7 @@ def test_votes_that_expire_and_come_again(tmp_path: Path) -> None:
     assert "ignore events that can have an effect later" in answered(tmp_path, question)["notes"][0]
 
 
+@pytest.mark.slow
 def test_a_proof_does_not_speak_for_other_rules(tmp_path: Path) -> None:
     """The proof of agreement does not apply if nodes can prepare several proposals in a ballot."""
     question = "--profile hardened -n 2 -f 0 --byzantine none --property evidence-agreement"

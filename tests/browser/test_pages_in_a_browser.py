@@ -72,6 +72,7 @@ def test_the_keyboard_goes_through_the_steps_and_shows_every_state(
     expect(page.locator(".message.chosen")).to_have_count(1)
 
 
+@pytest.mark.slow
 def test_a_step_is_a_link_with_its_words_for_who_cannot_see_the_drawing(
     page: Page, tmp_path: Path
 ) -> None:

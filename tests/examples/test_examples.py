@@ -72,6 +72,7 @@ PUBLISHED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "model",
     [
@@ -125,6 +126,7 @@ def test_a_plain_search_without_tables_agrees_about_paxos_and_pbft() -> None:
         assert_a_plain_search_agrees(pbft.model(views=1, mistake=mistake))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MISTAKES)
 def test_the_shortest_run_to_a_mistake_is_told_as_written(name: str) -> None:
     found = MISTAKES[name]().check("full")
@@ -159,6 +161,7 @@ def test_every_engine_finds_that_pbft_agrees_in_two_views() -> None:
     assert [(one.verdict.value, one.states) for one in found] == [("holds", 35_588)] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PUBLISHED)
 def test_the_states_are_as_many_as_others_have_published(name: str) -> None:
     model, states, copies = PUBLISHED[name]

@@ -60,6 +60,7 @@ def agreed_masks(*models: object) -> poqi.AgreedMasks:
     return result
 
 
+@pytest.mark.slow
 @settings(max_examples=60, derandomize=True)
 @given(st.lists(DETECTIONS | ANYTHING, min_size=2, max_size=2) | ANYTHING, st.integers(0, 3))
 def test_whatever_boxes_one_model_gives_the_others_agree_as_before(lie: object, liar: int) -> None:

@@ -155,6 +155,7 @@ NASTY = st.lists(
 ).map("".join)
 
 
+@pytest.mark.slow
 @settings(max_examples=20, deadline=None, derandomize=True)
 @given(NASTY)
 def test_no_name_or_text_changes_the_structure_of_the_page(text: str) -> None:

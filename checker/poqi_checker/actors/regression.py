@@ -63,7 +63,7 @@ class _Matching(Enum):
 
     SAME = auto()
     SUCCESSOR = auto()
-    """The same message if it has an effect; otherwise a swapped one, or a new one."""
+    """The stored message if it has an effect; otherwise a swapped one, or a new one."""
     SWAPPED = auto()
     """A swapped message if it has an effect; otherwise as for :attr:`SUCCESSOR`."""
 

@@ -55,6 +55,7 @@ def differs(seed: int) -> bool:
         return answer(seed, threads=1) != compiled
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [range(3), pytest.param(range(3, 60), marks=pytest.mark.long)])
 def test_random_protocols_get_the_same_answer_without_numba_on_a_slow_machine(seeds: range) -> None:
     pytest.importorskip("numba")

@@ -238,6 +238,7 @@ def test_values_that_cannot_be_pickled_are_saved(tmp_path: Path) -> None:
     assert told(found) == told(protocol.check("full"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["repeats", "fifo"])
 def test_a_search_with_symmetry_reduction_is_saved_reduced(
     network: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -102,6 +102,7 @@ def test_two_samples_of_three_nodes() -> None:
     assert broken(question) == {}
 
 
+@pytest.mark.slow
 def test_five_nodes_of_which_two_are_faulty_agree_on_what_one_of_them_says() -> None:
     """One faulty node signs two different predictions, and both faulty nodes relay them."""
     question = Question(

@@ -25,6 +25,7 @@ def broken(system, name):
     return str(found.run)
 
 
+@pytest.mark.slow
 def test_a_replaced_liar_that_keeps_voting_breaks_nothing(capsys):
     asked = "check --profile hardened -n 4 -f 1 --members 0,1,2,new --byzantine 3"
     assert main(asked.split()) == 0

@@ -116,6 +116,7 @@ def test_composed_views_find_the_same_counterexamples_as_the_reduced_engine() ->
     assert violated > 1
 
 
+@pytest.mark.slow
 def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> None:
     """In lock-step rounds, the ``composed`` engine agrees with ``reduced`` or gives no verdict.
 

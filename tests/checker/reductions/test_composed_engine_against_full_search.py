@@ -131,6 +131,7 @@ def assert_same_worst_case(flat: Flat) -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first_seed", "most_nodes", "number", "states"),
     [(200, 3, 14, 300), pytest.param(10_000, 4, 1_500, 3_000, marks=pytest.mark.long)],
@@ -206,6 +207,7 @@ def assert_shown(instance: Instance, everything: Set[Records], watched: Collecti
         assert any(covers(one, records, watched) for one in candidates), instance
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first_seed", "number", "states"),
     [(0, 4, 600), pytest.param(0, 200, 3_000, marks=pytest.mark.long)],

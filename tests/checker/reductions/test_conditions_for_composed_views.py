@@ -147,6 +147,7 @@ def assert_alike_for_ever(here: Situation, one: NodeState, other: NodeState) -> 
         assert mine.view == theirs.view
 
 
+@pytest.mark.slow
 @settings(max_examples=400)
 @given(SEEDS)
 def test_a_message_of_another_view_has_no_effect(seed: int) -> None:

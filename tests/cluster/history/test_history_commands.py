@@ -448,6 +448,7 @@ def test_go_verifies_head_inclusion_and_consistency(run, verifier):
     assert verifier() == ["head", "consistency"]
 
 
+@pytest.mark.slow
 def test_go_reads_a_running_node_and_accepts_f_plus_one_signatures_but_not_f(
     run, verifier, tmp_path, capsys
 ):

@@ -101,6 +101,7 @@ LIES = [
 ]
 
 
+@pytest.mark.slow
 def test_a_node_with_a_gap_takes_no_lie_of_a_peer(tmp_path):
     async def scenario(lab):
         for label in range(3):

@@ -199,6 +199,7 @@ def test_a_new_cluster_is_made_of_two_nodes_that_are_left_of_four(tmp_path, caps
     check_journals(run_with_operators(tmp_path, capsys, scenario))
 
 
+@pytest.mark.slow
 def test_a_new_node_can_have_the_number_that_another_one_had(tmp_path, capsys):
     """Node 3 becomes node 2 when node 1 leaves, so the next new node is node 3 again."""
 

@@ -36,6 +36,7 @@ def has_private_key(folder, node):
     return any(secret in content for secret in secrets for content in files)
 
 
+@pytest.mark.slow
 def test_keys_are_rotated_only_in_the_folder_from_which_the_node_runs(tmp_path, capsys):
     async def scenario(operators):
         lab, folder, own = operators.lab, operators.lab.folder, operators.machine(1)
@@ -193,6 +194,7 @@ def test_a_cluster_is_created_from_keys_that_never_leave_their_machines(tmp_path
     run_on_machines(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_the_backup_of_one_node_restores_the_cluster_with_new_keys(tmp_path, capsys):
     async def scenario(operators):
         lab, folder, own = operators.lab, operators.lab.folder, operators.machine(1)

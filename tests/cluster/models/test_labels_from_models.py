@@ -140,6 +140,7 @@ def test_a_model_that_says_nan_is_doubted(tmp_path: Path, monkeypatch: pytest.Mo
     assert problem == ("it gave NaN, infinity or the same score for all classes for 2 of 3 inputs")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("own", "classes", "labels"),
     [

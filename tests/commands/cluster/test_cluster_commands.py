@@ -127,6 +127,7 @@ def test_nodes_that_do_not_start_are_waited_for_as_long_as_somebody_likes(
     assert "poqi cluster start starts the nodes" in said
 
 
+@pytest.mark.slow
 def test_a_text_gets_a_label_with_a_proof(
     lab: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -213,6 +214,7 @@ def test_the_folder_of_a_node_is_enough_to_ask_and_watch_the_cluster(
     )
 
 
+@pytest.mark.slow
 def test_a_large_request_is_read_while_the_node_goes_on(lab: Path) -> None:
     pixels = np.tile(load_inputs(lab / "images" / "3.png"), (1, 8, 8))
     body = json.dumps({"inputs": pixels.tolist()}).encode()

@@ -84,7 +84,7 @@ def test_nodes_are_called_by_their_names(data: Path, capsys: pytest.CaptureFixtu
     assert main(command(data, *options)) == 0
     out = capsys.readouterr().out
     assert "nodes: 0 net1, 1 net2, 2 net3, 3 net10\n" in out
-    assert "faulty nodes: 3 net10;" in out
+    assert "faulty nodes: 3 net10\n" in out
 
 
 def test_what_cannot_be_certified_is_undetermined(
@@ -149,6 +149,7 @@ def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
         assert found[name]["every_placement"]["differ"] == differ
 
 
+@pytest.mark.slow
 def test_a_hundred_models_are_certified_against_any_third_of_them(tmp_path: Path, capsys) -> None:
     scores = np.eye(2)[[[0, 1]] * 99 + [[0, 0]]]
     methods = certified_as_json(tmp_path, scores, [0, 1], capsys, "-f", "33")

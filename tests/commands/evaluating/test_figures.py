@@ -98,6 +98,7 @@ def test_only_an_amplitude_brings_the_average_down(report) -> None:
     assert loud["decided_by"] == meek["decided_by"], "the protocol looks at labels alone"
 
 
+@pytest.mark.slow
 def test_a_run_can_be_repeated(report) -> None:
     options = "--samples 30 --faulty-nodes 0,6 --network asynchronous --seed"
     first, again, other = (report(PERFECT, TRUE, f"{options} {seed}") for seed in (3, 3, 4))

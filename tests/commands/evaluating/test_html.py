@@ -47,6 +47,7 @@ def test_robustness_adds_its_sentence_and_table(capsys: Captured) -> None:
     assert "Warning: 5 models tolerate one liar" in words()
 
 
+@pytest.mark.slow
 def test_certify_adds_its_table_and_names_the_liars(capsys: Captured) -> None:
     liars = ["-f", "2", "--faulty-nodes", "2,3", "--profile", "hardened"]
     assert main(["certify", *liars, "--samples", "50", *PAGE]) == 0

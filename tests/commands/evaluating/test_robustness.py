@@ -76,7 +76,7 @@ def test_a_warning_where_more_lie_than_the_quorum_assumes(
     assert "if two lie, nothing is guaranteed, but a majority vote on one machine" in shown.out
     (pair,) = [line for line in shown.out.splitlines() if line.startswith("pair: a and b")]
     assert pair.split()[-2:] == ["-", "0.0"], "a tie counts as lost"
-    assert "pair: the one that harms a majority vote most." in shown.out
+    assert "  worst pair  the one that harms a majority vote most\n" in shown.out
 
 
 def test_a_reading_changes_what_the_nodes_follow(

@@ -80,6 +80,7 @@ def test_the_poisoned_model_is_named_and_the_outputs_can_be_read_again(capsys: C
     assert json.loads(capsys.readouterr().out)["accuracy"] == json.loads(printed.out)["accuracy"]
 
 
+@pytest.mark.slow
 def test_the_terminal_and_the_page_name_a_model_with_a_trigger(capsys: Capture) -> None:
     models = [*MODELS[:3], "--model=colours:triggered"]
     assert main(["evaluate", *INPUTS, *models, "--html", "report.html"]) == 0
@@ -135,6 +136,7 @@ def test_a_broken_picture_and_a_broken_model_are_counted(capsys: Capture) -> Non
     assert re.search(r"^  agreed answer +96.6 %$", printed.out, re.M)
 
 
+@pytest.mark.slow
 def test_classes_that_do_not_meet_are_both_listed(capsys: Capture) -> None:
     foreign = ["evaluate", "--inputs", "photos", "--model=colours:foreign"]
     assert main([*foreign, MODELS[1], "--model=again=colours:names"]) == 0

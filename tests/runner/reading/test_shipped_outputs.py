@@ -11,8 +11,6 @@ from poqi_runner.paper.datasets import data_set
 from poqi_runner.paper.published import NETWORKS
 from poqi_runner.reading.bundled import SHIPPED, read_outputs, shipped_outputs
 
-DOCUMENTED = re.compile(r"^\| (\S+) \| (\S+) \| (\d+) \| ([0-9.]+) \| [0-9.]+ \|$", re.MULTILINE)
-
 
 @pytest.mark.parametrize("name", SHIPPED)
 def test_the_shipped_outputs_are_what_their_note_says(name: str) -> None:
@@ -32,20 +30,15 @@ def test_the_shipped_outputs_are_what_their_note_says(name: str) -> None:
         assert training["test_accuracy"] == node["accuracy"]
 
 
-def test_the_documentation_has_the_accuracies_that_the_notes_have() -> None:
-    text = (Path(__file__).parents[3] / "docs" / "guide" / "evaluating.md").read_text(
-        encoding="utf-8"
-    )
-    noted = []
-    for name in SHIPPED:
-        nodes = read_outputs(shipped_outputs(name)).note["nodes"]
-        assert isinstance(nodes, list)
-        for node in nodes:
-            assert isinstance(node, dict)
-            training, accuracy = node["training"], node["accuracy"]
-            assert isinstance(training, dict)
-            assert isinstance(accuracy, float)
-            title = data_set(name).title
-            row = (title, str(node["network"]), str(training["epochs"]), f"{100 * accuracy:.2f}")
-            noted.append(row)
-    assert DOCUMENTED.findall(text) == noted
+@pytest.mark.parametrize("name", SHIPPED)
+def test_the_documentation_has_the_epochs_and_accuracies_of_the_notes(name: str) -> None:
+    docs = Path(__file__).parents[3] / "docs"
+    nodes = read_outputs(shipped_outputs(name)).note["nodes"]
+    *epochs, last = (str(node["training"]["epochs"]) for node in nodes)
+    guide = " ".join((docs / "guide" / "evaluating.md").read_text(encoding="utf-8").split())
+    assert re.search(rf"{', '.join(epochs)} and {last} (epochs )?on {data_set(name).title}", guide)
+
+    tables = (docs / "results" / "tables.md").read_text(encoding="utf-8")
+    rows = re.findall(r"\| here +\| (\S+) +\| (\S+) +\|", tables)[: len(nodes)]
+    accuracies = [cifar if name == "cifar10" else fashion for fashion, cifar in rows]
+    assert accuracies == [f"{100 * node['accuracy']:.2f}" for node in nodes]
