@@ -37,6 +37,8 @@ from poqi_traces.custom.trace import ToldRun, ToldStep
 from poqi_traces.itf.codec import as_line
 
 _Run: TypeAlias = SingleRun[ProcessState, ProcessEvent, Packet, Seen, Seen | None]
+_Path: TypeAlias = tuple[Hashable, ...]
+"""The names of the fields on the way from a record to one of its parts."""
 
 _LOST, _CHOOSING = "never gets", ", choosing "
 """How the text of a step tells of a lost message, and of the results of ``choose``."""
@@ -66,6 +68,13 @@ class _Matching(Enum):
     """The stored message if it has an effect; otherwise a swapped one, or a new one."""
     SWAPPED = auto()
     """A swapped message if it has an effect; otherwise as for :attr:`SUCCESSOR`."""
+
+
+class _Field(NamedTuple):
+    """A part of a record at any depth, with the index of each part on the way to it."""
+
+    indices: tuple[int, ...]
+    value: Term
 
 
 class _Way(NamedTuple):
@@ -108,11 +117,13 @@ def with_fields_swapped(message: Hashable) -> Iterator[Hashable]:
     terms = Terms()
     whole = terms.of(message)
 
-    def changed(term: Term, model: Term, sources: Mapping[Hashable, Hashable]) -> Term:
-        parts = term.parts
+    def changed(term: Term, model: Term, sources: Mapping[_Path, _Path]) -> Term:
         if term.form is Form.RECORD and term.shape == model.shape:
-            parts = tuple(term.fields[sources.get(name, name)] for name in term.head.names)
-        return terms.made(term.head, [changed(part, model, sources) for part in parts])
+            fields = dict(_nested_fields(term))
+            for target, source in sources.items():
+                term = terms.put(term, fields[target].indices, fields[source].value)
+            return term
+        return terms.made(term.head, [changed(part, model, sources) for part in term.parts])
 
     records = {part.shape: part for part in whole.walk() if part.form is Form.RECORD}
     for record in records.values():
@@ -121,13 +132,21 @@ def with_fields_swapped(message: Hashable) -> Iterator[Hashable]:
                 yield changed(whole, record, sources).value
 
 
-def _other_orders(record: Term) -> Iterator[dict[Hashable, Hashable]]:
+def _nested_fields(record: Term) -> Iterator[tuple[_Path, _Field]]:
+    """Yield the fields of a record, and those of the records in it."""
+    for index, (name, part) in enumerate(record.fields.items()):
+        yield (name,), _Field((index,), part)
+        for path, inner in _nested_fields(part):
+            yield (name, *path), _Field((index, *inner.indices), inner.value)
+
+
+def _other_orders(record: Term) -> Iterator[dict[_Path, _Path]]:
     """Yield the ways to exchange fields of one type; among many fields, only two at a time."""
-    by_shape = defaultdict[Hashable, list[Hashable]](list)
-    for name, part in record.fields.items():
-        by_shape[part.shape].append(name)
-    for names in by_shape.values():
-        for some in [names] if len(names) <= _FEW_FIELDS else combinations(names, 2):
+    by_shape = defaultdict[Hashable, list[_Path]](list)
+    for path, field in _nested_fields(record):
+        by_shape[field.value.shape].append(path)
+    for paths in by_shape.values():
+        for some in [paths] if len(paths) <= _FEW_FIELDS else combinations(paths, 2):
             for order in islice(permutations(some), 1, None):
                 yield dict(zip(some, order, strict=True))
 

@@ -215,12 +215,16 @@ def test_a_lie_of_another_protocol_is_not_skipped(written, has_values, tmp_path:
     with_liar(as_stored, "bx").assert_fixed(path)
 
 
+@pytest.mark.parametrize("is_nested", [False, True])
 @pytest.mark.parametrize("liars", [0, 1])
 @pytest.mark.parametrize("order", list(permutations(range(3)))[1:])
-def test_fields_of_one_type_in_another_order_fix_nothing(order, liars, tmp_path: Path) -> None:
+def test_fields_of_one_type_in_another_order_fix_nothing(
+    order, liars, is_nested, tmp_path: Path
+) -> None:
     def with_fields(order, forbidden) -> Protocol:
         def written(numbers):
-            return "ticket", *(numbers[field] for field in order)
+            row, seat, day = (numbers[field] for field in order)
+            return ("ticket", (row, seat), day) if is_nested else ("ticket", row, seat, day)
 
         tickets = [(1, 2, 3), (4, 5, 6)] if liars else [(1, 2, 6)]
         return theatre(
