@@ -19,6 +19,17 @@ else:
 _PUBLIC = ("agree", "boxes", "masks", "numbers")
 """Modules of the runner that had :func:`poqi.agree` and its results."""
 
+_ACTORS = {
+    "processes": "order freeze process unread state literals faults properties.observation "
+    "diagnostics.errors diagnostics.lint diagnostics.guard",
+    "steps": "step interruption diagnostics.purity diagnostics.growth",
+    "runs": "run replay simulation runnable result",
+    "search": "explore coupling transit_and_history network.dead_messages",
+    "effort": "turns random_turns invented_numbers",
+    "saving": "checkpoint journal digest fingerprint user_files",
+}
+"""Folder of ``poqi_checker.actors`` -> the former names of the modules that moved into it."""
+
 MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     "checker.ever_shown": ("poqi_checker.system",),
     "checker.model": ("poqi_checker.model",),
@@ -34,6 +45,12 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     "poqi.voting.agreement": ("poqi",),
     "poqi.voting.boxes": ("poqi",),
     "poqi.voting.numbers": ("poqi",),
+    **{
+        f"poqi_checker.actors.{old}": (f"poqi_checker.actors.{folder}.{old.rpartition('.')[2]}",)
+        for folder, modules in _ACTORS.items()
+        for old in modules.split()
+    },
+    "poqi_checker.actors.scheduler": ("poqi_checker.actors.search.engines",),
     "poqi_core.faults_and_partitions": ("poqi_core.runs.faults_and_networks",),
     "poqi_core.history": (),
     "poqi_core.messages": ("poqi_core.messages.events", "poqi_core.messages.message_types"),

@@ -52,6 +52,8 @@ ORDER = {
     "poqi_common": "",
     "poqi_traces": "itf text drawings custom",
     "poqi_checker": "engine actors poqi_protocol examples",
+    "poqi_checker.actors": "processes network steps properties runs search fuzzing proof effort "
+    "saving regression protocol",
     "poqi_runner": "errors arrays provenance formats reading votes simulation voting report "
     "agreement kinds guessing models load agree paper",
     "poqi_cluster": "monitoring network storage membership models client history node server admin",
@@ -60,6 +62,8 @@ ORDER = {
 """The folders of each package, and some modules beside them.  Each imports only earlier ones."""
 
 BACKWARDS = {
+    "poqi_checker.actors.effort.turns": {"saving"},  # A search is given its checkpoint.
+    "poqi_checker.actors.search.explore": {"saving"},
     "poqi_core.node.state": {"protocols"},  # A state begins with the first rewards.
     "poqi_traces.itf.file": {"text", "custom"},  # A file has either kind of trace, and its story.
 }
@@ -100,7 +104,8 @@ class Import(NamedTuple):
 
 
 def folder(package: str) -> Path:
-    return ROOT / FOLDERS.get(package, "") / package
+    top, *inner = package.split(".")
+    return ROOT.joinpath(FOLDERS.get(top, ""), top, *inner)
 
 
 def sources(package: str) -> list[Path]:
@@ -269,7 +274,7 @@ def test_no_modules_import_each_other_in_a_circle() -> None:
     assert [sorted(group) for group in groups if len(group) > 1] == []
 
 
-@pytest.mark.parametrize("package", PACKAGES)
+@pytest.mark.parametrize("package", ORDER)
 def test_a_folder_imports_only_the_folders_before_it(package: str) -> None:
     order = ORDER[package].split()
     inside = {path.relative_to(folder(package)).parts[0] for path in sources(package)}

@@ -19,8 +19,8 @@ from poqi.checking.options import other_options
 from poqi.checking.printing import CheckReport, report_of_search
 from poqi.checking.scope_table import scope_table
 from poqi.command_line.options import readings_of
-from poqi_checker.actors.scheduler import advice_on_speed
-from poqi_checker.actors.user_files import noting_files
+from poqi_checker.actors.saving.user_files import noting_files
+from poqi_checker.actors.search.engines import advice_on_speed
 from poqi_checker.budget import STOP_REASONS, Budget
 from poqi_checker.model import ENGINES, EngineError, Findings, Model, ModelError, ModelResult
 from poqi_checker.poqi_protocol.membership import check_changes

@@ -9,8 +9,8 @@ from typing import TypeAlias
 from poqi.checking.loading import Own
 from poqi.explorer.pages import Beginning, Pages, Picture, Result
 from poqi_checker.actors.protocol import Protocol
-from poqi_checker.actors.replay import first_that_fits, replayed
-from poqi_checker.actors.run import RunSetup, SingleRun
+from poqi_checker.actors.runs.replay import first_that_fits, replayed
+from poqi_checker.actors.runs.run import RunSetup, SingleRun
 from poqi_checker.system import LearnedError
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces import OwnTrace, ToldRun, write_own

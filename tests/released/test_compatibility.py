@@ -19,7 +19,7 @@ import poqi_traces
 from poqi.commands import COMMANDS, module_of
 from poqi.help import Parser, arguments_of
 from poqi.main import main
-from poqi_checker.actors import checkpoint
+from poqi_checker.actors.saving import checkpoint
 from poqi_cluster.network import wire
 from poqi_cluster.storage import journal
 from poqi_common.errors import Exit

@@ -2,3 +2,7 @@
 
 A few modules here also serve protocols that are written as a :class:`.System`.
 """
+
+from poqi_common.old_modules import find_old_modules
+
+find_old_modules()  # A pickled result imports this package first.

@@ -9,8 +9,21 @@ from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Generic, cast
 
-from poqi_checker.actors.diagnostics.errors import NO_ERROR, method_timeout
-from poqi_checker.actors.diagnostics.lint import (
+from poqi_checker.actors.effort.invented_numbers import with_invented_numbers
+from poqi_checker.actors.effort.turns import ONLY_WHOLE, Sweep, explore_every_choice
+from poqi_checker.actors.fuzzing.fuzzer import Target
+from poqi_checker.actors.fuzzing.series import CheckRuns, SimulatedRuns
+from poqi_checker.actors.network.byzantine import Lies, LiesWithNumbers
+from poqi_checker.actors.network.channels import CAPACITY, chosen_network
+from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
+from poqi_checker.actors.processes.faults import (
+    Faults,
+    check_faults,
+    check_lies,
+    every_choice,
+    possible_liars,
+)
+from poqi_checker.actors.processes.lint import (
     NEVER_CHANGES,
     check_conditions,
     check_list,
@@ -22,30 +35,17 @@ from poqi_checker.actors.diagnostics.lint import (
     texts_with_numbers,
     true_at_first,
 )
-from poqi_checker.actors.diagnostics.purity import changed_globals, global_values
-from poqi_checker.actors.explore import ProcessRunSetup, ProtocolRuns, ProtocolSettings
-from poqi_checker.actors.faults import (
-    Faults,
-    check_faults,
-    check_lies,
-    every_choice,
-    possible_liars,
-)
-from poqi_checker.actors.fuzzing.fuzzer import Target
-from poqi_checker.actors.fuzzing.series import CheckRuns, SimulatedRuns
-from poqi_checker.actors.invented_numbers import with_invented_numbers
-from poqi_checker.actors.literals import Reader, UnreadableError
-from poqi_checker.actors.network.byzantine import Lies, LiesWithNumbers
-from poqi_checker.actors.network.channels import CAPACITY, chosen_network
-from poqi_checker.actors.process import Process
+from poqi_checker.actors.processes.literals import Reader, UnreadableError
+from poqi_checker.actors.processes.process import Process
 from poqi_checker.actors.properties.history import Histories, history_rule
 from poqi_checker.actors.properties.refinement import abstraction_of
 from poqi_checker.actors.properties.safety import Condition, Conditions, Kind
 from poqi_checker.actors.regression import Fate, Follower, with_fields_swapped
-from poqi_checker.actors.result import Findings, ModelResult, SearchedLies, scope_of_search
-from poqi_checker.actors.run import repeat_while_learning
-from poqi_checker.actors.runnable import Runnable
-from poqi_checker.actors.turns import ONLY_WHOLE, Sweep, explore_every_choice
+from poqi_checker.actors.runs.result import Findings, ModelResult, SearchedLies, scope_of_search
+from poqi_checker.actors.runs.run import repeat_while_learning
+from poqi_checker.actors.runs.runnable import Runnable
+from poqi_checker.actors.search.explore import ProcessRunSetup, ProtocolRuns, ProtocolSettings
+from poqi_checker.actors.steps.purity import changed_globals, global_values
 from poqi_checker.budget import Budget
 from poqi_checker.random_runs import RunSource
 from poqi_checker.system import require_known
@@ -54,7 +54,7 @@ from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.custom.trace import ToldRun, own_from_text
 
 if TYPE_CHECKING:
-    from poqi_checker.actors.checkpoint import SearchFolder
+    from poqi_checker.actors.saving.checkpoint import SearchFolder
 
 _WORK_TO_LEARN_LIES = 20_000_000
 """How long a search may take whose messages liars need for a recorded run."""
@@ -338,9 +338,9 @@ class Protocol(Runnable, Generic[Kind]):
             yield None
             return
         # Lazy import: the modules are slow to load, and only checkpointing needs them.
-        from poqi_checker.actors.checkpoint import SearchFolder
-        from poqi_checker.actors.fingerprint import hash_of_protocol
-        from poqi_checker.actors.user_files import noting_files
+        from poqi_checker.actors.saving.checkpoint import SearchFolder
+        from poqi_checker.actors.saving.fingerprint import hash_of_protocol
+        from poqi_checker.actors.saving.user_files import noting_files
 
         functions: list[object] = [*self.never.values(), *self.in_the_end.values(), self._within]
         functions += [*self.settles.values(), *chain(*self.leads_to.values())]

@@ -14,23 +14,23 @@ from enum import Enum, auto
 from itertools import combinations, islice, permutations, product
 from typing import NamedTuple, TypeAlias, cast
 
-from poqi_checker.actors.diagnostics.errors import NO_ERROR
-from poqi_checker.actors.explore import ProcessRunSetup
-from poqi_checker.actors.literals import literal
 from poqi_checker.actors.network.constructors import UnmakeableError
 from poqi_checker.actors.network.terms import Form, Term, Terms
-from poqi_checker.actors.process import Packet
-from poqi_checker.actors.properties.observation import Seen
-from poqi_checker.actors.replay import beginnings_of, require_processes
-from poqi_checker.actors.run import SingleRun
-from poqi_checker.actors.state import (
+from poqi_checker.actors.processes.errors import NO_ERROR
+from poqi_checker.actors.processes.literals import literal
+from poqi_checker.actors.processes.observation import Seen
+from poqi_checker.actors.processes.process import Packet
+from poqi_checker.actors.processes.state import (
     CUT,
     START,
     ProcessEvent,
     ProcessState,
     event_as_text,
 )
-from poqi_checker.actors.step import HandlerSystem
+from poqi_checker.actors.runs.replay import beginnings_of, require_processes
+from poqi_checker.actors.runs.run import SingleRun
+from poqi_checker.actors.search.explore import ProcessRunSetup
+from poqi_checker.actors.steps.step import HandlerSystem
 from poqi_checker.system import ProcessDelivery
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.custom.trace import ToldRun, ToldStep

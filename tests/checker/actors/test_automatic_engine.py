@@ -7,14 +7,14 @@ import pytest
 
 from poqi import Process, Protocol, timer
 from poqi_checker import budget
-from poqi_checker.actors import scheduler
+from poqi_checker.actors.search import engines
 from poqi_checker.budget import Budget
 
 
 @pytest.fixture(params=["with numba", "without numba"])
 def numba(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     if request.param == "without numba":
-        monkeypatch.setattr(scheduler, "find_spec", lambda name: None)
+        monkeypatch.setattr(engines, "find_spec", lambda name: None)
 
 
 class Link(Process):
@@ -113,7 +113,7 @@ def test_no_step_is_lost_wherever_the_engine_reduced_is_interrupted(
     protocol = Protocol([Item, Client, Client], never={"late": lambda all: all[0].round > 5})
     expected = {protocol.check(engine).states for engine in ("reduced", "full")}
     monkeypatch.setattr(budget, "_WORK_BETWEEN_CHECKS", 0)
-    monkeypatch.setattr(scheduler, "_FIRST_TRY", 300 * looks)
-    monkeypatch.setattr(scheduler, "_SECOND_TRY", 0)
-    monkeypatch.setattr(scheduler, "_SHARE", 10)
+    monkeypatch.setattr(engines, "_FIRST_TRY", 300 * looks)
+    monkeypatch.setattr(engines, "_SECOND_TRY", 0)
+    monkeypatch.setattr(engines, "_SHARE", 10)
     assert protocol.check().states in expected

@@ -3,7 +3,7 @@
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors import explore
+from poqi_checker.actors.search import explore
 
 
 @pytest.fixture(autouse=True)

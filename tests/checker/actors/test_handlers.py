@@ -12,7 +12,7 @@ from typing import NamedTuple
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors import scheduler
+from poqi_checker.actors.search import engines
 from poqi_checker.model import Findings, ModelError
 
 
@@ -412,7 +412,7 @@ class Link(Process):
 def test_receive_is_never_called_with_a_message_from_much_later_in_the_run(
     kind_of_property: str, first_engine_work: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(scheduler, "_FIRST_TRY", first_engine_work)
+    monkeypatch.setattr(engines, "_FIRST_TRY", first_engine_work)
     early = []
 
     class Follower(Process):

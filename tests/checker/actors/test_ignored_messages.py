@@ -10,8 +10,8 @@ from random import Random
 import pytest
 
 from poqi import Process, Protocol
-from poqi_checker.actors import explore
-from poqi_checker.actors.step import HandlerSystem
+from poqi_checker.actors.search import explore
+from poqi_checker.actors.steps.step import HandlerSystem
 from poqi_checker.budget import Budget
 
 

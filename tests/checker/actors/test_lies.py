@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors import turns
+from poqi_checker.actors.effort import turns
 from poqi_checker.actors.network import byzantine
 from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError

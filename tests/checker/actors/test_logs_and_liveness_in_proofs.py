@@ -13,7 +13,7 @@ from textwrap import indent
 import pytest
 
 from poqi import Protocol
-from poqi_checker.actors import turns
+from poqi_checker.actors.effort import turns
 from poqi_checker.actors.fuzzing.series import CheckRuns
 from poqi_checker.actors.proof import prover
 from poqi_checker.budget import Budget

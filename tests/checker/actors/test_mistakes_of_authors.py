@@ -658,7 +658,7 @@ def waits_for_ever(all):
 
 @pytest.mark.slow
 def test_a_method_that_never_returns_is_ended_and_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("poqi_checker.actors.diagnostics.errors._CHECK_EVERY", 0.05)
+    monkeypatch.setattr("poqi_checker.actors.processes.errors._CHECK_EVERY", 0.05)
     (result, _) = Protocol([Endless], never={"anything": lambda all: False}).check().results
     assert result.run is not None
     assert "TimeoutError" in result.run.steps[0].changes[0]
@@ -693,7 +693,7 @@ class LateEndless(Process):
 def test_a_late_message_that_is_never_dealt_with_is_reported(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("poqi_checker.actors.diagnostics.errors._CHECK_EVERY", 0.05)
+    monkeypatch.setattr("poqi_checker.actors.processes.errors._CHECK_EVERY", 0.05)
     found = Protocol([LateEndless], never={"anything": lambda all: False}).check()
     (run,) = [result.run for result in found.results if result.run is not None]
     assert "TimeoutError" in run.steps[-1].changes[0]

@@ -6,7 +6,7 @@ from contextlib import suppress
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors import turns
+from poqi_checker.actors.effort import turns
 from poqi_checker.actors.network import delivery
 from poqi_checker.model import ModelError
 

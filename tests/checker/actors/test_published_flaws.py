@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from poqi import Process, Protocol
-from poqi_checker.actors.process import Turn
+from poqi_checker.actors.processes.process import Turn
 from poqi_checker.budget import Budget
 
 MODELS = Path(__file__).parents[3] / "benchmarks" / "models" / "flaws"

@@ -14,9 +14,9 @@ from xml.etree import ElementTree
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors.freeze import Strict, freeze
-from poqi_checker.actors.literals import Reader, UnreadableError, literal
-from poqi_checker.actors.process import Signed
+from poqi_checker.actors.processes.freeze import Strict, freeze
+from poqi_checker.actors.processes.literals import Reader, UnreadableError, literal
+from poqi_checker.actors.processes.process import Signed
 from poqi_checker.budget import Budget
 from poqi_traces import OwnTrace, write_own
 from poqi_traces.custom.drawing import own_svg

@@ -28,12 +28,14 @@ from random_protocols import VALUES, RandomProtocol, draw, draw_for_proof
 
 from poqi import Process, Protocol, timer
 from poqi_checker import budget
-from poqi_checker.actors import explore, order, scheduler, turns
-from poqi_checker.actors.freeze import freeze
-from poqi_checker.actors.literals import literal
+from poqi_checker.actors.effort import turns
 from poqi_checker.actors.network import delivery
 from poqi_checker.actors.network.terms import Term
+from poqi_checker.actors.processes import order
+from poqi_checker.actors.processes.freeze import freeze
+from poqi_checker.actors.processes.literals import literal
 from poqi_checker.actors.proof.values import Values
+from poqi_checker.actors.search import engines, explore
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.engine import hybrid, level_work
 from poqi_checker.engine.compiled import machine_code
@@ -117,7 +119,7 @@ def eager(way: str, seed: int) -> Iterator[set[str]]:
         patch.setattr(order, "_MOST_ORDERS", (1_000, 2)[seed % 8 == 0])
         # The engine ``reduced`` is interrupted at many places, and another one takes over.
         patch.setattr(budget, "_WORK_BETWEEN_CHECKS", 0)
-        patch.setattr(scheduler, "_FIRST_TRY", (500, 2_000, 50_000)[seed % 3])
+        patch.setattr(engines, "_FIRST_TRY", (500, 2_000, 50_000)[seed % 3])
         patch.setattr(turns, "_FIRST_TURN", (1_000, 10_000, 10**6)[seed // 3 % 3])
         patch.setattr(hybrid, "_MOST_TO_RESUME", 20)
         patch.setattr(level_work, "_STATES_IN_PYTHON", 0)

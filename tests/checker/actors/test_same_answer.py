@@ -15,7 +15,8 @@ from plain_verdicts import plain_searches
 from random_protocols import draw
 from test_random_protocols import protocol_of
 
-from poqi_checker.actors import scheduler, turns
+from poqi_checker.actors.effort import turns
+from poqi_checker.actors.search import engines
 from poqi_checker.budget import Budget
 from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code
@@ -45,11 +46,11 @@ def differs(seed: int) -> bool:
         patch.setattr(level_work, "_CALLS_A_STATE", 10**9)
         patch.setattr(level_work, "_STATES_IN_PYTHON", 0)
         patch.setattr(level_work, "_STATES_BEFORE_LIVENESS", 0)
-        patch.setattr(scheduler, "_FIRST_TRY", 0)
+        patch.setattr(engines, "_FIRST_TRY", 0)
         patch.setattr(turns, "_FIRST_TURN", 20_000)
         patch.setattr(machine_code, "are_ready", lambda **kind: True)
         compiled = answer(seed, threads=2)
-        patch.setattr(scheduler, "find_spec", lambda name: None)
+        patch.setattr(engines, "find_spec", lambda name: None)
         for name in CLOCKS:
             patch.setattr(time, name, partial(faster, getattr(time, name)))
         return answer(seed, threads=1) != compiled

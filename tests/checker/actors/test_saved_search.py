@@ -15,7 +15,7 @@ import pytest
 
 from poqi import Process, Protocol, timer
 from poqi.main import main
-from poqi_checker.actors import explore
+from poqi_checker.actors.search import explore
 from poqi_checker.budget import Budget
 from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code, search

@@ -10,7 +10,7 @@ import pytest
 from spellings import chain, digest_of, register, voting
 
 from poqi import Process, Protocol
-from poqi_checker.actors import turns
+from poqi_checker.actors.effort import turns
 from poqi_checker.actors.fuzzing.series import CheckRuns
 from poqi_checker.actors.network import byzantine
 from poqi_checker.budget import Budget

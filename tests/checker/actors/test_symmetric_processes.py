@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors import explore
+from poqi_checker.actors.search import explore
 from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code, search
 from poqi_checker.engine.compiled.symmetry import SymmetricStore

@@ -10,7 +10,7 @@ import pytest
 
 from poqi.checking import options
 from poqi.main import main
-from poqi_checker.actors import scheduler
+from poqi_checker.actors.search import engines
 
 OPTIONS = r"--(?!max-seconds)[a-z-]+ [^\s,;)]+(?: --[a-z-]+ [^\s,;)]+)*"
 ADVICE = re.compile(rf"(?:add|with|or|use) ({OPTIONS})")
@@ -94,7 +94,7 @@ def test_a_long_search_says_how_to_get_the_compiled_one(
     has_numba, tmp_path, capsys, monkeypatch
 ) -> None:
     (tmp_path / "idle.py").write_text(IDLE)
-    monkeypatch.setattr(scheduler, "_LONG", 0)
+    monkeypatch.setattr(engines, "_LONG", 0)
     if not has_numba:
         monkeypatch.setitem(sys.modules, "numba", None)
     assert main(["check", str(tmp_path / "idle.py")]) == 0

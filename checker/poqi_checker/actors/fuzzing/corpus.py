@@ -17,10 +17,10 @@ from math import sqrt
 from operator import attrgetter
 from random import Random
 
-from poqi_checker.actors.faults import Faults
 from poqi_checker.actors.fuzzing.handlers import KnownState
 from poqi_checker.actors.fuzzing.messages import Fact, LieOrigin
 from poqi_checker.actors.fuzzing.world import RandomStep, World
+from poqi_checker.actors.processes.faults import Faults
 
 _GROUPS, _RIVALS = (1, 2, 4), 16
 """How many groups are drawn, and how many entries of each; the best of these is continued."""

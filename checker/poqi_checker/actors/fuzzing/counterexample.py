@@ -4,14 +4,14 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import cast
 
-from poqi_checker.actors.explore import ProcessRunSetup
-from poqi_checker.actors.faults import Faults
-from poqi_checker.actors.freeze import Strict
 from poqi_checker.actors.fuzzing.messages import RunMessage
 from poqi_checker.actors.fuzzing.world import RandomStep, World
-from poqi_checker.actors.process import Packet
-from poqi_checker.actors.run import SingleRun, repeat_while_learning, tell
-from poqi_checker.actors.state import ProcessEvent
+from poqi_checker.actors.processes.faults import Faults
+from poqi_checker.actors.processes.freeze import Strict
+from poqi_checker.actors.processes.process import Packet
+from poqi_checker.actors.processes.state import ProcessEvent
+from poqi_checker.actors.runs.run import SingleRun, repeat_while_learning, tell
+from poqi_checker.actors.search.explore import ProcessRunSetup
 from poqi_checker.budget import ExhaustedError, bounded_by, check_budget
 from poqi_checker.system import ProcessDelivery, ViolatingRun
 from poqi_traces.custom.trace import ToldRun

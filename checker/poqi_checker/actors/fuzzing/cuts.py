@@ -6,14 +6,14 @@ Such steps are rare, so their results come from the system of a search (:mod:`.i
 from functools import cached_property
 from itertools import count
 
-from poqi_checker.actors.explore import ProtocolSettings
 from poqi_checker.actors.fuzzing.handlers import Handlers, KnownState, Result
 from poqi_checker.actors.fuzzing.messages import Stimulus
 from poqi_checker.actors.network.delivery import MessageNetwork
-from poqi_checker.actors.properties.observation import AttributeTracker
-from poqi_checker.actors.run import repeat_while_learning
-from poqi_checker.actors.state import CRASH, ProcessState, has_failed
-from poqi_checker.actors.step import HandlerSystem, MethodFacts, ProcessOutcome
+from poqi_checker.actors.processes.observation import AttributeTracker
+from poqi_checker.actors.processes.state import CRASH, ProcessState, has_failed
+from poqi_checker.actors.runs.run import repeat_while_learning
+from poqi_checker.actors.search.explore import ProtocolSettings
+from poqi_checker.actors.steps.step import HandlerSystem, MethodFacts, ProcessOutcome
 
 _WORK_OF_CUT = 100
 """The units of work for each way to cut a step."""

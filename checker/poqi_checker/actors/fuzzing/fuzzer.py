@@ -11,8 +11,6 @@ from random import Random
 from textwrap import shorten
 from typing import NamedTuple
 
-from poqi_checker.actors.explore import ProcessRunSetup, ProtocolSettings
-from poqi_checker.actors.faults import Faults
 from poqi_checker.actors.fuzzing.corpus import Corpus, KeptRun
 from poqi_checker.actors.fuzzing.counterexample import replayed, shrunk, without_idle_faults
 from poqi_checker.actors.fuzzing.handlers import Handlers
@@ -20,14 +18,16 @@ from poqi_checker.actors.fuzzing.liars import Liars
 from poqi_checker.actors.fuzzing.messages import LieOrigin
 from poqi_checker.actors.fuzzing.schedule import Schedule
 from poqi_checker.actors.fuzzing.world import RandomStep, RunRules, World
-from poqi_checker.actors.process import Packet, Process
-from poqi_checker.actors.properties.safety import Conditions
-from poqi_checker.actors.state import (
+from poqi_checker.actors.processes.faults import Faults
+from poqi_checker.actors.processes.process import Packet, Process
+from poqi_checker.actors.processes.state import (
     ProcessEvent,
     counted_event_as_text,
     event_as_text,
     process_as_text,
 )
+from poqi_checker.actors.properties.safety import Conditions
+from poqi_checker.actors.search.explore import ProcessRunSetup, ProtocolSettings
 from poqi_checker.budget import count_work
 from poqi_checker.system import LearnedError, ModelError
 from poqi_traces.custom.trace import ToldRun

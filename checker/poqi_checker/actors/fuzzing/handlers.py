@@ -6,13 +6,26 @@ The results are kept, so a step that some run has taken before costs one look in
 from collections.abc import Callable, Hashable, Sequence
 from typing import NamedTuple, cast
 
-from poqi_checker.actors.diagnostics.errors import error_as_text
-from poqi_checker.actors.freeze import freeze_together, thaw
 from poqi_checker.actors.fuzzing.messages import Fact, FactTable, Messages, RunMessage, Stimulus
 from poqi_checker.actors.fuzzing.values import NeedsFreezingError, Value, ValueTable, size_of_all
-from poqi_checker.actors.process import Packet, Process, Turn, initial_attributes, timer_methods
-from poqi_checker.actors.properties.observation import AttributeTracker, Memory, Seen, load
-from poqi_checker.actors.state import CRASH, RESTART, START, ProcessState, crash, restart_after
+from poqi_checker.actors.processes.errors import error_as_text
+from poqi_checker.actors.processes.freeze import freeze_together, thaw
+from poqi_checker.actors.processes.observation import AttributeTracker, Memory, Seen, load
+from poqi_checker.actors.processes.process import (
+    Packet,
+    Process,
+    Turn,
+    initial_attributes,
+    timer_methods,
+)
+from poqi_checker.actors.processes.state import (
+    CRASH,
+    RESTART,
+    START,
+    ProcessState,
+    crash,
+    restart_after,
+)
 from poqi_checker.system import ModelError
 
 _LARGEST = 3_000

@@ -2,14 +2,14 @@
 
 from collections.abc import Callable, Iterator, Sequence
 
-from poqi_checker.actors.explore import ProtocolSettings
 from poqi_checker.actors.fuzzing.handlers import Handlers, View
-from poqi_checker.actors.process import Process
+from poqi_checker.actors.processes.observation import Seen
+from poqi_checker.actors.processes.process import Process
 from poqi_checker.actors.properties.liveness import LivenessProperty
-from poqi_checker.actors.properties.observation import Seen
 from poqi_checker.actors.properties.refinement import Refinement
 from poqi_checker.actors.properties.safety import Condition, ConditionObserver, Conditions
-from poqi_checker.actors.transit_and_history import TransitAndHistoryRules
+from poqi_checker.actors.search.explore import ProtocolSettings
+from poqi_checker.actors.search.transit_and_history import TransitAndHistoryRules
 
 WORK_OF_JUDGING = 60
 """The units of work for the properties in a state that looks new to them."""

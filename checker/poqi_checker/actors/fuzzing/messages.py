@@ -4,11 +4,11 @@ from collections.abc import Hashable, Iterator
 from enum import Enum, IntEnum
 from typing import NamedTuple
 
-from poqi_checker.actors.freeze import thaw
 from poqi_checker.actors.fuzzing.values import Value, ValueTable
 from poqi_checker.actors.network.terms import Form, Term, Terms
-from poqi_checker.actors.process import Packet
-from poqi_checker.actors.state import ProcessEvent
+from poqi_checker.actors.processes.freeze import thaw
+from poqi_checker.actors.processes.process import Packet
+from poqi_checker.actors.processes.state import ProcessEvent
 
 
 class LieOrigin(IntEnum):

@@ -4,18 +4,21 @@ import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
+from typing import TypeAlias
 
-from poqi_checker.actors.diagnostics.errors import NO_ERROR, method_timeout
 from poqi_checker.actors.fuzzing.fuzzer import Fuzzer, Target
 from poqi_checker.actors.fuzzing.variety import most_values
-from poqi_checker.actors.random_turns import RandomFind
-from poqi_checker.actors.result import Findings
+from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
+from poqi_checker.actors.runs.result import Findings
 from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
 from poqi_checker.random_runs import Note, RunSource, Series
 from poqi_checker.system import ModelError
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
 from poqi_traces.custom.trace import ToldRun
+
+RandomFind: TypeAlias = tuple[str, ToldRun]
+"""The name of a property, and a random run that violates it."""
 
 _STEPS = 400
 """The maximum number of steps in a random run of a check."""

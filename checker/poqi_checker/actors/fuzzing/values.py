@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from functools import cached_property
 from typing import cast
 
-from poqi_checker.actors.freeze import PLAIN, Strict, freeze
+from poqi_checker.actors.processes.freeze import PLAIN, Strict, freeze
 
 _MUTABLE = frozenset({list, set, dict})
 _BYTES_PER_PART = 64

@@ -7,7 +7,7 @@ from collections import Counter
 
 from poqi_checker.actors.fuzzing.handlers import Handlers
 from poqi_checker.actors.fuzzing.messages import LieOrigin
-from poqi_checker.actors.state import message_kind_as_text
+from poqi_checker.actors.processes.state import message_kind_as_text
 
 
 def most_values(handlers: Handlers) -> str:

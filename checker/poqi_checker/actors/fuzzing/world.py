@@ -9,19 +9,19 @@ from copy import copy
 from itertools import takewhile
 from typing import NamedTuple, Self, cast
 
-from poqi_checker.actors.diagnostics.errors import NO_ERROR
-from poqi_checker.actors.explore import ProtocolSettings
-from poqi_checker.actors.faults import Faults
 from poqi_checker.actors.fuzzing.cuts import Cuts
 from poqi_checker.actors.fuzzing.handlers import Handlers, KnownState, Result, View
 from poqi_checker.actors.fuzzing.judge import WORK_OF_JUDGING, Judge
 from poqi_checker.actors.fuzzing.messages import Fact, LieOrigin, RunMessage, Stimulus
 from poqi_checker.actors.network.channels import MessageCopy, Transit
 from poqi_checker.actors.network.terms import Term
-from poqi_checker.actors.process import Process
+from poqi_checker.actors.processes.errors import NO_ERROR
+from poqi_checker.actors.processes.faults import Faults
+from poqi_checker.actors.processes.process import Process
+from poqi_checker.actors.processes.state import CRASH, RESTART, START
 from poqi_checker.actors.properties.liveness import PendingProperties
 from poqi_checker.actors.properties.safety import Conditions
-from poqi_checker.actors.state import CRASH, RESTART, START
+from poqi_checker.actors.search.explore import ProtocolSettings
 
 _WORK_OF_STEP = 6
 """The units of work for a step."""

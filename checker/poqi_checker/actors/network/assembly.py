@@ -22,7 +22,7 @@ from typing import TypeAlias
 from poqi_checker.actors.network.certificates import CertificateBuilder, SignerFields, Slot
 from poqi_checker.actors.network.kinds import Fit, Kinds, TypeRules
 from poqi_checker.actors.network.terms import Form, Term, Terms
-from poqi_checker.actors.process import Signed
+from poqi_checker.actors.processes.process import Signed
 from poqi_checker.budget import check_budget, count_work
 
 _Place: TypeAlias = tuple[Hashable, ...]

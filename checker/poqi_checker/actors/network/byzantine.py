@@ -1,13 +1,13 @@
 """What liars can send: the messages of all runs, and what can be put together from them."""
 
+import re
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import fields, is_dataclass
 from random import Random
 from typing import cast
 
-from poqi_checker.actors.diagnostics.growth import size_of
-from poqi_checker.actors.freeze import Strict, StrictNumbering, freeze, thaw
 from poqi_checker.actors.network.assembly import Assembly, TooManyLiesError
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.network.constructors import UnmakeableError
@@ -15,9 +15,16 @@ from poqi_checker.actors.network.kinds import Fit
 from poqi_checker.actors.network.numbers import NumberInventor
 from poqi_checker.actors.network.signatures import Publication, signatures_in
 from poqi_checker.actors.network.terms import Term, Terms
-from poqi_checker.actors.process import Packet, Process, Turn, initial_attributes, timer_methods
-from poqi_checker.actors.properties.observation import process_with
-from poqi_checker.actors.state import RESTART, names_on_disk
+from poqi_checker.actors.processes.freeze import Strict, StrictNumbering, freeze, thaw
+from poqi_checker.actors.processes.observation import process_with
+from poqi_checker.actors.processes.process import (
+    Packet,
+    Process,
+    Turn,
+    initial_attributes,
+    timer_methods,
+)
+from poqi_checker.actors.processes.state import RESTART, names_on_disk
 from poqi_checker.budget import check_budget
 
 _MOST_LIES = 50_000
@@ -295,3 +302,16 @@ def sent_at_random(
         fruitless = fruitless + 1 if len(known) == size else 0
         if fruitless == _FRUITLESS_RUNS or len(known) > _MOST_MESSAGES or parts > 10 * _MOST_PARTS:
             return
+
+
+def size_of(value: object) -> int:
+    """Return a measure of growth: the sum of all integers and container lengths in ``value``."""
+    if isinstance(value, int):
+        return abs(value)
+    if isinstance(value, str):
+        return sum(map(int, re.findall(r"\d{1,9}", value)))
+    if isinstance(value, tuple | frozenset):
+        return len(value) + sum(map(size_of, value))
+    if is_dataclass(value) and not isinstance(value, type):
+        return 1 + sum(size_of(getattr(value, field.name)) for field in fields(value))
+    return 0

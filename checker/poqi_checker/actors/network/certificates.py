@@ -10,8 +10,8 @@ from itertools import combinations, product
 from math import prod
 from typing import NamedTuple, cast
 
-from poqi_checker.actors.freeze import freeze, thaw
 from poqi_checker.actors.network.terms import Form, Term, Terms
+from poqi_checker.actors.processes.freeze import freeze, thaw
 
 _MOST_COMBINATIONS = 256
 """Up to how many combinations of its fields a certificate is put beside; else one field changes."""

@@ -12,7 +12,7 @@ from inspect import Parameter, signature
 from sys import stdlib_module_names
 from types import FunctionType
 
-from poqi_checker.actors.freeze import PLAIN, Frozen, Strict, freeze, thaw
+from poqi_checker.actors.processes.freeze import PLAIN, Frozen, Strict, freeze, thaw
 
 
 class UnmakeableError(Exception):

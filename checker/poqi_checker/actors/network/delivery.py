@@ -14,14 +14,21 @@ from operator import is_, length_hint
 from types import FunctionType
 from typing import NamedTuple, TypeAlias, cast
 
-from poqi_checker.actors.freeze import PLAIN, Strict, StrictNumbering, freeze, same_types, thaw
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.network.signatures import publications
-from poqi_checker.actors.order import WATCHED, ReversedFrozenSet, ReversedSet, Shuffle
-from poqi_checker.actors.process import Packet, Process, Turn
-from poqi_checker.actors.properties.observation import Memory
-from poqi_checker.actors.state import ProcessEvent, ProcessState
-from poqi_checker.actors.unread import EVERYTHING, Unread, UnreadError
+from poqi_checker.actors.processes.freeze import (
+    PLAIN,
+    Strict,
+    StrictNumbering,
+    freeze,
+    same_types,
+    thaw,
+)
+from poqi_checker.actors.processes.observation import Memory
+from poqi_checker.actors.processes.order import WATCHED, ReversedFrozenSet, ReversedSet, Shuffle
+from poqi_checker.actors.processes.process import Packet, Process, Turn
+from poqi_checker.actors.processes.state import ProcessEvent, ProcessState
+from poqi_checker.actors.processes.unread import EVERYTHING, Unread, UnreadError
 from poqi_checker.budget import count_work
 
 _CONTAINERS: tuple[type, ...] = (

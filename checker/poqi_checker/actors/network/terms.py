@@ -10,9 +10,9 @@ from enum import Enum, IntEnum, auto
 from functools import cached_property
 from typing import NamedTuple, cast
 
-from poqi_checker.actors.freeze import PLAIN, Frozen, Shared, Strict, freeze, thaw
 from poqi_checker.actors.network.constructors import arguments_of, constructed
-from poqi_checker.actors.process import Signed
+from poqi_checker.actors.processes.freeze import PLAIN, Frozen, Shared, Strict, freeze, thaw
+from poqi_checker.actors.processes.process import Signed
 
 
 class Form(IntEnum):

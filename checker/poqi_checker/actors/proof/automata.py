@@ -15,12 +15,12 @@ from itertools import product
 from typing import NamedTuple, TypeAlias
 
 from poqi_checker.actors.network.terms import Term
-from poqi_checker.actors.process import timer_methods
+from poqi_checker.actors.processes.observation import Memory
+from poqi_checker.actors.processes.process import timer_methods
+from poqi_checker.actors.processes.state import START
 from poqi_checker.actors.proof.effects import NO_EFFECT, Call, CallEffect, Effects, Given
 from poqi_checker.actors.proof.logs import Asked, Slot
 from poqi_checker.actors.proof.values import NoProofError, Values
-from poqi_checker.actors.properties.observation import Memory
-from poqi_checker.actors.state import START
 from poqi_checker.budget import count_work
 from poqi_core.interning import Numbering
 

@@ -3,11 +3,11 @@
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import NamedTuple, TypeAlias, cast
 
-from poqi_checker.actors.process import Process, Turn, initial_attributes
+from poqi_checker.actors.processes.process import Process, Turn, initial_attributes
+from poqi_checker.actors.processes.state import START
+from poqi_checker.actors.processes.unread import EVERYTHING, Unread, UnreadError
 from poqi_checker.actors.proof.logs import Asked, Logs, LogTables, can_be_log
 from poqi_checker.actors.proof.values import NoProofError
-from poqi_checker.actors.state import START
-from poqi_checker.actors.unread import EVERYTHING, Unread, UnreadError
 from poqi_checker.budget import count_work
 
 _WORK_OF_A_CALL = 20

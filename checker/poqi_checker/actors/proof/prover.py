@@ -11,9 +11,8 @@ from collections.abc import Generator, Hashable, Iterator, Sequence
 from functools import partial
 from typing import Generic, cast
 
-from poqi_checker.actors.diagnostics.errors import NO_ERROR
-from poqi_checker.actors.explore import ProtocolRuns
 from poqi_checker.actors.network.byzantine import Lies
+from poqi_checker.actors.processes.errors import NO_ERROR
 from poqi_checker.actors.proof.automata import Automata
 from poqi_checker.actors.proof.effects import Effects
 from poqi_checker.actors.proof.log_uses import is_assigned_later
@@ -23,9 +22,10 @@ from poqi_checker.actors.proof.values import NoProofError, Values, size_of_quoru
 from poqi_checker.actors.proof.violations import Looks
 from poqi_checker.actors.proof.witness import Witness
 from poqi_checker.actors.properties.safety import Kind
-from poqi_checker.actors.replay import shorter_run
-from poqi_checker.actors.run import repeat_while_learning, tell
-from poqi_checker.actors.step import HandlerSystem
+from poqi_checker.actors.runs.replay import shorter_run
+from poqi_checker.actors.runs.run import repeat_while_learning, tell
+from poqi_checker.actors.search.explore import ProtocolRuns
+from poqi_checker.actors.steps.step import HandlerSystem
 from poqi_checker.budget import Budget
 
 _FIRST_STATES, _MORE_STATES = 400, 8

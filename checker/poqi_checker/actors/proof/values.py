@@ -2,11 +2,17 @@
 
 from collections.abc import Collection, Hashable
 
-from poqi_checker.actors.freeze import PLAIN, Shared, StrictNumbering, freeze_together, thaw
 from poqi_checker.actors.network.signatures import publications
 from poqi_checker.actors.network.terms import Form, Parts, Term, TermHead, Terms
-from poqi_checker.actors.order import Shuffle
-from poqi_checker.actors.process import Packet
+from poqi_checker.actors.processes.freeze import (
+    PLAIN,
+    Shared,
+    StrictNumbering,
+    freeze_together,
+    thaw,
+)
+from poqi_checker.actors.processes.order import Shuffle
+from poqi_checker.actors.processes.process import Packet
 from poqi_core.interning import Numbering
 
 

@@ -10,15 +10,15 @@ from typing import Generic, TypeAlias
 
 import numpy as np
 
-from poqi_checker.actors.diagnostics.errors import NO_ERROR
-from poqi_checker.actors.explore import ProtocolRuns
+from poqi_checker.actors.processes.errors import NO_ERROR
+from poqi_checker.actors.processes.observation import AttributeTracker, Seen
 from poqi_checker.actors.proof.automata import FAILED, Automata
 from poqi_checker.actors.proof.logs import NotALogError
 from poqi_checker.actors.proof.rest import Rest
 from poqi_checker.actors.proof.splitting import Graph, Violations
 from poqi_checker.actors.proof.values import NoProofError
-from poqi_checker.actors.properties.observation import AttributeTracker, Seen
 from poqi_checker.actors.properties.safety import Kind
+from poqi_checker.actors.search.explore import ProtocolRuns
 from poqi_checker.system import LearnedError, ModelError
 from poqi_core.interning import Numbering
 

@@ -3,13 +3,13 @@
 from collections.abc import Collection, Iterator
 from itertools import count
 
-from poqi_checker.actors.freeze import Strict
-from poqi_checker.actors.process import Packet
+from poqi_checker.actors.processes.freeze import Strict
+from poqi_checker.actors.processes.observation import Seen
+from poqi_checker.actors.processes.process import Packet
+from poqi_checker.actors.processes.state import START, ProcessEvent, ProcessState, has_failed
 from poqi_checker.actors.proof.automata import FAILED, UNBORN, Automata
 from poqi_checker.actors.proof.splitting import SuspectMove, Suspicion
-from poqi_checker.actors.properties.observation import Seen
-from poqi_checker.actors.state import START, ProcessEvent, ProcessState, has_failed
-from poqi_checker.actors.step import HandlerSystem
+from poqi_checker.actors.steps.step import HandlerSystem
 from poqi_checker.system import Observer, ProcessDelivery, ViolatingRun
 
 

@@ -10,11 +10,11 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Sequence
 from typing import NamedTuple, Protocol, TypeAlias, TypeVar, cast
 
-from poqi_checker.actors.diagnostics.errors import error_as_text
-from poqi_checker.actors.diagnostics.lint import none_is_consent
-from poqi_checker.actors.freeze import Strict, freeze_together, thaw, without_order
-from poqi_checker.actors.order import Shuffle, order_error
-from poqi_checker.actors.process import Process
+from poqi_checker.actors.processes.errors import error_as_text
+from poqi_checker.actors.processes.freeze import Strict, freeze_together, thaw, without_order
+from poqi_checker.actors.processes.lint import none_is_consent
+from poqi_checker.actors.processes.order import Shuffle, order_error
+from poqi_checker.actors.processes.process import Process
 from poqi_checker.budget import ExhaustedError
 from poqi_checker.system import ModelError, truth_value
 from poqi_checker.verdict import Verdict

@@ -9,9 +9,10 @@ C. Gong ("Testing and verifying concurrent objects", 1993), applied one return a
 from collections.abc import Hashable, Iterator
 from typing import NamedTuple, cast
 
-from poqi_checker.actors.diagnostics.lint import NOTHING_RETURNS
-from poqi_checker.actors.freeze import freeze, same_types, thaw, without_order
-from poqi_checker.actors.order import Shuffle
+from poqi_checker.actors.processes.freeze import freeze, same_types, thaw, without_order
+from poqi_checker.actors.processes.lint import NOTHING_RETURNS
+from poqi_checker.actors.processes.order import Shuffle
+from poqi_checker.actors.processes.state import value_as_text
 from poqi_checker.actors.properties.history import (
     Attributes,
     Doubt,
@@ -22,7 +23,6 @@ from poqi_checker.actors.properties.history import (
     in_any_order,
     object_with,
 )
-from poqi_checker.actors.state import value_as_text
 from poqi_checker.budget import check_budget
 from poqi_checker.system import ModelError
 from poqi_checker.verdict import Verdict

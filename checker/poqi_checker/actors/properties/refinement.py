@@ -10,15 +10,15 @@ existence of refinement mappings", 1991).
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from typing import Generic, NamedTuple, TypeVar
 
-from poqi_checker.actors.diagnostics.errors import error_as_text
-from poqi_checker.actors.diagnostics.lint import check_methods
-from poqi_checker.actors.freeze import same_types
 from poqi_checker.actors.network.delivery import MessageNetwork
-from poqi_checker.actors.process import Process
-from poqi_checker.actors.properties.observation import AttributeTracker, Memory, OrderError, Seen
+from poqi_checker.actors.processes.errors import error_as_text
+from poqi_checker.actors.processes.freeze import same_types
+from poqi_checker.actors.processes.lint import check_methods
+from poqi_checker.actors.processes.observation import AttributeTracker, Memory, OrderError, Seen
+from poqi_checker.actors.processes.process import Process
+from poqi_checker.actors.processes.state import START, ProcessState
 from poqi_checker.actors.properties.safety import Condition, ConditionObserver, Kind
-from poqi_checker.actors.state import START, ProcessState
-from poqi_checker.actors.step import HandlerSystem, MethodFacts
+from poqi_checker.actors.steps.step import HandlerSystem, MethodFacts
 from poqi_checker.system import LearnedError, ModelError, Outcome
 
 Result = TypeVar("Result")

@@ -7,12 +7,12 @@ from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Generic, NamedTuple, TypeAlias, TypeVar, cast
 
-from poqi_checker.actors.diagnostics.errors import NO_ERROR, error_as_text
-from poqi_checker.actors.freeze import PLAIN, StrictNumbering
-from poqi_checker.actors.order import Shuffle
-from poqi_checker.actors.process import Process
-from poqi_checker.actors.properties.observation import AttributeTracker, Memory, Seen
-from poqi_checker.actors.state import has_failed
+from poqi_checker.actors.processes.errors import NO_ERROR, error_as_text
+from poqi_checker.actors.processes.freeze import PLAIN, StrictNumbering
+from poqi_checker.actors.processes.observation import AttributeTracker, Memory, Seen
+from poqi_checker.actors.processes.order import Shuffle
+from poqi_checker.actors.processes.process import Process
+from poqi_checker.actors.processes.state import has_failed
 from poqi_checker.system import ModelError, truth_value
 
 

@@ -1,1 +1,0 @@
-"""Errors and warnings about mistakes in a custom protocol, with file and line."""

@@ -1,0 +1,1 @@
+"""Share the work of a check among random runs, searches and the proof."""

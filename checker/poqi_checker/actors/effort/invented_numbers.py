@@ -1,0 +1,67 @@
+"""Search once more, with liars who also claim numbers above and below all honest ones.
+
+These lies cannot be part of the main search: honest processes repeat them, liars would learn from
+that, and the numbers would grow forever.  So this search comes last, learns nothing, and gets a
+limited amount of work.  If that is too little, such lies are left to the random runs.
+"""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import cast
+
+from poqi_checker.actors.network.assembly import TooManyLiesError
+from poqi_checker.actors.network.byzantine import LiesWithNumbers
+from poqi_checker.actors.processes.errors import NO_ERROR
+from poqi_checker.actors.properties.safety import Kind
+from poqi_checker.actors.runs.result import Findings, ModelResult
+from poqi_checker.actors.search.explore import ProtocolRuns
+from poqi_checker.budget import Budget, ExhaustedError, bounded_by
+from poqi_checker.system import ModelError
+from poqi_checker.verdict import Verdict
+
+_LEAST_WORK, _SHARE, _MOST_WORK = 250_000, 0.1, 1_000_000
+"""The work that this search gets: the least, plus a share of the earlier work, up to a limit."""
+
+
+def with_invented_numbers(
+    found: Findings, choices: Sequence[ProtocolRuns[Kind]], engine: str, budget: Budget
+) -> tuple[Findings, bool]:
+    """Return ``found`` with what invented numbers violate, and whether every run was searched.
+
+    The liars of ``choices`` must have :class:`.LiesWithNumbers`.  An error that only such a
+    number brings about is not a violation.
+    """
+    holding = {one.name for one in found.results if one.verdict is Verdict.HOLDS}
+    if not holding or budget.exhausted is not None:
+        return found, False
+    own = replace(budget.beside(), violated=dict(budget.violated), first=False)
+    ends = own.work.done + min(_LEAST_WORK + _SHARE * own.work.done, _MOST_WORK)
+    own.is_turn_over = lambda: own.work.done > ends or own.has_violated(holding)
+    is_complete = False
+    # A property need not be written for values that only an invented number brings about.
+    with suppress(ModelError, ExhaustedError, TooManyLiesError):
+        searched = [_is_searched(runs, engine, own) for runs in choices if own.exhausted is None]
+        is_complete = all(searched) and own.exhausted is None
+    violated = {name: own.violated[name] for name in holding.intersection(own.violated)}
+    budget.violated.update(violated)
+    results = tuple(
+        ModelResult(one.name, Verdict.VIOLATED, violated[one.name]) if one.name in violated else one
+        for one in found.results
+    )
+    # No run goes on after an error, so what would follow was not searched.
+    has_new_error = NO_ERROR in own.violated.keys() - budget.violated.keys()
+    return replace(found, results=results), is_complete and not has_new_error
+
+
+def _is_searched(runs: ProtocolRuns[Kind], engine: str, budget: Budget) -> bool:
+    """Search the runs of one choice of liars, and return whether the search has ended."""
+    with bounded_by(budget):
+        lies = runs.lies.told_by(runs.faults.lying)
+        ordinary = cast("LiesWithNumbers", runs.lies).ordinary.told_by(runs.faults.lying)
+    has_numbers = len(lies) > len(ordinary)
+    if not has_numbers:
+        return True
+    found = runs.check(engine, budget)
+    # Such a number can lead out of the bounds, which leaves a liveness property undetermined.
+    return found.complete and all(it.verdict is not Verdict.UNDETERMINED for it in found.results)

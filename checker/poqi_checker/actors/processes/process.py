@@ -1,0 +1,202 @@
+"""The ``Process`` base class for a custom protocol: send, sign, choose, timers, record."""
+
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from typing import NamedTuple, TypeVar, cast
+
+from poqi_checker.actors.processes.freeze import freeze, thaw
+from poqi_checker.system import ModelError
+
+Method = TypeVar("Method")
+Option = TypeVar("Option")
+
+
+class Packet(NamedTuple):
+    """A message with its sender and its recipients.
+
+    Attributes:
+        message: the message, made immutable by :func:`.freeze`.
+    """
+
+    sender: int
+    to: tuple[int, ...]
+    message: Hashable
+
+
+class Signed(NamedTuple):
+    """A value with the signature of a process, as :meth:`Process.sign` returns it.
+
+    Attributes:
+        signer: the number of the process that has signed.
+    """
+
+    signer: int
+    value: object
+
+
+class Turn:
+    """One call of a process's method, with its effects, such as the messages that it sends.
+
+    Attributes:
+        me: the number of the process.
+        chosen: an ``(index, number of options)`` pair for each call of :meth:`Process.choose`.  For
+            example, ``(0, 3)`` means that the call returned the first of three options.
+        options: the value that each of these calls returned.
+        on_send: if set, it is called with the process before each message is sent.
+    """
+
+    on_send: "Callable[[Process], object] | None" = None
+
+    def __init__(
+        self, me: int, kinds: Sequence[type["Process"]], script: Sequence[int] = ()
+    ) -> None:
+        self.me, self.kinds = me, kinds
+        self.sent: list[Packet] = []
+        self.recorded: list[tuple[Hashable, ...]] = []
+        self.chosen: list[tuple[int, int]] = []
+        self.options: list[object] = []
+        self._script = script
+        """Indices of the options that successive calls of :meth:`Process.choose` return.
+
+        Any further calls return their first option.
+        """
+
+    def next_script(self) -> list[int]:
+        """Return the options for the next call of the same method; empty after the last."""
+        chosen = list(self.chosen)
+        while chosen and chosen[-1][0] + 1 == chosen[-1][1]:
+            chosen.pop()
+        return [option for option, _ in chosen[:-1]] + [option + 1 for option, _ in chosen[-1:]]
+
+
+class Process:
+    """The base class for the processes of a custom protocol.
+
+    The methods of a process are:
+
+    - ``start(self)`` sets the initial attributes,
+    - ``receive(self, sender, message)`` handles a message,
+    - methods decorated with :func:`timer` can run at any time.
+
+    By default, messages can be delayed and duplicated.  So a process that must answer only once has
+    to remember that it has answered.
+    """
+
+    keeps: Collection[str] = ()
+    """Names of the attributes that the process keeps on disk, so that they survive a restart."""
+
+    crashed: bool = False
+    """True if the process has crashed permanently; properties can read this attribute."""
+
+    _turn: Turn
+
+    def start(self) -> None:
+        """Set the initial attributes, and optionally send messages."""
+
+    def restart(self) -> None:
+        """Recover from a crash; override this method to add your own recovery steps.
+
+        After a crash, the checker runs ``start`` again and restores the attributes in ``keeps``.
+        Then it calls this method.
+        """
+
+    @property
+    def me(self) -> int:
+        """The number of this process, from 0."""
+        return self._turn.me
+
+    @property
+    def everybody(self) -> tuple[int, ...]:
+        """The numbers of all processes."""
+        return tuple(range(len(self._turn.kinds)))
+
+    @property
+    def others(self) -> tuple[int, ...]:
+        """The numbers of all processes but this one."""
+        return tuple(one for one in self.everybody if one != self.me)
+
+    def every(self, kind: type["Process"]) -> tuple[int, ...]:
+        """Return the numbers of all processes of the class ``kind``."""
+        return tuple(one for one in self.everybody if issubclass(self._turn.kinds[one], kind))
+
+    def send(self, to: int | Iterable[int], message: object) -> None:
+        """Send ``message`` to the process with the number ``to``, or to several processes."""
+        if isinstance(to, type):
+            raise ModelError(f"{message!r} is sent to a class; write self.every({to.__name__})")
+        is_one = isinstance(to, str) or not isinstance(to, Iterable)
+        recipients = {cast("int", to)} if is_one else set(cast("Iterable[int]", to))
+        strangers = recipients.difference(self.everybody)
+        if strangers:
+            raise ModelError(
+                f"{message!r} is sent to {strangers.pop()!r}, but no process has that number; "
+                "write self.send(to, message)"
+            )
+        turn = self._turn
+        packet = Packet(turn.me, tuple(sorted(recipients)), freeze(message))
+        if turn.on_send is not None:
+            turn.on_send(self)
+        turn.sent.append(packet)
+
+    def sign(self, value: object) -> Signed:
+        """Return ``value`` with the signature of this process, to be sent in a message.
+
+        A liar can pass the result on once it was sent to anybody in the same run.  Before that, a
+        liar can only sign the value with its own name.
+        """
+        return Signed(self.me, thaw(freeze(value)))
+
+    def record(self, *event: object) -> None:
+        """Append an event to the history shared by all processes.
+
+        The rules in ``Protocol(history=...)`` are checked against this history.
+        """
+        self._turn.recorded.append(cast("tuple[Hashable, ...]", freeze(event)))
+
+    def choose(self, *options: Option) -> Option:
+        """Return one of ``options`` nondeterministically; the checker tries each of them."""
+        if not options:
+            raise ModelError("self.choose() has nothing to choose from")
+        turn = self._turn
+        place = len(turn.chosen)
+        option = turn._script[place] % len(options) if place < len(turn._script) else 0
+        turn.chosen.append((option, len(options)))
+        turn.options.append(options[option])
+        return options[option]
+
+
+def timer(method: Method | None = None, **times: object) -> Method:
+    """Mark a method as a timer, which can run at any time; use as the decorator ``@timer``.
+
+    A timer can model a timeout or a user's request, for example.
+
+    Raises:
+        ModelError: the decorator was given a duration, which timers do not have.
+    """
+    if method is None and not times:
+        return cast("Method", timer)  # The user wrote @timer() in place of @timer.
+    if not callable(method):
+        raise ModelError(
+            "@timer takes no duration, as a timer can expire at any moment; write it without "
+            "arguments"
+        )
+    method.__dict__["is_timer"] = True
+    return method
+
+
+def timer_methods(kind: type[Process]) -> tuple[str, ...]:
+    """Return the names of the methods that are decorated with :func:`timer`."""
+    return tuple(
+        name for name in dir(kind) if getattr(getattr(kind, name, None), "is_timer", False)
+    )
+
+
+def initial_attributes(one: Process) -> dict[str, object]:
+    """Return the attributes of a process before ``start`` is called."""
+    # Real processes share no memory.  So lists, sets and dictionaries of the class count as
+    # attributes of the process, and each process gets its own copies.
+    of_class = {
+        name: value
+        for kind in reversed(type(one).__mro__)
+        for name, value in vars(kind).items()
+        if isinstance(value, list | set | dict) and name != "keeps" and not name.startswith("__")
+    }
+    return of_class | vars(one)

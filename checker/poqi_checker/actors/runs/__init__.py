@@ -1,0 +1,1 @@
+"""A single run of a custom protocol, its replay, and the results that contain such runs."""

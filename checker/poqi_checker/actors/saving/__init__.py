@@ -1,0 +1,1 @@
+"""Save a long search on disk, and resume it in another process (``--save``)."""

@@ -1,0 +1,1 @@
+"""The exhaustive search of a custom protocol, for one choice of faulty processes."""

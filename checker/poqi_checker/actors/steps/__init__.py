@@ -1,0 +1,1 @@
+"""One step of a process: calling the user's methods, and what a search learns from that."""
