@@ -28,11 +28,9 @@ from poqi_checker.actors.processes.lint import (
     check_conditions,
     check_list,
     check_names,
-    check_not_encoded,
     check_return,
     created_processes,
     missing_properties,
-    texts_with_numbers,
     true_at_first,
 )
 from poqi_checker.actors.processes.literals import Reader, UnreadableError
@@ -256,7 +254,6 @@ class Protocol(Runnable, Generic[Kind]):
         random = CheckRuns(self._target(), budget.violated)
         with method_timeout(), self._saving(save) as folder:
             sweep = Sweep(self._runs(tested), engine, budget, folder)
-            check_not_encoded(self._lies.messages if self._lies.assembles else ())
             found = explore_every_choice(
                 sweep,
                 with_whole if self._lies_asked == "auto" else None,
@@ -264,7 +261,7 @@ class Protocol(Runnable, Generic[Kind]):
                 random.pieces(len(self._lies)),
             )
             assembles = self._lies.assembles and ONLY_WHOLE not in found.notes
-            invents = False
+            assembles, invents = assembles and not self._lies.are_encoded, False
             if self.liars and assembles and self._lies.have_numbers:
                 choices = self._runs(lies=LiesWithNumbers(self._lies))
                 found, invents = with_invented_numbers(found, choices, engine, budget)
@@ -281,7 +278,9 @@ class Protocol(Runnable, Generic[Kind]):
                 invents=invents,
                 are_signed=self._lies.are_signed,
                 have_numbers=self._lies.have_numbers,
-                has_random_runs=self._lies.assembles and bool(random.runs),
+                has_random_runs=self._lies.assembles
+                and bool(random.runs)
+                and not self._lies.are_encoded,
             ),
             mid_step=self._mid_step,
             honest=self._honest_classes,
@@ -367,7 +366,7 @@ class Protocol(Runnable, Generic[Kind]):
         if any(step.liars for one in results if one.run is not None for step in one.run.every):
             yield from self._lies.remarks()
         if self._lies.assembles and any(one.verdict is Verdict.HOLDS for one in results):
-            yield from texts_with_numbers(self._lies.messages)
+            yield from self._lies.limits()
 
     def _setups_for(self, run: ToldRun, name: str) -> Iterator[Callable[[], ProcessRunSetup]]:
         return self._setups_to_replay(self.for_run(run, name))

@@ -14,7 +14,6 @@ from poqi_checker.actors.effort import turns
 from poqi_checker.actors.fuzzing.series import CheckRuns
 from poqi_checker.actors.network import byzantine
 from poqi_checker.budget import Budget
-from poqi_checker.model import ModelError
 
 VARIANTS = [
     *((voting, it) for it in ("", "small quorum", "empty passes", "any value", "votes twice")),
@@ -223,11 +222,18 @@ def test_the_scope_names_the_lies_that_were_left_to_random_runs(monkeypatch) -> 
 
 
 @pytest.mark.parametrize("encode", [json.dumps, pickle.dumps, lambda it: json.dumps(it).encode()])
-def test_encoded_messages_are_refused(encode) -> None:
-    messages = [encode({"type": "vote", "term": 1})]
-    with pytest.raises(ModelError, match="send the dict, tuple or object itself"):
-        heard(messages, lambda it: False).check()
-    assert heard(messages, lambda it: False, lies="whole").check("full").verdict.value == "holds"
+def test_encoded_messages_get_the_verdict_for_whole_messages(encode) -> None:
+    message = encode({"type": "vote", "term": 1})
+    found = heard([message], lambda it: it != message).check()
+    assert found.verdict.value == "holds"
+    assert "only whole messages" in found.scope
+    assert "replaced" not in found.scope
+    assert [note for note in found.notes if "only as a whole" in note] != []
+    assert heard([message], lambda it: it == message).check().verdict.value == "violated"
+
+    inside = heard([("vote", message)], lambda it: it[1] != message).check()
+    assert inside.verdict.value == "holds"
+    assert any("an encoded message" in note for note in inside.notes)
 
 
 def test_a_number_inside_a_text_gets_a_note() -> None:

@@ -16,6 +16,7 @@ from poqi_checker.actors.network.numbers import NumberInventor
 from poqi_checker.actors.network.signatures import Publication, signatures_in
 from poqi_checker.actors.network.terms import Term, Terms
 from poqi_checker.actors.processes.freeze import Strict, StrictNumbering, freeze, thaw
+from poqi_checker.actors.processes.lint import encoded_messages, is_encoded, texts_with_numbers
 from poqi_checker.actors.processes.observation import process_with
 from poqi_checker.actors.processes.process import (
     Packet,
@@ -128,6 +129,17 @@ class Lies:
     def have_numbers(self) -> bool:
         """Whether some message has a number in it."""
         return bool(NumberInventor(self.terms, map(self.terms.of, self.messages), ()))
+
+    @property
+    def are_encoded(self) -> bool:
+        """Whether every message is JSON or a pickle, which liars cannot take apart."""
+        return bool(self) and all(map(is_encoded, self.messages))
+
+    def limits(self) -> Iterator[str]:
+        """Yield a note on each sort of text whose parts liars cannot change."""
+        parts = (part for message in self.messages for part in self.terms.of(message).walk())
+        yield from encoded_messages(part.value for part in parts if part.is_text)
+        yield from texts_with_numbers(self.messages)
 
     def remarks(self) -> Iterator[str]:
         """Yield a note on a counterexample with lies, if no message is signed."""

@@ -10,7 +10,7 @@ import json
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, signature
-from itertools import product
+from itertools import filterfalse, product
 from types import CodeType
 from typing import TypeVar
 
@@ -247,33 +247,31 @@ def unused_disk(kinds: Collection[type[Process]]) -> Iterator[str]:
             )
 
 
-def check_not_encoded(messages: Iterable[object]) -> None:
-    """Check that liars can take the ``messages`` apart.
-
-    Raises:
-        ModelError: a message is encoded as JSON or by ``pickle``.
-    """
-    for message in messages:
-        if isinstance(message, str | bytes) and _is_encoded(message):
-            raise ModelError(
-                f"liars cannot change the parts of the encoded message {message!r:.60}; "
-                'send the dict, tuple or object itself, or allow only lies="whole"'
-            )
-
-
-def _is_encoded(message: str | bytes) -> bool:
-    if isinstance(message, bytes) and message.startswith(b"\x80") and message.endswith(b"."):
+def is_encoded(value: object) -> bool:
+    """Return whether a value is a pickle, or a dictionary or list in JSON."""
+    if not isinstance(value, str | bytes):
+        return False
+    if isinstance(value, bytes) and value.startswith(b"\x80") and value.endswith(b"."):
         return True  # The first and the last byte of a pickle.
     try:
-        return isinstance(json.loads(message), dict | list)
+        return isinstance(json.loads(value), dict | list)
     except (ValueError, RecursionError):
         return False
+
+
+def encoded_messages(values: Iterable[object]) -> Iterator[str]:
+    """Yield a warning if one of the plain ``values`` in messages is encoded."""
+    if (first := min(map(repr, filter(is_encoded, values)), default=None)) is not None:
+        yield (
+            f"liars repeat an encoded message such as {first:.60} only as a whole; to let them "
+            "change its parts, send the dict, tuple or object itself"
+        )
 
 
 def texts_with_numbers(messages: Iterable[object]) -> Iterator[str]:
     """Yield a warning if a message is one text with a number in it, which liars cannot change."""
     texts = (it for it in messages if isinstance(it, str) and re.search(r"[ :,=|]\d", it))
-    if (first := min(texts, default=None)) is not None:
+    if (first := min(filterfalse(is_encoded, texts), default=None)) is not None:
         yield (
             f"liars repeat a text such as {first!r} only as a whole; to let them change the number "
             'in it, send a tuple such as ("vote", 1)'
