@@ -67,6 +67,16 @@ def test_where_nobody_decides_integrity_stays_vacuous() -> None:
     assert answer(question).results[0].vacuous
 
 
+@pytest.mark.slow
+def test_liars_that_follow_the_protocol_complete_a_quorum_of_all_nodes() -> None:
+    assert holds_alone(question_of("AA???,AB???", faults=2, network="rounds"))
+
+
+@pytest.mark.slow
+def test_liars_decide_nothing_for_honest_nodes_that_disagree() -> None:
+    assert not holds_alone(question_of("AB?,AB?"))
+
+
 @pytest.mark.long
 def test_three_samples_and_seven_nodes_need_no_search_of_all_nodes() -> None:
     for nodes, faults, samples in (4, 1, 3), (7, 2, 2):

@@ -21,7 +21,12 @@ from poqi_checker.poqi_protocol.assumptions.sampling import (
     cached_on_disk,
     passes_on_random_walks,
 )
-from poqi_checker.poqi_protocol.compositional.node import only_counts, representative, within_a_view
+from poqi_checker.poqi_protocol.compositional.node import (
+    only_counts,
+    representative,
+    results_in,
+    within_a_view,
+)
 from poqi_checker.poqi_protocol.monolithic.signers import anonymous_output
 from poqi_checker.poqi_protocol.monolithic.system import (
     HonestMessage,
@@ -35,7 +40,7 @@ from poqi_core.messages.events import CollectionClosed, Event, Received, Sample,
 from poqi_core.messages.message_content import MessageContent, content_of, exchanged, message_of
 from poqi_core.messages.message_types import LABEL_MESSAGES, view_of
 from poqi_core.node.state import NodeState, initial
-from poqi_core.node.step_outputs import AppliedRule, Decided, IgnoredEvent, Output, Rejected, Send
+from poqi_core.node.step_outputs import Decided, Output, Rejected, Send
 from poqi_core.step import step
 
 
@@ -273,8 +278,4 @@ def _results(outputs: Iterable[Output]) -> Counter[Output]:
 
     Signers of certificates are anonymised, since only their number matters.
     """
-    return Counter(
-        anonymous_output(output)
-        for output in outputs
-        if not isinstance(output, AppliedRule | IgnoredEvent)
-    )
+    return Counter(map(anonymous_output, results_in(outputs)))

@@ -10,10 +10,11 @@ from collections.abc import Iterator
 from poqi_checker.poqi_protocol.assumptions.independence import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels, ignores_quotes
 from poqi_checker.poqi_protocol.compositional.conditions import (
-    composes,
     is_composable,
+    obstacle_in_rules,
     unmet_condition,
 )
+from poqi_checker.poqi_protocol.planner.integrity import can_follow_one_node
 from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult
 from poqi_checker.question import Question
 
@@ -26,15 +27,11 @@ def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
             "these rules do more with labels than compare them, so every pattern was checked, "
             "including those that differ only in the names of the labels"
         )
-    if question.engine == "auto" and unmet_condition(question) is None:
-        if any(
-            is_composable(question, entry) > composes(question, entry)
-            for entry in question.properties
-        ):
-            yield (
-                "these rules do not treat all labels, nodes or views alike, so all nodes were "
-                "explored at once (engine reduced), which takes longer than one view at a time"
-            )
+    if _would_go_by_views(question) and (obstacle := obstacle_in_rules(config)) is not None:
+        yield (
+            f"{obstacle}, so all nodes were explored at once (engine reduced), which takes longer "
+            "than one view at a time"
+        )
     if not (config.uses_evidence or ignores_quotes(config)) and question.has_faulty_nodes:
         yield (
             "these rules look at the rewards or labels that messages quote, so Byzantine nodes "
@@ -46,3 +43,11 @@ def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
             "these rules ignore events that can have an effect later, so every event was tried "
             "in every state"
         )
+
+
+def _would_go_by_views(question: Question) -> bool:
+    """Return whether the shipped rules would be explored one view at a time for some property."""
+    if question.engine != "auto":
+        return False
+    composable = any(is_composable(question, entry) for entry in question.properties)
+    return (composable and unmet_condition(question) is None) or can_follow_one_node(question)

@@ -9,6 +9,7 @@ from typing import Protocol
 
 from poqi_checker.poqi_protocol.assumptions.independence import views_are_independent
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
+from poqi_checker.poqi_protocol.compositional.premises import broken_premise, meets_premises
 from poqi_core.config import Config
 from poqi_core.history import Facet
 from poqi_core.properties import Property, is_termination
@@ -49,25 +50,26 @@ def obstacle_to_composition(question: Setting) -> str | None:
 
     The question's properties are ignored here; :func:`is_composable` checks those.
     """
-    reason, config = unmet_condition(question), question.config
-    if reason is None and not (compares_labels(config) and views_are_independent(config)):
-        reason = (
-            "the edited rules do not treat all labels, nodes and views alike, so the engine "
-            "composed cannot be used; leave out --engine"
-        )
+    reason = unmet_condition(question)
+    if reason is None and (edit := obstacle_in_rules(question.config)) is not None:
+        reason = f"{edit}, so the engine composed cannot be used; leave out --engine"
     return reason
 
 
-def has_independent_views(question: Setting) -> bool:
-    """Return whether a node does the same in every view, whatever the network and the faults."""
-    config = question.config
+def obstacle_in_rules(config: Config) -> str | None:
+    """Return how edited rules keep views from being explored one at a time; None if they do not.
+
+    ``config`` must have separate views (:func:`has_separate_views`).
+    """
+    if not (compares_labels(config) and views_are_independent(config)):
+        return "these rules do not treat all labels, nodes or views alike"
+    return None if meets_premises(config) else f"with these rules, {broken_premise(config)}"
+
+
+def has_separate_views(question: Setting) -> bool:
+    """Return whether the readings keep the views apart, whatever the network and the faults."""
     readings_fit = all(is_met for is_met, _ in _conditions_on_readings(question, _READINGS))
-    return (
-        readings_fit
-        and config.quorum >= 2
-        and compares_labels(config)
-        and views_are_independent(config)
-    )
+    return readings_fit and question.config.quorum >= 2
 
 
 def unmet_condition(question: Setting) -> str | None:

@@ -11,6 +11,7 @@ transition per message (``docs/design/reductions.md``, section 12).
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import check_budget
@@ -27,7 +28,7 @@ from poqi_core.messages.message_types import LABEL_MESSAGES, view_of
 from poqi_core.messages.prediction import Label
 from poqi_core.node.counted_messages import Tally
 from poqi_core.node.state import NodeState, initial
-from poqi_core.node.step_outputs import Decided, Output, Send
+from poqi_core.node.step_outputs import AppliedRule, Decided, IgnoredEvent, Output, Send
 from poqi_core.step import step
 
 _PRIMARY = 0
@@ -37,6 +38,12 @@ _BEYOND_ANY_CONFLICT = 1_000_000
 
 This value of the reading ``conflict_after`` is too high to reach, so the node never gives up.
 """
+_MOST_STATES_OF_A_MESSAGE = 50
+"""A bound on the states of an automaton, for each content that a message can have."""
+
+
+class EndlessViewError(Exception):
+    """The automaton of a node outgrows any that the protocol's readings give."""
 
 
 class Guard(NamedTuple):
@@ -242,23 +249,28 @@ def tabulate(config: Config, labels: int, *, is_primary: bool, remembers_proposa
     If ``remembers_proposal`` is True, the node remembers the label that the primary proposed.  The
     node needs this label only if the sample becomes a conflict sample, which is decided together
     with a later sample.
+
+    Raises:
+        EndlessViewError: edited rules give the node too many states.
     """
-    return _Tabulation(
-        config, labels, is_primary=is_primary, remembers_proposal=remembers_proposal
-    ).role()
+    in_a_view = within_a_view(config, remembers_proposal=remembers_proposal)
+    return _tabulated(in_a_view, labels, is_primary=is_primary)
+
+
+@lru_cache(maxsize=32)  # The check of the premises and the search need the same automata.
+def _tabulated(config: Config, labels: int, *, is_primary: bool) -> Role:
+    return _Tabulation(config, labels, is_primary=is_primary).role()
 
 
 class _Tabulation:
     """A breadth-first search over the states of one node in a view."""
 
-    def __init__(
-        self, config: Config, labels: int, *, is_primary: bool, remembers_proposal: bool
-    ) -> None:
-        self._config = within_a_view(config, remembers_proposal=remembers_proposal)
+    def __init__(self, config: Config, labels: int, *, is_primary: bool) -> None:
+        self._config = config
         self._node = representative(config, is_primary=is_primary)
         self._others = [node for node in range(config.nodes) if node not in (_PRIMARY, self._node)]
         self._contents = tuple(contents(labels))
-        self._remembers_proposal = remembers_proposal
+        self._remembers_proposal = not config.is_last(0)
         self._states: dict[NodeInView, int] = {}
 
     def role(self) -> Role:
@@ -277,14 +289,18 @@ class _Tabulation:
         """Yield each state once, including states that are found while the caller iterates."""
         done = 0
         while done < len(self._states):
+            if done > _MOST_STATES_OF_A_MESSAGE * len(self._contents):
+                raise EndlessViewError
             yield list(self._states)[done]
             done += 1
 
     def _deliver(self, state: NodeState, event: Event) -> _Reaction | None:
-        """Run the protocol's ``step`` on ``event``; return None if the state is unchanged."""
+        """Run the protocol's ``step`` on ``event``; return None if it has no effect."""
         check_budget()
         after, outputs = step(self._config, state, event)
-        return None if after == state else _Reaction(self._with_lowest_senders(after), outputs)
+        if after == state and not results_in(outputs):
+            return None
+        return _Reaction(self._with_lowest_senders(after), outputs)
 
     def _after(self, node: NodeInView, reaction: _Reaction | None) -> NodeInView:
         """Return the state of ``node`` after ``reaction``, including the newly sent messages."""
@@ -349,7 +365,7 @@ class _Tabulation:
 
         Yield ``(event, counts after the event, reaction)`` for each of two possible senders: the
         next validator and the primary.  A sender whose message has already arrived is skipped.  The
-        reaction is None if the node's state is unchanged.
+        reaction is None if the message has no effect.
         """
         ways = []
         if counted.others < len(self._others):
@@ -396,11 +412,15 @@ def _rejection(after: NodeState) -> Leave:
 
 def only_counts(before: NodeState, after: NodeState, outputs: Iterable[Output]) -> bool:
     """Return whether a step did nothing but add the sender of a message to a count."""
-    sends = any(isinstance(output, Send) for output in outputs)
-    return not sends and _uncounted(after) == _uncounted(before)
+    return not results_in(outputs) and uncounted(after) == uncounted(before)
 
 
-def _uncounted(state: NodeState) -> NodeState:
+def results_in(outputs: Iterable[Output]) -> list[Output]:
+    """Return the messages, decisions and other results among the outputs of a step."""
+    return [output for output in outputs if not isinstance(output, (AppliedRule, IgnoredEvent))]
+
+
+def uncounted(state: NodeState) -> NodeState:
     """Return ``state`` without the votes and other messages that the node has counted."""
     log = state.log
     return state._replace(

@@ -338,7 +338,10 @@ def ways_to_leave(role: Role, *, classified: bool) -> dict[Leave, tuple[ViewEven
 def concrete_events(
     config: Config, state: NodeState, label: Label, events: Iterable[ViewEvent]
 ) -> Iterator[Event]:
-    """Yield ``events`` for the view of a node in ``state`` that predicts ``label``."""
+    """Yield ``events`` for the view of a node in ``state`` that predicts ``label``.
+
+    The events end early if no peer is left to send a message.
+    """
     primary = config.primary(state.view)
     others = [peer for peer in range(config.nodes) if peer not in (state.node, primary)]
     senders: dict[MessageArrival, Iterator[int]] = {}
@@ -346,7 +349,9 @@ def concrete_events(
         match event:
             case MessageArrival(content, from_primary):
                 free = senders.setdefault(event, iter([primary] if from_primary else others))
-                sender = next(free)
+                sender = next(free, None)
+                if sender is None:
+                    return
                 yield Received(sender, message_of(content, sender, primary, state.view))
             case Sample():
                 yield Sample(state.sample, label)
