@@ -174,6 +174,9 @@ EQUAL_ANSWERS = [
     ["2"],
     ["a + d"],
     ["b + c"],
+    ["a - 1", "a-1", "-1 + a"],
+    ["-1"],
+    ["x - y", "x-y", "x - (y)"],
     ["(1, 2)", "\\left(1, \\frac{4}{2}\\right)"],
     ["[1, 2]"],
     ["(2, 1)"],
@@ -208,6 +211,29 @@ def test_numbers_and_formulas_are_equal_if_their_values_are() -> None:
     found = [{next(labels) for _ in group} for group in EQUAL_ANSWERS]
     assert [group for group, own in zip(EQUAL_ANSWERS, found, strict=True) if len(own) > 1] == []
     assert len(set.union({-1}, *found)) == len(EQUAL_ANSWERS) + 1
+
+
+@pytest.mark.parametrize("form", ["{}", "\\boxed{{{}}}", "The answer is ${}$."])
+def test_a_variable_is_kept_whatever_its_letter(form: str) -> None:
+    ends = [
+        "- 1",
+        "- b",
+        "\xd7 b",
+        "\u2264 3",
+        "+ log(b)",
+        "b",
+        "and b",
+        "mod 3",
+        "sin t",
+        "squared",
+    ]
+    for letter in "ax":
+        texts = [form.format(f"{letter} {end}") for end in ends]
+        answers = poqi.agree([texts] * 3, kind="texts").answers
+        assert answers.tolist() == [f"{letter} {end}" for end in ends]
+    things = ["plus sign", "T-shirt", "1957 Chevy", "log cabin"]
+    texts = [form.format(f"a {thing}") for thing in things]
+    assert poqi.agree([texts] * 3, kind="texts").answers.tolist() == things
 
 
 def test_a_type_finds_unmarked_answers_and_rules_out_others() -> None:

@@ -74,7 +74,14 @@ _LEAD_IN = re.compile(
 
 _GREETING = re.compile(r"^(?:sure|certainly|of course|okay)[!,.]\s", re.I)
 
-_ARTICLE = re.compile(r"^(?:an?|the) (?=.)", re.I)
+_AFTER_VARIABLE = (
+    r"[^\w\"'$#.\N{EURO SIGN}\N{POUND SIGN}]|(?-i:[a-z])(?:$|[ (_^])|(?:squared|cubed)$"
+    r"|(?:and|or|to|is|in|if|equals|divided) "
+    r"|(?:plus|minus|times|over|mod|choose|sin|cos|tan|log|ln)[ (](?:\d|[a-z]\b)"
+)
+"""What follows ``a`` as a variable, and never as an article: ``a - 1``, ``a b`` or ``a mod 3``."""
+
+_ARTICLE = re.compile(rf"^(?:a (?!{_AFTER_VARIABLE})|an |the )(?=.)", re.I)
 
 _LETTER = re.compile(
     r"(?:(?i:option|choice|letter):? )?"
@@ -180,7 +187,7 @@ _FILLERS = frozenset({"a", "an", "the", "per", "each", "every", "in", "of", "tot
 
 _MATH = re.compile(
     r"[\\^=+*/<>\N{SQUARE ROOT}\N{GREEK SMALL LETTER PI}]|\d ?[-,]|-\w|^\d+ ?[a-z]$"
-    r"|^[^']*(?:[\d)]|\b[a-zK-Z])!"
+    r"|[\w)] ?- ?[\w(]|^[^']*(?:[\d)]|\b[a-zK-Z])!"
 )
 
 _WORD = re.compile(r"(?<![\\a-zA-Z])(?!sqrt|sin\b|cos\b|tan\b|exp\b)[a-zA-Z]{3}")
