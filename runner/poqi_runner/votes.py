@@ -1,6 +1,6 @@
 """Votes of all models as class numbers: the input of a vote, and its form as one-hot scores."""
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from typing import NamedTuple, TypeAlias
 
 import numpy as np
@@ -20,6 +20,9 @@ Probabilities: TypeAlias = Callable[
 
 A model that abstains has equal probabilities, and one that gives only a label has 1 for it.
 """
+
+KeyColumns: TypeAlias = Mapping[str, Sequence[Hashable]]
+"""Name of each of the user's columns that name the samples -> its cell for each sample."""
 
 
 def check_table(models: int, samples: int) -> None:
@@ -71,6 +74,7 @@ class NodeAnswers(NamedTuple):
         unreadable: the number of texts that state no clear answer, and so count as abstentions.
         may_be_crowd: False if every model was asked about every sample, so that a missing vote is
             an abstention.
+        key_columns: the columns from which ``samples`` was made; None if there are none.
     """
 
     votes: NDArray[np.int64] | SparseVotes
@@ -83,6 +87,7 @@ class NodeAnswers(NamedTuple):
     guess: str = ""
     unreadable: int = 0
     may_be_crowd: bool = False
+    key_columns: KeyColumns | None = None
 
     @property
     def labels(self) -> NDArray[np.int64]:

@@ -4,7 +4,9 @@ import csv
 import os
 from collections.abc import Callable, Mapping
 from functools import partial
+from itertools import product
 from pathlib import Path
+from random import Random
 
 import numpy as np
 import pandas as pd
@@ -101,3 +103,44 @@ def test_a_failing_disk_leaves_the_earlier_file(
     with pytest.raises(OSError, match="no space left"):
         poqi.agree(VOTES).save(tmp_path / name)
     assert [path.read_bytes() for path in tmp_path.iterdir()] == [b"earlier"]
+
+
+def keyed_votes(random: Random, role: str) -> tuple[pd.DataFrame, pd.DataFrame]:
+    """Return shuffled votes of four workers with gaps, and the samples that they answer."""
+    # With a comma in a key, the joint name of a sample does not tell where its parts end.
+    cells = {"doc": ["a, b", "c", "d"], "line": [0, 1, 2], "run": [7, 8]}
+    keys = random.sample([*cells], random.randint(1, 3))
+    samples = pd.DataFrame([*product(*(cells[key] for key in keys))], columns=keys)
+    answers = [1.5, 2.5, 4.5] if role == "number" else ["cat", "dog", "fox"]
+    samples["said"] = random.choices(answers, k=len(samples))
+    votes = pd.concat([*(samples.assign(by=name) for name in "xyz"), samples[1:].assign(by="w")])
+    return votes.sample(frac=1, random_state=random.randrange(99)).reset_index(drop=True), samples
+
+
+@pytest.mark.parametrize(
+    ("role", "agreed"),
+    [("answer", "agreed_label"), ("tags", "agreed_labels"), ("number", "agreed_number")],
+)
+def test_a_saved_table_joins_on_the_key_columns(tmp_path: Path, role: str, agreed: str) -> None:
+    random, given = Random(0), tmp_path / "votes.csv"
+    for _ in range(6):
+        votes, samples = keyed_votes(random, role)
+        keys = [*samples.columns[:-1]]
+        votes.to_csv(given, index=False)
+        result = poqi.agree(votes, schema={"sample": keys, "model": "by", role: "said"})
+        result.save(tmp_path / "python.parquet")
+        schema = [*(f"sample={key}" for key in keys), "model=by", f"{role}=said"]
+        command = ["evaluate", "--outputs", str(given), *(f"--schema={one}" for one in schema)]
+        assert main([*command, "--save-labels", str(tmp_path / "command.csv")]) == 0
+        for path in tmp_path / "python.parquet", tmp_path / "command.csv":
+            joined = samples.merge(READERS[path.suffix](path), on=keys, validate="1:1")
+            assert joined[agreed].tolist() == samples.said.tolist()
+
+
+def test_the_levels_of_an_index_are_key_columns(tmp_path: Path) -> None:
+    index = pd.MultiIndex.from_tuples([("b", 2), ("a", 1), ("b", 1)], names=["sample", "visit"])
+    poqi.agree(pd.DataFrame(VOTES, index)).save(tmp_path / "agreed.csv")
+    saved = pd.read_csv(tmp_path / "agreed.csv")
+    assert [*zip(saved["sample (key)"], saved.visit, strict=True)] == [*index]
+    poqi.agree(pd.DataFrame(VOTES, [*"cab"])).save(tmp_path / "agreed.csv")
+    assert rows_in(tmp_path / "agreed.csv")[0][-1] == "overruled"

@@ -7,7 +7,7 @@ import csv
 import io
 import json
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from importlib.util import find_spec
 from pathlib import Path
 from typing import NamedTuple, TypeAlias
@@ -24,13 +24,12 @@ from poqi_common.terminal import print_warnings
 from poqi_core.readings import Readings
 from poqi_runner.arrays import AnyArray
 from poqi_runner.formats.csv import COMPRESSED
-from poqi_runner.formats.header import is_unnamed
-from poqi_runner.reading.names import ColumnRole
 from poqi_runner.report.page import Report
 from poqi_runner.report.vote import vote_report
+from poqi_runner.votes import KeyColumns
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.picture import svg_of
-from poqi_runner.voting.table import SAMPLE, columns_of_table, is_mask
+from poqi_runner.voting.table import SAMPLE, apart_from, columns_of_table, is_mask
 
 Columns: TypeAlias = Mapping[str, Sequence[object]]
 """A table: name of a column -> its cells, with None for an empty one."""
@@ -125,27 +124,20 @@ def save_labels(path: Path, results: Results) -> None:
     print_warnings("evaluate", warnings)
 
 
-def results_of(agreement: VoteFindings, columns: Mapping[str, ColumnRole] | None = None) -> Results:
+def results_of(agreement: VoteFindings, *, is_brief: bool = False) -> Results:
     """Return what can be written of a vote on classes, tags or masks.
 
-    ``columns`` contains the roles of the columns in the user's files, if a command has read any.
-    The table then has no answers of single models, and its first column is named like the user's
-    column of samples, so that the two tables can be joined.
+    With ``is_brief``, the table of classes begins with the key columns and the agreed label, and
+    has no answers of single models.
     """
 
     def table() -> Columns:
         samples = agreement.samples or range(len(agreement.labels))
-        if columns is None or agreement.labels_of_sets:
-            return {SAMPLE: samples, **columns_of_table(agreement)}
-        own = columns_of_table(agreement, with_models=False)
-        names = (name for name, role in columns.items() if role is ColumnRole.SAMPLE)
-        first = next((name for name in names if not is_unnamed(name) and name not in own), SAMPLE)
-        return {
-            first: samples,
-            **{name: own[name] for name in AGREED_LABELS},
-            SAMPLE: samples,
-            **own,
-        }
+        own = columns_of_table(agreement, with_models=not is_brief)
+        keys = keys_beside(own, samples, agreement.key_columns)
+        if not is_brief or not keys:
+            return {SAMPLE: samples, **own, **keys}
+        return {**keys, **{name: own[name] for name in AGREED_LABELS}, SAMPLE: samples, **own}
 
     return Results(
         table=None if is_mask(agreement) else table,
@@ -153,6 +145,16 @@ def results_of(agreement: VoteFindings, columns: Mapping[str, ColumnRole] | None
         drawn=agreement,
         report=lambda: vote_report(agreement),
     )
+
+
+def keys_beside(own: Columns, samples: Sequence[Hashable], keys: KeyColumns | None) -> Columns:
+    """Return the user's key columns, under names that differ from those of PoQI's ``own``."""
+    needed = {
+        name: cells
+        for name, cells in (keys or {}).items()
+        if name != SAMPLE or [*cells] != [*samples]
+    }
+    return dict(zip(apart_from(own, [*needed], "key"), needed.values(), strict=True))
 
 
 def arrays_of(agreement: VoteFindings) -> dict[str, AnyArray]:

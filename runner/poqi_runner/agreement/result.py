@@ -44,7 +44,8 @@ class Agreement(VoteFindings):
 
         The extension of ``path`` selects the content:
 
-        - ``.csv``, ``.tsv``, ``.json``, ``.jsonl``, ``.parquet``: the table of :meth:`to_frame`.
+        - ``.csv``, ``.tsv``, ``.json``, ``.jsonl``, ``.parquet``: the table of :meth:`to_frame`,
+          and the user's columns that name the samples, by which it can be joined.
         - ``.npz``: the array ``labels``, and ``support`` and the others that say how sure it is;
           ``.npy``: only ``labels``.  Both also work for masks.
         - ``.svg``, ``.png``: the image of :meth:`svg`.  PNG needs ``pip install '.[pictures]'``.

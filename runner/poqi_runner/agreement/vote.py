@@ -138,6 +138,7 @@ def _agreement(
         evidence=evidence,
         guess=answers.guess,
         unreadable=answers.unreadable,
+        key_columns=answers.key_columns,
     )
 
 

@@ -138,7 +138,9 @@ def table_of_frame(given: object, title: str, options: TableOptions) -> Table | 
         return [dict(zip(fields, row, strict=True)) for row in zip(*cells, strict=True)]
 
     skipped = tuple(name for name in called if name not in fields)
-    return Table(Path(title), tuple(columns), skipped=skipped, document=records, given_names=called)
+    table = Table(Path(title), (*columns,), skipped=skipped, document=records, given_names=called)
+    levels = [text_of(name) or f"level_{n}" for n, name in enumerate(getattr(index, "names", ()))]
+    return table._replace(index_levels=(*levels,)) if len(levels) > 1 else table
 
 
 def _name_of(name: Hashable) -> str:

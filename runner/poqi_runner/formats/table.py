@@ -112,6 +112,7 @@ class Table(NamedTuple):
         place: the path from the folder of the data, with which a schema's ``files`` is compared.
         given_names: for an object in Python, the text of each column's name -> that name itself,
             which can be a number; None for a file.
+        index_levels: the names of the levels of a data frame's index, if it has several.
     """
 
     path: Path
@@ -125,6 +126,7 @@ class Table(NamedTuple):
     document: Callable[[], object] | None = None
     place: str = ""
     given_names: Mapping[str, Hashable] | None = None
+    index_levels: tuple[str, ...] = ()
 
     @property
     def rows(self) -> int:

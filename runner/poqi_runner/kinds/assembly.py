@@ -19,6 +19,7 @@ from poqi_runner.kinds.aligned import AlignedAnswers
 from poqi_runner.kinds.checks import warnings_about_authors
 from poqi_runner.kinds.classes.encoding import turned
 from poqi_runner.kinds.encoding import Encoding, usual_role
+from poqi_runner.kinds.key_columns import key_columns_of
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.registry import ANSWER_KINDS
 from poqi_runner.kinds.truth import TruthFinder, TruthSearch
@@ -211,7 +212,7 @@ def _with_findings(
     search: TruthSearch,
     complaints: Complaints,
 ) -> LoadedAnswers:
-    """Add all warnings, the count of unreadable texts, and whether the models may be a crowd."""
+    """Add warnings, the count of unreadable texts, key columns, and whether it may be a crowd."""
     files = selected.files
     # A model was asked about a sample if its own list or file has a place for it.
     were_asked = most(at is None for at in search.axis.positions.values())
@@ -221,6 +222,7 @@ def _with_findings(
         warnings=(*caveats, *files.warnings, *complaints.warnings, *reading.answers.warnings),
         may_be_crowd=len(files.tables) < len(selected.models) or not were_asked,
         unreadable=reading.answers.unreadable + sum(model.unread for model in models),
+        key_columns=None if reading.kind == "masks" else key_columns_of(reading, search),
     )
     return replace(reading, answers=answers, caveats=caveats)
 

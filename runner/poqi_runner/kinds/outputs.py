@@ -166,6 +166,10 @@ class LoadedAnswers:
             votes=votes,
             samples=tuple(names[sample] for sample in kept.tolist()) if names else (),
             scores=scores and (lambda rows: scores(places[rows])),
+            key_columns={
+                name: [cells[sample] for sample in kept.tolist()]
+                for name, cells in (answers.key_columns or {}).items()
+            },
         )
         if truth is not None:
             truth = truth._replace(values=truth.values[kept[kept < len(truth.values)]])

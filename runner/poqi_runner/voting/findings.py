@@ -10,8 +10,9 @@ from numpy.typing import NDArray
 from poqi_core.history import Entry
 from poqi_core.node.step_outputs import DecisionRule
 from poqi_runner.simulation.run import SimulatedRun
-from poqi_runner.votes import NodeAnswers
+from poqi_runner.votes import KeyColumns, NodeAnswers
 from poqi_runner.voting.accuracy import Accuracy
+from poqi_runner.voting.answer_array import AgreedAnswers, answers_of
 from poqi_runner.voting.certainty import Certainty, Evidence, certainty_of
 from poqi_runner.voting.decisions import UNDECIDED, Gate
 from poqi_runner.voting.known import KnownSamples
@@ -58,6 +59,7 @@ class VoteFindings:
         accuracy: the comparison that ``poqi evaluate`` makes; or None.
         versions: for the report, name of each model that PoQI has asked -> which model that was.
         caveats: why the guarantees say less than they seem to, such as one model under two names.
+        key_columns: name of each of the user's columns that name the samples -> its cells; or None.
     """
 
     labels: NDArray[np.int64]
@@ -80,6 +82,7 @@ class VoteFindings:
     accuracy: Accuracy | None = None
     versions: Mapping[str, str] | None = None
     caveats: tuple[str, ...] = ()
+    key_columns: KeyColumns | None = None
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.
@@ -100,10 +103,12 @@ class VoteFindings:
         return self.nodes or tuple(f"node {node}" for node in range(self.votes.shape[0]))
 
     @property
-    def answers(self) -> NDArray[np.object_]:
+    def answers(self) -> AgreedAnswers:
         """The agreed class of each sample, by name if classes have names; None if undecided.
 
-        If samples can have several labels, the answer is a set of labels.
+        The array is int64 or bool if all samples are decided and all answers are whole numbers or
+        booleans; otherwise it has objects.  If samples can have several labels, the answer is a set
+        of labels.
         """
         if self.labels_of_sets:
             sets = np.empty(len(self.labels), dtype=np.object_)
@@ -112,13 +117,7 @@ class VoteFindings:
                 for one in self.labels
             ]
             return sets
-        if not self.classes:
-            answers = self.labels.astype(np.object_)
-            answers[self.labels == UNDECIDED] = None
-            return answers
-        names = np.empty(len(self.classes) + 1, dtype=np.object_)
-        names[:-1] = self.classes  # The last name stays None, and the label -1 is its index.
-        return names[self.labels]
+        return answers_of(self.labels, self.classes)
 
     @property
     def undecided(self) -> NDArray[np.int64]:

@@ -101,7 +101,7 @@ def compare(
 
 def write(comparison: TruthComparison[Agreement], reading: LoadedAnswers) -> Results:
     """Return the files of a vote; its table can be joined with the user's own."""
-    return results_of(comparison.result, reading.columns)
+    return results_of(comparison.result, is_brief=True)
 
 
 def warnings_about_models(reading: LoadedAnswers) -> tuple[str, ...]:

@@ -14,6 +14,7 @@ from poqi_runner.kinds.masks.pixels import Shape, split_pixels
 from poqi_runner.report.masks import MaskPictures
 from poqi_runner.report.page import Report
 from poqi_runner.report.vote import vote_report
+from poqi_runner.voting.answer_array import AgreedAnswers
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -36,7 +37,7 @@ class AgreedMasks:
         return (*split_pixels(self.vote.labels, self.shapes),)
 
     @property
-    def answers(self) -> tuple[NDArray[np.object_], ...]:
+    def answers(self) -> tuple[AgreedAnswers, ...]:
         """For each image, each pixel's agreed class, by name if classes have names, or None."""
         return (*split_pixels(self.vote.answers, self.shapes),)
 

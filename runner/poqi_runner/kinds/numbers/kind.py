@@ -91,6 +91,7 @@ def vote(reading: LoadedNumbers, rules: Rules) -> AgreedNumbers:
         nodes=answers.nodes,
         samples=answers.samples,
         gate=gate,
+        key_columns=answers.key_columns,
     )
 
 

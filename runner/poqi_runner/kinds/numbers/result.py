@@ -12,8 +12,9 @@ from poqi_common.output import AGREED_NUMBERS
 from poqi_common.terminal import columns as terminal_columns
 from poqi_common.terminal import table
 from poqi_common.words import counted
-from poqi_runner.agreement.export import PAGES, Results, save
+from poqi_runner.agreement.export import PAGES, Columns, Results, keys_beside, save
 from poqi_runner.errors import setting
+from poqi_runner.votes import KeyColumns
 from poqi_runner.voting.decisions import Gate
 from poqi_runner.voting.table import SAMPLE, apart_from, make_frame
 
@@ -44,6 +45,7 @@ class AgreedNumbers:
         nodes: the names of the models; empty if they have none.
         samples: the names of the samples; empty if they have none.
         gate: ``faults`` and ``min_support`` as the user chose them; None in older results.
+        key_columns: name of each of the user's columns that name the samples -> its cells; or None.
     """
 
     answers: NDArray[np.float64]
@@ -54,6 +56,7 @@ class AgreedNumbers:
     nodes: tuple[str, ...] = ()
     samples: tuple[Hashable, ...] = ()
     gate: Gate | None = None
+    key_columns: KeyColumns | None = None
 
     @property
     def undecided(self) -> NDArray[np.int64]:
@@ -85,7 +88,7 @@ class AgreedNumbers:
         return make_frame(package, self.samples, self._columns())
 
     def save(self, path: str | Path) -> None:
-        """Write the table of :meth:`to_frame` to a file, overwriting any existing file.
+        """Write the table of :meth:`to_frame` and the key columns, overwriting any existing file.
 
         Args:
             path: the file, whose name ends in ``.csv``, ``.tsv``, ``.json``, ``.jsonl`` or
@@ -102,7 +105,12 @@ class AgreedNumbers:
     def results(self, *, with_models: bool = True) -> Results:
         """Return the table to write, with or without the answers of the models."""
         samples = self.samples or range(len(self.answers))
-        return Results(table=lambda: {SAMPLE: samples, **self._columns(with_models=with_models)})
+
+        def table() -> Columns:
+            own = self._columns(with_models=with_models)
+            return {SAMPLE: samples, **own, **keys_beside(own, samples, self.key_columns)}
+
+        return Results(table=table)
 
     def _columns(self, *, with_models: bool = True) -> dict[str, list[float]]:
         if self.answers.ndim > 1:
