@@ -61,7 +61,7 @@ def agreed_masks(*models: object) -> poqi.AgreedMasks:
 
 
 @pytest.mark.slow
-@settings(max_examples=60, derandomize=True)
+@settings(max_examples=60)
 @given(st.lists(DETECTIONS | ANYTHING, min_size=2, max_size=2) | ANYTHING, st.integers(0, 3))
 def test_whatever_boxes_one_model_gives_the_others_agree_as_before(lie: object, liar: int) -> None:
     with warnings.catch_warnings(action="ignore", category=UserWarning):
@@ -76,7 +76,7 @@ def test_whatever_boxes_one_model_gives_the_others_agree_as_before(lie: object, 
         ]
 
 
-@settings(max_examples=60, derandomize=True)
+@settings(max_examples=60)
 @given(
     st.dictionaries(st.sampled_from([*MASKS, "other"]), PICTURES | ANYTHING) | PICTURES | ANYTHING,
     st.integers(0, 3),

@@ -156,7 +156,7 @@ NASTY = st.lists(
 
 
 @pytest.mark.slow
-@settings(max_examples=20, deadline=None, derandomize=True)
+@settings(max_examples=20)
 @given(NASTY)
 def test_no_name_or_text_changes_the_structure_of_the_page(text: str) -> None:
     def page(name: str) -> str:
