@@ -59,7 +59,7 @@ def _until(is_over: Callable[[], bool], budget: Budget) -> Iterator[None]:
         nonlocal is_ended, reason
         is_ended = is_over()
         if outer is not None and outer():
-            budget.exhausted = budget.exhausted or Resource.PROPERTIES
+            budget.exhausted = budget.exhausted or Resource.TURN
         # The search has a copy of the budget, which does not learn why others have stopped.
         reason = budget.exhausted
         return is_ended or reason is not None
@@ -71,7 +71,7 @@ def _until(is_over: Callable[[], bool], budget: Budget) -> Iterator[None]:
         budget.is_turn_over = outer
     if reason is not None:
         budget.exhausted = reason
-    elif is_ended and budget.exhausted is Resource.PROPERTIES:
+    elif is_ended and budget.exhausted is Resource.TURN:
         budget.used, budget.exhausted = used, None
 
 
@@ -349,6 +349,6 @@ def explore_every_choice(
                 return replace(found, notes=(ONLY_WHOLE, *sweep.doubts(), *found.notes))
     random.finish()
     found = proof.counted_in(sweep.findings())
-    if budget.exhausted in (None, Resource.VIOLATION, Resource.PROPERTIES):
+    if budget.exhausted in (None, Resource.VIOLATION, Resource.PROPERTIES, Resource.TURN):
         return found
     return replace(found, notes=tuple(dict.fromkeys((*found.notes, *sweep.doubts()))))

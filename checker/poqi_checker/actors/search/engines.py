@@ -152,7 +152,7 @@ def _explored_by_both(
     main, is_over = replace(budget), budget.is_turn_over
     reduced = ReducedSearch(lambda part: explore("reduced", part), main)
     found, used = reduced.explore_for(_FIRST_TRY, _FIRST_TRY)
-    if used.exhausted is Resource.PROPERTIES:
+    if used.exhausted is Resource.TURN:
         main.is_turn_over = lambda: (is_over is not None and is_over()) or reduced.search_if_due()
         found, used = explore(unreduced, main), main
         if reduced.answer is not None:

@@ -140,7 +140,7 @@ def _in_its_turn(
     budget.is_turn_over = partial(asked.must_end, names)
     part = search()
     budget.is_turn_over = None
-    if budget.exhausted is not Resource.PROPERTIES:
+    if budget.exhausted not in (Resource.TURN, Resource.PROPERTIES):
         return part
     budget.exhausted = None
     return _with_unfinished_as(part, Status.GIVEN_BACK)
