@@ -170,7 +170,7 @@ def _job_of(arguments: argparse.Namespace, request: ReadRequest) -> "Job":
     has_classes = request.kind not in ONLY_FOR_EVALUATE and not request.parts[0].has_replies
     labels = None
     if arguments.labels is not None and has_classes:
-        labels = labels_in(arguments.labels, request.settings.dialect)
+        labels = labels_in(arguments.labels, request.settings.dialect, classes)
     files = [*arguments.inputs, arguments.labels, getattr(arguments, "save_labels", None)]
     return Job(
         RunOptions(classes, arguments.device, prepare, arguments.prompt or ""),

@@ -15,6 +15,7 @@ from typing import TypeAlias, cast
 from numpy.typing import ArrayLike
 
 from poqi_runner.errors import DataError
+from poqi_runner.formats.cells import markers_among
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.table import Table
 from poqi_runner.guessing.attempts import guessed
@@ -134,6 +135,7 @@ def _read_files(
     own = _OWN_TABLES.get(columns.pop()) if len(columns) == 1 else None
     if own and not request.schemas and request.kind in (None, "numbers" if own.number else "votes"):
         request = request._replace(schemas=(own,))
+        files.read_literally(None)
     if unread := {table.unread for table in files.tables} - {0}:
         # The first rows are enough only if all files have the same samples in the same order.
         if len({table.unread for table in files.tables}) == 1:
@@ -179,6 +181,7 @@ def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> Lo
 
     ``unread`` is the number of rows that were skipped at the end of every table.
     """
+    files.read_literally(markers_among(request.named_answers))
     if request.needs_table and not (request.first or request.wanted or request.unwanted):
         check_size_of_tables(files.models.values())
     if request.parts[0].role:

@@ -1,7 +1,7 @@
 """Cells with one value: numbers such as 85 % or 1.234,5, and marks of a missing value."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import zip_longest
 from pathlib import Path
@@ -37,6 +37,16 @@ def is_missing(cell: str) -> bool:
     The comparison is case-sensitive, because ``Na`` can be the label for sodium.
     """
     return cell in _MISSING
+
+
+def markers_among(classes: Iterable[str]) -> frozenset[str]:
+    """Return the markers of a missing value that spell one of ``classes``, in any case.
+
+    Only ``NA`` must match exactly, since R writes it for a gap also beside the class ``Na``.
+    """
+    names = {*classes}
+    folded = {name.casefold() for name in names} - {"na"}
+    return frozenset(one for one in _MISSING - {""} if one in names or one.casefold() in folded)
 
 
 def has_no_number(cell: str) -> bool:

@@ -274,15 +274,16 @@ def names_and_rows(
         if options.names and {*options.names} <= {*row}:
             return row, [one for one in head[index + 1 :] if one != row], False
     return _detected_names_and_rows(
-        path, _without_captions(path, head, width, decimal), width, decimal
+        path, _without_captions(path, head, width, decimal), width, decimal, options.literal
     )
 
 
 def _detected_names_and_rows(
-    path: Path, head: Sequence[list[str]], width: int, decimal: str
+    path: Path, head: Sequence[list[str]], width: int, decimal: str, literal: frozenset[str]
 ) -> tuple[list[str], list[list[str]], bool]:
     """Split rows as :func:`names_and_rows` does, if only their cells can show the header."""
     count = _rows_above_numbers(head, width, decimal)
+    count = next((n for n in range(1, count) if not literal.isdisjoint(head[n])), count)
     body = [*head[count:]]
     if not body:
         return [], [], False

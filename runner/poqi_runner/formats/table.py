@@ -113,6 +113,8 @@ class Table(NamedTuple):
         given_names: for an object in Python, the text of each column's name -> that name itself,
             which can be a number; None for a file.
         index_levels: the names of the levels of a data frame's index, if it has several.
+        literal: the markers of a missing value, such as ``None``, that are answers in this table;
+            None if all are, as in a file that PoQI has written.
     """
 
     path: Path
@@ -127,6 +129,7 @@ class Table(NamedTuple):
     place: str = ""
     given_names: Mapping[str, Hashable] | None = None
     index_levels: tuple[str, ...] = ()
+    literal: frozenset[str] | None = frozenset()
 
     @property
     def rows(self) -> int:
@@ -157,6 +160,7 @@ class TableOptions(NamedTuple):
         names: column names that are known to occur, and so mark the header.
         keeps_texts: True if the cells are replies of language models, and so are not converted if
             they look like a dict or like ``[[1]]``.
+        literal: markers of a missing value that are classes; a row with one is not a header.
     """
 
     sep: str | None = None
@@ -168,6 +172,7 @@ class TableOptions(NamedTuple):
     use_of: Callable[[str], str] | None = None
     names: tuple[str, ...] = ()
     keeps_texts: bool = False
+    literal: frozenset[str] = frozenset()
 
     @property
     def most_rows(self) -> int | None:

@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
-from poqi_runner.formats.cells import as_text, has_no_number, is_missing
+from poqi_runner.formats.cells import as_text, has_no_number, is_missing, markers_among
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.numpy import table_of_arrays
 from poqi_runner.formats.table import Column, Table, column_of_text
@@ -607,7 +607,7 @@ def _with_blanks(cells: AnyArray, schema: Schema, known: Known) -> AnyArray:
     # Beside fewer labels than there are classes, -1 may be one of these, as in -1 and 1.
     if not known.are_texts and len(labels - marks - {"-1"}) >= known.size:
         marks.add("-1")
-    marks = (marks - {*known.classes} | {*schema.missing}) & labels
+    marks = (marks - {*known.classes} - markers_among(known.classes) | {*schema.missing}) & labels
     return np.where(np.isin(cells, [*marks]), "", cells) if marks else cells
 
 

@@ -22,7 +22,7 @@ import numpy as np
 from poqi_common.words import listed
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.arrow import SOURCES
-from poqi_runner.formats.cells import as_text, is_missing, to_numbers
+from poqi_runner.formats.cells import as_text, is_missing, markers_among, to_numbers
 from poqi_runner.formats.numpy import read_arrays
 from poqi_runner.formats.registry import READ, ending_of, table_in
 from poqi_runner.formats.table import Table, TableOptions
@@ -234,7 +234,7 @@ def read_input_set(
     return found
 
 
-def labels_in(path: Path, dialect: TableOptions) -> list[str]:
+def labels_in(path: Path, dialect: TableOptions, classes: Sequence[str]) -> list[str]:
     """Return true labels from a file, for a first check; none if it is unclear where they are.
 
     Raises:
@@ -245,7 +245,8 @@ def labels_in(path: Path, dialect: TableOptions) -> list[str]:
     if len(names := named or [*columns]) != 1:
         return []
     # The first row may be a header.
-    return [text for text in as_text(columns[names[0]].cells)[1:] if not is_missing(text)]
+    texts, literal = as_text(columns[names[0]].cells)[1:], markers_among(classes)
+    return [text for text in texts if text in literal or not is_missing(text)]
 
 
 def _at(path: Path, columns: InputColumns, dialect: TableOptions) -> InputSet:
@@ -261,7 +262,7 @@ def _at(path: Path, columns: InputColumns, dialect: TableOptions) -> InputSet:
         return _of_arrays(path, columns)
     if ending in READ and path.suffix.lower() not in READERS:
         table = table_in(path, dialect._replace(header=dialect.header or 0), set())
-        cells = {column.name: _cells_in(column.cells) for column in table.columns}
+        cells = {column.name: _cells_in(column.cells, columns.classes) for column in table.columns}
         if table.skipped and ending in SOURCES:
             return _with_binary_columns(table, cells, columns)
         return _of_records(_rows_of(cells), columns, path)
@@ -426,12 +427,13 @@ def _counted(count: int) -> list[str]:
     return [*map(str, range(count))]
 
 
-def _cells_in(column: Inputs) -> list[object]:
+def _cells_in(column: Inputs, classes: Sequence[str]) -> list[object]:
     """Return a column's cells: numbers if all are, with None for a missing one; or else texts."""
     numbers = (
         to_numbers(cast("np.typing.NDArray[np.float64]", column)) if column.ndim == 1 else None
     )
-    if numbers is None or (column.dtype.kind in "UO" and _are_codes(column.tolist())):
+    texts = column.tolist() if numbers is not None and column.dtype.kind in "UO" else []
+    if numbers is None or _are_codes(texts) or _are_named_like_gaps(texts, classes):
         return [*column.tolist()]
     if column.dtype.kind in "biu":
         return [*column.tolist()]
@@ -442,6 +444,12 @@ def _cells_in(column: Inputs) -> list[object]:
 def _are_codes(texts: Sequence[object]) -> bool:
     """Return whether digits would change as numbers: 007, or more than a float holds."""
     return any(re.fullmatch(r"0[0-9]+|[0-9]{16,}", str(text)) for text in texts)
+
+
+def _are_named_like_gaps(texts: Sequence[object], classes: Sequence[str]) -> bool:
+    """Return whether cells are classes such as 1, 2 and None, of which numbers would lose one."""
+    literal = markers_among(classes)
+    return not literal.isdisjoint(texts) and {*texts} <= {"", *classes, *literal}
 
 
 def _rows_of(columns: Mapping[str, Sequence[object]]) -> list[dict[str, object]]:

@@ -111,13 +111,16 @@ def described(
         }
         if kind != "classes":
             request = request._replace(settings=request.settings._replace(kind=kind))
+    # Beside named classes, a function that answers "N/A" and means none of them abstains.
+    literal = frozenset[str]() if request.named_answers and request.kind != "texts" else None
     for name, own in [*saved.items()]:
-        files.models[name] = [
-            table_of_arrays(own.table.path, own.arrays)._replace(place=own.table.place)
-        ]
+        table = table_of_arrays(own.table.path, own.arrays)
+        files.models[name] = [table._replace(place=own.table.place, literal=literal)]
         if name in left_out:
             files.leave_out(own.table.path, left_out[name])
             del files.models[name], saved[name]
+    if are_all and request.unwanted is None:  # No model is left out for its name.
+        request = request._replace(unwanted=())
     if are_all and not request.parts[0].role and not request.schemas[1:]:
         schema = next(iter(request.schemas), Schema())
         schemas = _schemas_of([*saved.values()], request.kind)

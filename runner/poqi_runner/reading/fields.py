@@ -494,8 +494,14 @@ class _Reader:
 
     def _is_missing(self, value: Hashable) -> bool:
         text = text_of(value)
-        is_marker = self._table.is_file and is_missing(text) and text not in self._schema.classes
-        return not text or is_marker or text in self._missing
+        return not text or text in self._missing or (is_missing(text) and self._is_marker(text))
+
+    def _is_marker(self, text: str) -> bool:
+        """Return whether a text such as ``None`` marks a gap in this table, and is not a class."""
+        literal = self._table.literal
+        if literal is None or not self._table.is_file:
+            return False
+        return text not in literal and text not in self._schema.classes
 
     def _votes(self, column: Column) -> Coded:
         """Return the votes in a column; those from replies stay :class:`Extracted` for now."""

@@ -4,13 +4,15 @@ import os
 import re
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
 from pathlib import Path
+from zipfile import BadZipFile, ZipFile
 
 from poqi_runner.errors import DataError, NoFilesError
-from poqi_runner.formats.cells import as_text
+from poqi_runner.formats.cells import as_text, markers_among
 from poqi_runner.formats.registry import (
     READ,
     ending_of,
@@ -83,6 +85,14 @@ class GivenFiles:
         """The tables of all models."""
         return [table for tables in self.models.values() for table in tables]
 
+    def read_literally(self, markers: frozenset[str] | None) -> None:
+        """Take these markers of a missing value for answers in all tables; None for all markers."""
+        for tables in self.models.values():
+            tables[:] = [
+                table if table.literal is None else table._replace(literal=markers)
+                for table in tables
+            ]
+
     def place_of(self, path: Path) -> str:
         """Return the way from the root to a file."""
         return Path(os.path.relpath(path, self.root)).as_posix()
@@ -106,9 +116,15 @@ def is_labels(path: Path) -> bool:
     """Return whether a file name, such as ``labels.csv``, suggests true labels."""
     stem = path.name.partition(".")[0]
     is_called = role_by_name(stem) in TRUE_ROLES
-    return (is_called or words_of(stem) in ("gold standard", "gold labels")) and ending_of(
-        path
-    ) in READ
+    is_called |= words_of(stem) in ("gold standard", "gold labels")
+    return is_called and ending_of(path) in READ and not _has_cached_answers(path)
+
+
+def _has_cached_answers(path: Path) -> bool:
+    """Return whether PoQI has written a file for a model, whose name can be anything."""
+    with suppress(OSError, BadZipFile), ZipFile(path) as archive:
+        return {"samples.npy", "hashes.npy", "note.npy"} <= {*archive.namelist()}
+    return False
 
 
 def has_agreed_labels(table: Table) -> bool:
@@ -185,6 +201,7 @@ def _open(
 ) -> None:
     """Read the tables of models into ``found``; a path can be a folder of one model's parts."""
     names = default_names(map(found.place_of, paths))
+    literal = markers_among(request.named_answers)
     for index, path in enumerate(paths):
         progress(index, len(paths))
         tables = found.models.setdefault(names[found.place_of(path)], [])
@@ -194,7 +211,9 @@ def _open(
             schemas = [
                 one for one in request.parts if captured_in_place(one.files, place) is not None
             ]
-            options = options_for(schemas or request.parts)._replace(nrows=request.first)
+            options = options_for(schemas or request.parts)._replace(
+                nrows=request.first, literal=literal
+            )
             report = partial(_report, progress, index + number / len(parts), len(parts), len(paths))
             found.folders |= {place} - {found.place_of(path)}
             try:

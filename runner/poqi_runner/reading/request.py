@@ -1,6 +1,6 @@
 """What the user asks the reader for, beside the answers themselves."""
 
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple, TypeAlias
 
@@ -77,6 +77,18 @@ class ReadRequest(NamedTuple):
     def parts(self) -> tuple[Schema, ...]:
         """The schemas with the settings filled in; at least one."""
         return tuple(self.settings.over(one) for one in self.schemas) or (self.settings,)
+
+    @property
+    def named_answers(self) -> set[str]:
+        """The answers that the user has named, as classes or as options."""
+        lists = self.options.values() if isinstance(self.options, Mapping) else self.options
+        options = (
+            one
+            for own in lists
+            for one in (own if isinstance(own, Iterable) and not isinstance(own, str) else [own])
+        )
+        in_schemas = (name for part in self.parts for name in part.classes)
+        return {*map(str, (*self.classes, *in_schemas, *options))}
 
     @property
     def kind(self) -> str | None:
