@@ -122,11 +122,8 @@ def _progress(findings: Findings) -> str:
 def _report(findings: Findings, seconds: float, name: str, engine: str) -> CheckReport:
     """Return the report on a search of the protocol in the file ``name``."""
     scope, results = scope_of(findings), findings.results
-    counterexamples = (
-        OwnTrace(result.run, result.name, name, this_command(), scope=scope)
-        for result in results
-        if result.run is not None
-    )
+    traces = [_trace(result, result.run, name, scope) for result in results if result.run]
+    trace = min(traces, key=lambda one: one.violated is None, default=None)
     report = report_of_search(
         findings,
         seconds,
@@ -134,9 +131,17 @@ def _report(findings: Findings, seconds: float, name: str, engine: str) -> Check
         (*findings.notes, *advice_on_speed(engine, seconds)),
         verdicts={result.name: _verdict(result) for result in results},
         fields={"results": list(map(_fields, results))},
-        counterexample=next(counterexamples, None),
+        counterexample=trace,
     )
-    return replace(report, scope_table=_table_of_scope(findings))
+    shows_run = trace is not None and trace.violated is not None
+    return replace(report, scope_table=_table_of_scope(findings), shows_run=shows_run)
+
+
+def _trace(result: ModelResult, run: ToldRun, file: str, scope: str = "") -> OwnTrace:
+    """Return the trace of the run in a result: a counterexample, or a witness if that holds."""
+    if result.verdict is Verdict.HOLDS:
+        return OwnTrace(run, None, file, this_command(), scope=scope, reached=result.name)
+    return OwnTrace(run, result.name, file, this_command(), scope=scope)
 
 
 def _fields(result: ModelResult) -> dict[str, object]:
@@ -154,7 +159,8 @@ def _fields(result: ModelResult) -> dict[str, object]:
 def _verdict(result: ModelResult) -> str:
     """Describe the verdict on one property."""
     line = result.verdict_as_text
-    if result.run is not None:
+    if result.run is not None and not result.vacuous:
+        line += ", reached" if result.verdict is Verdict.HOLDS else ""
         line += f" in {counted(result.length, 'step')}"
         line += ", and then forever" if result.run.for_ever else ""
     return line
@@ -241,10 +247,10 @@ def _search(
         early = EarlyViolations(name, trace, progress)
 
         def report(states: int, depth: int, frontier: int) -> None:
-            occupied, violated = occupied_kibibytes(), tuple(budget.violated)
+            occupied, violated = occupied_kibibytes(), tuple(budget.counterexamples)
             activity = budget.work.activity
             progress.report(Progress(0, 1, states, depth, frontier, occupied, violated, activity))
-            early.print_new(budget.violated)
+            early.print_new(budget.counterexamples)
             if time.monotonic() - began > _ADVISED_AFTER:
                 early.print_once(advice_on_speed(arguments.engine, _ADVISED_AFTER))
 
@@ -292,9 +298,9 @@ def simulate_protocol(arguments: argparse.Namespace, series: Series) -> CheckRep
     if violation is None or violation.run is None:
         scope = f"no violation in {drawn}, which proves nothing"
         return CheckReport(Verdict.UNDETERMINED, scope, remarks=counts)
-    trace = OwnTrace(violation.run, violation.name, arguments.file, this_command())
+    trace = _trace(violation, violation.run, arguments.file)
     scope = f"found in {drawn}, and shortened"
-    return CheckReport(Verdict.VIOLATED, scope, remarks=counts, counterexample=trace, hint="")
+    return CheckReport(violation.verdict, scope, remarks=counts, counterexample=trace, hint="")
 
 
 _KNOWN = CHECK_OPTIONS | {

@@ -163,6 +163,10 @@ def _write_counterexample(report: CheckReport, file: Path) -> str | None:
     write_result(file, write(trace) if isinstance(trace, Trace) else write_own(trace))
     if file == STANDARD_STREAM:
         return None
-    violated = trace.violation.property if isinstance(trace, Trace) else trace.violated
-    usual = f"the counterexample to {violated} is in {file}; poqi show {file}"
+    if isinstance(trace, OwnTrace) and trace.reached is not None:
+        what = f"the run that reaches {trace.reached}"
+    else:
+        violated = trace.violation.property if isinstance(trace, Trace) else trace.violated
+        what = f"the counterexample to {violated}"
+    usual = f"{what} is in {file}; poqi show {file}"
     return usual if report.hint is None else report.hint

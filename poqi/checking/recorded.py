@@ -55,6 +55,7 @@ class RecordedRun(ABC):
         protocol: what a sentence calls the protocol, such as the name of its file.
         command: the command that has recorded the run; may be empty.
         violated: the property that the run violates; None if it shows no violation.
+        reached: the ``sometimes`` property that the run makes true, if any.
     """
 
     name: str
@@ -62,6 +63,7 @@ class RecordedRun(ABC):
     command: str
     steps: int
     violated: str | None
+    reached: str | None = None
     headline: str
 
     @abstractmethod
@@ -88,8 +90,14 @@ class RecordedRun(ABC):
     def shortened(self) -> tuple[int, int, str]:
         """Return ``(steps before, steps left, trace file)``, without the needless steps.
 
-        Call this inside :meth:`explained`, and only if the run violates a property.
+        Call this inside :meth:`explained`, and only if the run violates or reaches a property.
         """
+
+    def outcome(self) -> str:
+        """Say which property the run violates or reaches, if any."""
+        if self.reached is not None:
+            return f"{self.reached} is reached"
+        return "the trace shows no violation" if self.violated is None else self.violation()
 
     def violation(self) -> str:
         """Say which property the run violates."""
@@ -174,6 +182,7 @@ class RecordedOwnRun(RecordedRun):
         self.protocol = chosen or trace.protocol
         self.command, self.violated = trace.command, trace.violated
         self.steps, self.headline = len(trace.run.every), trace.headline
+        self.reached = trace.reached
 
     def text(self, *, everything: bool) -> str:
         """Return the run as text, always with every step."""
@@ -188,6 +197,7 @@ class RecordedOwnRun(RecordedRun):
         run = self.trace.run
         return {
             "property": self.violated,
+            **({} if self.reached is None else {"reached": self.reached}),
             "protocol": self.trace.protocol,
             "conjunct": None,
             "reason": None if self.violated is None else self.headline,
@@ -215,11 +225,11 @@ class RecordedOwnRun(RecordedRun):
 
     def replay(self) -> None:
         """Take the same steps again, and compare their texts."""
-        self.own.replay(self.trace.run, self.violated or "")
+        self.own.replay(self.trace.run, self.trace.property_name)
 
     def shortened(self) -> tuple[int, int, str]:
         """Return ``(steps before, steps left, trace file)``; a cycle at the end is not counted."""
-        run = self.own.shrink(self.trace.run, self.violated or "")
+        run = self.own.shrink(self.trace.run, self.trace.property_name)
         shrunk = replace(self.trace, run=run, protocol=self._chosen or self.trace.protocol)
         return len(self.trace.run.steps), len(run.steps), poqi_traces.write_own(shrunk)
 

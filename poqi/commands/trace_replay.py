@@ -50,5 +50,5 @@ def run(arguments: argparse.Namespace) -> int:
     else:
         steps = counted(recorded.steps, "step")
         print(f"{recorded.name}: {recorded.protocol} takes the same {steps}")
-        print("the trace shows no violation" if recorded.violated is None else recorded.violation())
+        print(recorded.outcome())
     return Exit.OK if departure is None else Exit.VIOLATED

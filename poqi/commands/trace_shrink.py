@@ -44,7 +44,7 @@ def run(arguments: argparse.Namespace) -> int:
     check_writable(output)
     recorded = recorded_run(arguments)
     try:
-        if recorded.violated is None:
+        if recorded.violated is None and recorded.reached is None:
             raise TraceError("the trace shows no violation")
         with TaskProgress("looking for a shorter run"), recorded.explained():
             before, left, text = recorded.shortened()
@@ -52,6 +52,7 @@ def run(arguments: argparse.Namespace) -> int:
         raise CommandError(f"{recorded.name} cannot be shrunk: {error}") from None
     gain = f" instead of {before}" if left < before else "; none can be left out"
     steps = counted(left, "step")
-    print_answer(f"{recorded.name}: {recorded.violated} is violated in {steps}{gain}", output)
+    outcome = recorded.outcome() if recorded.reached else f"{recorded.violated} is violated"
+    print_answer(f"{recorded.name}: {outcome} in {steps}{gain}", output)
     write_result(output, text)
     return Exit.OK

@@ -110,6 +110,7 @@ def _told(run: OwnRun) -> tuple[ToldRun, list[str]]:
 
 
 def _cases(own: Own, file: str) -> list[_Case]:
+    own = own.without_sometimes() if isinstance(own, Protocol) else own
     return [_Case(file, faults, make_setup) for faults, make_setup in own.run_setups().items()]
 
 
@@ -131,7 +132,7 @@ def pages_from(trace: OwnTrace, own: Own, file: str) -> Pages:
         if not isinstance(own, Protocol):
             raise
     # A search for one property can have left out the history, and so the recorded events.
-    return _continuing(trace, _cases(own.for_run(trace.run, trace.violated or ""), file))
+    return _continuing(trace, _cases(own.for_run(trace.run, trace.property_name), file))
 
 
 def _continuing(trace: OwnTrace, cases: Sequence[_Case]) -> Pages:

@@ -14,7 +14,7 @@ from poqi_checker.actors.effort.turns import ONLY_WHOLE, Sweep, explore_every_ch
 from poqi_checker.actors.fuzzing.fuzzer import Target
 from poqi_checker.actors.fuzzing.series import CheckRuns, SimulatedRuns
 from poqi_checker.actors.network.byzantine import Lies, LiesWithNumbers
-from poqi_checker.actors.network.channels import CAPACITY, chosen_network
+from poqi_checker.actors.network.channels import CAPACITY, chosen_network, too_many_in_transit
 from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
 from poqi_checker.actors.processes.faults import (
     Faults,
@@ -39,7 +39,15 @@ from poqi_checker.actors.properties.history import Histories, history_rule
 from poqi_checker.actors.properties.refinement import abstraction_of
 from poqi_checker.actors.properties.safety import Condition, Conditions, Kind
 from poqi_checker.actors.regression import Fate, Follower, with_fields_swapped
-from poqi_checker.actors.runs.result import Findings, ModelResult, SearchedLies, scope_of_search
+from poqi_checker.actors.runs.reachability import reversed_result
+from poqi_checker.actors.runs.result import (
+    BEYOND,
+    LEAVES_BOUNDS,
+    Findings,
+    ModelResult,
+    SearchedLies,
+    scope_of_search,
+)
 from poqi_checker.actors.runs.run import repeat_while_learning
 from poqi_checker.actors.runs.runnable import Runnable
 from poqi_checker.actors.search.explore import ProcessRunSetup, ProtocolRuns, ProtocolSettings
@@ -48,6 +56,7 @@ from poqi_checker.budget import Budget
 from poqi_checker.random_runs import RunSource
 from poqi_checker.system import require_known
 from poqi_checker.verdict import Verdict
+from poqi_common.words import joined
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces.custom.trace import ToldRun, own_from_text
 
@@ -85,6 +94,7 @@ class Protocol(Runnable, Generic[Kind]):
         lies: str = "auto",
         may_lie: type[Process] | Collection[type[Process]] | None = None,
         mid_step_crashes: bool = False,
+        sometimes: Mapping[str, Condition[Kind]] | None = None,
     ) -> None:
         """Define a protocol.
 
@@ -124,6 +134,7 @@ class Protocol(Runnable, Generic[Kind]):
             may_lie: the class or classes of the processes that can lie; by default all can.
             mid_step_crashes: whether a process can crash while it sends, so that only some of the
                 messages get out and the rest of the method does not run.
+            sometimes: name -> condition that must be true in some state of some run.
 
         Raises:
             ModelError: an argument is invalid.
@@ -134,6 +145,7 @@ class Protocol(Runnable, Generic[Kind]):
             "in_the_end": in_the_end,
             "leads_to": leads_to,
             "settles": settles,
+            "sometimes": sometimes,
         }
         for name, conditions in given.items():
             check_conditions(name, conditions)
@@ -141,6 +153,7 @@ class Protocol(Runnable, Generic[Kind]):
         check_return("within", within)
         self.never, self.in_the_end = dict(never or {}), dict(in_the_end or {})
         self.leads_to, self.settles = dict(leads_to or {}), dict(settles or {})
+        self.sometimes = dict(sometimes or {})
         self.history = {name: history_rule(name, one) for name, one in (history or {}).items()}
         self.refines = None if refines is None else abstraction_of(refines)
         check_names(self.properties)
@@ -160,7 +173,7 @@ class Protocol(Runnable, Generic[Kind]):
         refined = () if self.refines is None else (self.refines.name,)
         return (
             *(*self.never, *self.history, *refined),
-            *(*self.in_the_end, *self.leads_to, *self.settles),
+            *(*self.in_the_end, *self.leads_to, *self.settles, *self.sometimes),
         )
 
     def only(self, names: Collection[str]) -> "Protocol[Kind]":
@@ -178,7 +191,12 @@ class Protocol(Runnable, Generic[Kind]):
         if self.refines is not None and self.refines.name not in names:
             alone.refines = None
         alone.settles = {name: it for name, it in self.settles.items() if name in names}
+        alone.sometimes = {name: it for name, it in self.sometimes.items() if name in names}
         return alone
+
+    def without_sometimes(self) -> "Protocol[Kind]":
+        """Return a copy of the protocol with only the properties that a run can violate."""
+        return self.only([name for name in self.properties if name not in self.sometimes])
 
     def _choices(self) -> list[Faults]:
         """Return the choices of the processes that crash or lie."""
@@ -188,7 +206,8 @@ class Protocol(Runnable, Generic[Kind]):
         )
 
     def _conditions(self) -> Conditions[Kind]:
-        return Conditions(self.never, self.in_the_end, self.leads_to, self.settles)
+        never = self.never | self.sometimes
+        return Conditions(never, self.in_the_end, self.leads_to, self.settles)
 
     def _settings(self, tested: set[str] | None = None) -> ProtocolSettings:
         histories = Histories(self.history)
@@ -215,7 +234,16 @@ class Protocol(Runnable, Generic[Kind]):
         )
 
     def _run_source(self, steps: int) -> RunSource[ToldRun]:
-        return SimulatedRuns(self._target(), steps)
+        asked = self if len(self.properties) == 1 else self.without_sometimes()
+        return SimulatedRuns(asked._target(), steps)
+
+    def _simulated(self, found: ModelResult | None, notes: list[str]) -> ModelResult | None:
+        # Random runs end with the first run that they find, so a witness would hide violations.
+        if self.sometimes and len(self.properties) > 1:
+            names = joined(list(map(repr, self.sometimes)))
+            notes.append(f"these runs do not look for {names}; name one alone with --property")
+        is_witness = found is not None and found.name in self.sometimes
+        return reversed_result(found, None) if found and is_witness else found
 
     def _runs(
         self, tested: set[str] | None = None, lies: Lies | None = None
@@ -244,7 +272,7 @@ class Protocol(Runnable, Generic[Kind]):
             ModelError: the protocol has a mistake.
         """
         budget = Budget() if budget is None else budget
-        budget.begin_check()
+        budget.begin_check(self.sometimes)
         kinds, tested = dict.fromkeys(map(type, self._prototypes)), set[str]()
         before = global_values(kinds)
 
@@ -285,9 +313,15 @@ class Protocol(Runnable, Generic[Kind]):
             mid_step=self._mid_step,
             honest=self._honest_classes,
         )
+        results = [
+            reversed_result(one, self._gap(found))
+            if one.name in self.sometimes
+            else self._with_doubt(one, None if save else tested)
+            for one in found.results
+        ]
         return replace(
             found,
-            results=tuple(self._with_doubt(one, None if save else tested) for one in found.results),
+            results=tuple(results),
             notes=(
                 *(() if folder is None else dict.fromkeys(folder.notes)),
                 *changed_globals(before, global_values(kinds)),
@@ -298,6 +332,15 @@ class Protocol(Runnable, Generic[Kind]):
             scope=scope.sentence,
             scope_rows=scope.rows,
         )
+
+    def _gap(self, found: Findings) -> str | None:
+        """Return why a state may be reachable although ``found`` says never; None if it is not."""
+        overflow = too_many_in_transit(self._network.capacity)
+        if BEYOND in found.notes or overflow in found.notes:
+            return LEAVES_BOUNDS
+        if self._within is not None and (found.is_proved or not found.complete):
+            return "a run may leave the bounds"
+        return "liars only repeated whole messages" if ONLY_WHOLE in found.notes else None
 
     @property
     def _honest_classes(self) -> list[str]:
@@ -342,7 +385,11 @@ class Protocol(Runnable, Generic[Kind]):
         from poqi_checker.actors.saving.user_files import noting_files
 
         functions: list[object] = [*self.never.values(), *self.in_the_end.values(), self._within]
-        functions += [*self.settles.values(), *chain(*self.leads_to.values())]
+        functions += [
+            *self.settles.values(),
+            *self.sometimes.values(),
+            *chain(*self.leads_to.values()),
+        ]
         functions += [part for rule in self.history.values() for part in rule.given]
         functions += [] if self.refines is None else [self.refines.kind, self.refines.mapping]
         # The default network adds nothing, so that the hash is the one in a folder of format 1.
@@ -363,7 +410,8 @@ class Protocol(Runnable, Generic[Kind]):
             one.name for one in results if one.run is not None and not one.run.every
         ]
         yield from true_at_first(self.never, violated_at_once)
-        if any(step.liars for one in results if one.run is not None for step in one.run.every):
+        runs = [one.run for one in results if one.run and one.name not in self.sometimes]
+        if any(step.liars for run in runs for step in run.every):
             yield from self._lies.remarks()
         if self._lies.assembles and any(one.verdict is Verdict.HOLDS for one in results):
             yield from self._lies.limits()

@@ -148,6 +148,7 @@ class OwnTrace:
         command: the command that found the run.
         version: the version of PoQI that recorded the run.
         scope: what the search covered, as a sentence; empty if unknown.
+        reached: the name of the ``sometimes`` property that the run makes true, if any.
     """
 
     run: ToldRun
@@ -156,11 +157,19 @@ class OwnTrace:
     command: str
     version: str = __version__
     scope: str = ""
+    reached: str | None = None
+
+    @property
+    def property_name(self) -> str:
+        """The name of the property that the run violates or reaches; empty if there is none."""
+        return self.violated or self.reached or ""
 
     @property
     def headline(self) -> str:
         """A one-line summary of the trace."""
         steps = counted(len(self.run.steps), "step")
+        if self.reached is not None:
+            return f"{self.reached}: reached after {steps}{self.run.liars_as_text}"
         if self.violated is None:
             return f"a walk of {steps}"
         return f"{self.violated}: violated after {steps}{self.run.liars_as_text}"
@@ -191,6 +200,7 @@ class _Header(NamedTuple):
     scope: str = ""
     reason: str = ""
     lying: tuple[str, ...] = ()
+    reached: str | None = None
 
 
 class _State(NamedTuple):
@@ -216,11 +226,13 @@ def write_own(trace: OwnTrace) -> str:
         trace.scope,
         trace.run.reason,
         trace.run.lying,
+        trace.reached,
     )
+    own = {name: it for name, it in _encoded(header).items() if it or name != "reached"}
     meta: Json = {
         "format": "ITF",
         "description": f"{MARK}: {trace.headline}",
-        OWN: {**_encoded(header), "schema": SCHEMA},
+        OWN: {**own, "schema": SCHEMA},
     }
     return written(meta, _states(trace.run), len(trace.run.steps) if trace.run.for_ever else None)
 
@@ -277,7 +289,13 @@ def own_from_text(text: str) -> OwnTrace | None:
         header.lying,
     )
     return OwnTrace(
-        run, header.violated, header.protocol, header.command, header.version, header.scope
+        run,
+        header.violated,
+        header.protocol,
+        header.command,
+        header.version,
+        header.scope,
+        header.reached,
     )
 
 

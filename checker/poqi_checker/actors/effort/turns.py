@@ -294,7 +294,7 @@ class _Proof(Generic[Kind]):
             note += f", which leave out what is treated as a log: {names}"
         results = sweep.results(), prover.states, prover.steps
         count = len(sweep.choices)
-        return Findings(*results, 0, True, 0, None, (note,), instances=count, finished=count)
+        return Findings(*results, 0, True, 0, None, (note,), count, count, is_proved=True)
 
 
 def explore_every_choice(

@@ -28,7 +28,7 @@ NEVER_CHANGES = "what it reads never changes"
 """Reason why a property holds trivially: it sees the same in every state."""
 
 TRUE_AT_FIRST = "it is true in the initial state"
-"""Reason why an ``in_the_end`` property holds trivially: it is true in every initial state."""
+"""Reason why ``in_the_end`` or ``sometimes`` holds trivially: it needs no step."""
 
 CAUSE_NEVER_TRUE = "its first condition is never true"
 """Reason why a ``leads_to`` property holds vacuously: its cause is never true."""

@@ -27,8 +27,10 @@ class ModelResult:
     """The verdict on one property of a custom protocol.
 
     Attributes:
-        run: a shortest counterexample; None if none is known.
-        reason: why the property is undetermined, or why it holds only vacuously; otherwise None.
+        run: a shortest counterexample; None if none is known.  For a ``sometimes`` property that
+            holds, it is the run that reaches the state.
+        reason: why the property is undetermined, holds only vacuously, or is violated without a
+            counterexample; otherwise None.
     """
 
     name: str
@@ -69,7 +71,7 @@ class ModelResult:
 
     @property
     def length(self) -> int:
-        """The number of steps in the counterexample; 0 if there is none."""
+        """The number of steps in ``run``; 0 if there is none."""
         return 0 if self.run is None else len(self.run.steps)
 
 
@@ -91,6 +93,7 @@ class Findings:
         scope: a sentence that describes the runs covered by the verdicts.
         messages: the messages that were sent in some run.
         scope_rows: the parts of ``scope`` as ``(name, text)``; empty if it has none.
+        is_proved: whether a proof has answered in place of a search.
     """
 
     results: tuple[ModelResult, ...]
@@ -106,6 +109,7 @@ class Findings:
     scope: str = "every run of the system"
     messages: tuple[Hashable, ...] = ()
     scope_rows: tuple[tuple[str, str], ...] = ()
+    is_proved: bool = False
 
     @staticmethod
     def of(

@@ -50,7 +50,8 @@ class Runnable(ABC):
         """Simulate random runs, for a protocol that is too large for an exhaustive search.
 
         Return ``(violation, number of runs)``.  The violation is the first one found, with a shrunk
-        counterexample, or None.
+        counterexample, or None.  If the only property is a ``sometimes``, a run that reaches it
+        takes the place of the violation, with the verdict that it holds.
 
         Args:
             runs: the maximum number of runs.
@@ -73,9 +74,12 @@ class Runnable(ABC):
             handled.update({it: n for it, n in drawn.counts.items() if not isinstance(it, Note)})
         if notes is not None:
             notes += [str(one) for one in drawn.counts if isinstance(one, Note)][:1]
-        for name, (_, run) in drawn.first.items():
-            return ModelResult(name, Verdict.VIOLATED, run), drawn.runs
-        return None, drawn.runs
+        found = (ModelResult(name, Verdict.VIOLATED, run) for name, (_, run) in drawn.first.items())
+        return self._simulated(next(found, None), [] if notes is None else notes), drawn.runs
+
+    def _simulated(self, found: ModelResult | None, notes: list[str]) -> ModelResult | None:
+        """Return the answer of random runs that have ``found`` this, and add to their ``notes``."""
+        return found
 
     def shrink(self, run: ToldRun, name: str) -> ToldRun:
         """Return ``run`` without the steps that are not needed to violate the property ``name``.

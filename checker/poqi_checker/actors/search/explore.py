@@ -470,7 +470,7 @@ class ProtocolRuns(Generic[Kind]):
         reported = [one for one in results if one.name in liveness or self._is_reported(one)]
         # A resumed search has not taken every step, so it cannot tell which never have an effect.
         is_whole = found.complete and not (saved is not None and saved.is_resumed)
-        notes = [*guarded.notes()] if is_whole and not budget.violated else []
+        notes = [*guarded.notes()] if is_whole and not budget.counterexamples else []
         notes += self._notes_on_bounds(cells, is_left=found.beyond)
         return Findings.of(
             reported, found, budget, notes, guarded.messages(tables.messages_in(sent))
