@@ -35,21 +35,33 @@ def is_shown(printed: str, shown: str) -> bool:
     return re.fullmatch(pattern, without_times(printed).strip(), re.S) is not None
 
 
-@pytest.mark.slow
-def test_the_commands_print_what_the_readme_shows(tmp_path: Path, monkeypatch, capsys) -> None:
-    """The commands run in their order on the page, as some read files that earlier ones wrote."""
-    monkeypatch.chdir(tmp_path)
+def run_as_shown(command: str, folder: Path, monkeypatch, capsys) -> tuple[list[int], str]:
+    """Run the README's session that begins with ``command``; return its statuses and output."""
+    ((commands, shown),) = [one for one in SESSIONS if one[0].startswith(command)]
+    monkeypatch.chdir(folder)
     monkeypatch.setenv("COLUMNS", "100")
-    statuses, screens = [], []
-    for commands, output in SESSIONS:
-        statuses += [main(shlex.split(line)[1:]) for line in commands.splitlines()]
-        printed = capsys.readouterr()
-        assert not printed.err, printed.err
-        assert is_shown(printed.out, output), f"{commands}{printed.out}"
-        screens.append(printed.out)
-    assert statuses == [0, 1, 0, 0]
+    statuses = [main(shlex.split(line)[1:]) for line in commands.splitlines()]
+    printed = capsys.readouterr()
+    assert not printed.err, printed.err
+    assert is_shown(printed.out, shown), f"{commands}{printed.out}"
+    return statuses, printed.out
+
+
+def test_each_session_of_the_readme_has_a_test() -> None:
+    assert [commands.split()[1] for commands, _ in SESSIONS] == ["compare", "check"]
+
+
+@pytest.mark.slow
+def test_the_readme_shows_the_four_properties(tmp_path: Path, monkeypatch, capsys) -> None:
+    statuses, screen = run_as_shown("poqi compare", tmp_path, monkeypatch, capsys)
+    assert statuses == [0]
     assert f"&& {SESSIONS[0][0]}```" in README.split("\n## ")[0], "it is the first command"
-    assert screens[0].count("\n") <= 23
+    assert screen.count("\n") <= 23
+
+
+def test_the_readme_shows_a_counterexample(tmp_path: Path, monkeypatch, capsys) -> None:
+    statuses, _ = run_as_shown("poqi check", tmp_path, monkeypatch, capsys)
+    assert statuses == [1, 0, 0]
     assert Path("slide.svg").read_bytes() == (ROOT / "docs" / "agreement.svg").read_bytes(), (
         "draw it again: poqi show --svg docs/agreement.svg out.itf.json"
     )

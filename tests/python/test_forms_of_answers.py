@@ -11,6 +11,8 @@ from numpy.typing import NDArray
 
 import poqi
 
+pytestmark = pytest.mark.slow
+
 CLASSES = ["ant", "bee", "cat", "dog", "eel"]
 
 

@@ -118,6 +118,7 @@ def test_known_answers_that_do_not_fit_are_refused(options: dict, message: str) 
         poqi.agree(panel(), **options)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("names", [[f"q{400 - n}" for n in range(400)], range(1000, 1400)])
 def test_named_samples_can_be_known_by_their_position(names, tmp_path: Path, capsys) -> None:
     table = pd.DataFrame({"id": names, **panel()})

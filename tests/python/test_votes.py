@@ -223,6 +223,7 @@ def test_open_questions_can_have_any_number_of_answers() -> None:
     assert result.histories[0] == poqi.agree(votes).histories[0]
 
 
+@pytest.mark.slow
 def test_classes_without_votes_change_no_figure_of_a_simulation(tmp_path, capsys) -> None:
     """With more than a hundred classes, each sample keeps scores for only a few."""
     names = [f"c{number:03}" for number in range(120)]

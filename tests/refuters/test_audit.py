@@ -85,7 +85,6 @@ TABLES = "leaves", "bodies", "search"
 CHANGES = cut, roll_back, swap, drop_bodies, zero_a_page, truncate
 
 
-@pytest.mark.slow
 def test_an_audit_never_passes_a_history_that_was_changed(lab, trials, capsys):
     files = files_of(lab)
     good = [file.read_bytes() for file in files]

@@ -29,12 +29,16 @@ ROWS = list(table())
 OTHERS = [*table(REAL_NODES), *table(LARGER)]
 MOST = 100_000
 QUICK = {"P31", "RP02", "RH04", "B03"}
-"""Configurations for the normal test run.  Together they use every module of the specification."""
+"""Configurations that take seconds.  Together they use every module of the specification."""
+CHEAPEST = "P31"
+"""The configuration of the default run."""
 SMALL = {row.name for row in ROWS} - {"H29"}
 """Configurations that CI compares with every commit.  That of H29 takes minutes."""
 
 
 def marks_of(row: Configuration) -> list[pytest.MarkDecorator]:
+    if row.name in QUICK:
+        return [] if row.name == CHEAPEST else [pytest.mark.slow]
     return [pytest.mark.long, pytest.mark.small_tlc] if row.name in SMALL else [pytest.mark.long]
 
 
@@ -79,17 +83,8 @@ def found(row: Configuration) -> Explored | None:
     return explored(row.instance, row.network, MOST, row.inputs)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
-    "row",
-    [
-        *(pytest.param(row, id=str(row)) for row in (*ROWS, *OTHERS) if row.name in QUICK),
-        *(
-            pytest.param(row, id=str(row), marks=marks_of(row))
-            for row in (*ROWS, *OTHERS)
-            if row.name not in QUICK
-        ),
-    ],
+    "row", [pytest.param(row, id=str(row), marks=marks_of(row)) for row in (*ROWS, *OTHERS)]
 )
 def test_both_have_the_same_state_graph(
     row: Configuration, tmp_path: Path, record_property: Recorder

@@ -155,6 +155,7 @@ def test_every_value_of_every_published_reading_has_its_finding() -> None:
         assert sorted(listed) == sorted(expected)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("finding", A_SAMPLE, ids=lambda one: f"{one.profile} {one.change}")
 def test_some_findings_come_out_again(finding: Finding) -> None:
     assert_found(finding, only_what_changes=True)

@@ -157,6 +157,7 @@ def test_the_protocol_with_all_checks_holds(name: str) -> None:
     assert "one part or certificate replaced" in found.scope
 
 
+@pytest.mark.slow
 def test_the_scope_says_if_liars_only_repeat_whole_messages() -> None:
     source = NOTARIES.replace(*MISTAKES["notaries-distinct"][1:]).replace("< 2", "== 0")
     source = source.replace("liars=1", "liars=1, lies='whole'").replace(">= 2", ">= 3")

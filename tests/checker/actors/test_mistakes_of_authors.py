@@ -391,6 +391,7 @@ def test_a_dictionary_keeps_its_order_if_a_step_depends_on_it() -> None:
         assert (result.run is not None) == breaks
 
 
+@pytest.mark.slow
 def test_a_process_that_grows_for_ever_ends_the_budget_of_states() -> None:
     class Growing(Process):
         def start(self):
@@ -690,6 +691,7 @@ class LateEndless(Process):
             pass
 
 
+@pytest.mark.slow
 def test_a_late_message_that_is_never_dealt_with_is_reported(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

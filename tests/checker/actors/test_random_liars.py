@@ -334,6 +334,7 @@ class Collector(Process):
         self.heard.add(sender)
 
 
+@pytest.mark.slow
 def test_an_undetermined_answer_counts_the_runs_and_names_what_has_the_most_values() -> None:
     protocol = Protocol([Collector] * 6, never={"flag": lambda all: all[0].flag})
     (note,) = [it for it in protocol.check("full", Budget(states=50)).notes if "random" in it]

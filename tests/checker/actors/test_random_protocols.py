@@ -284,8 +284,9 @@ def difference(seed: int) -> str | None:
     return f"{way}: nothing is said of {', '.join(wanted)}" if wanted else None
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize(
+    "way", [way if way == "fast" else pytest.param(way, marks=pytest.mark.slow) for way in WAYS]
+)
 def test_verdicts_are_those_of_a_plain_search(way: str) -> None:
     seeds = SEEDS[WAYS.index(way) :: len(WAYS)]
     assert {seed: found for seed in seeds if (found := difference(seed))} == {}

@@ -204,6 +204,7 @@ def test_a_search_whose_steps_now_give_other_states_starts_again(tmp_path: Path)
     assert (found.verdict.value, found.states) == ("holds", 1_000)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damaged", ["search.json", "states-*.bin"])
 def test_a_damaged_file_is_named(damaged: str, tmp_path: Path) -> None:
     (path,) = stopped(tmp_path).parent.glob(damaged)

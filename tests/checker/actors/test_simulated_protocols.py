@@ -58,6 +58,7 @@ def test_a_seed_has_one_result_for_any_number_of_workers() -> None:
     assert alone == together
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("workers", [1, 2])
 def test_progress_rises_to_the_number_of_runs(workers: int) -> None:
     finished = list[int]()

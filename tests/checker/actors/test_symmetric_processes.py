@@ -88,9 +88,12 @@ class FewRecords:
         assert len(self.voters) < 4
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("voter", [Voter, Spoiler])
-@pytest.mark.parametrize("more", [{}, {"history": {"few": FewRecords}, "network": "fifo"}], ids=len)
+@pytest.mark.parametrize(
+    "more",
+    [{}, pytest.param({"history": {"few": FewRecords}, "network": "fifo"}, marks=pytest.mark.slow)],
+    ids=len,
+)
 def test_the_answer_is_that_of_a_search_without_symmetry(
     held: list[int], voter: type[Voter], more: dict[str, Any]
 ) -> None:

@@ -215,6 +215,7 @@ def test_a_lie_of_another_protocol_is_not_skipped(written, has_values, tmp_path:
     with_liar(as_stored, "bx").assert_fixed(path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_nested", [False, True])
 @pytest.mark.parametrize("liars", [0, 1])
 @pytest.mark.parametrize("order", list(permutations(range(3)))[1:])

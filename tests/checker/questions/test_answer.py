@@ -114,6 +114,7 @@ def test_ctrl_c_ends_the_search_and_keeps_its_results(monkeypatch: pytest.Monkey
     assert all(result.verdict.value != "holds" for result in found.results)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["full", "reduced"])
 def test_progress_tells_where_the_search_is(engine: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(budget, "_SECONDS_BETWEEN_CHECKS", 0.001)  # The search may be very short.

@@ -32,6 +32,7 @@ BOUNDED = replace(
 """A question in which a liar's label can be decided; small enough for an exhaustive search."""
 
 
+@pytest.mark.slow
 def test_a_violation_is_found_where_no_instance_can_be_finished(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -46,7 +46,7 @@ def test_each_pattern_up_to_renaming_labels_comes_once(
     nodes: int, groups: list[int], data: st.DataObject
 ) -> None:
     placement = tuple(
-        sorted(data.draw(st.sets(st.integers(0, nodes - 1), max_size=nodes - 1), "faulty"))
+        sorted(data.draw(st.sets(st.integers(0, nodes - 1), max_size=nodes - 1), label="faulty"))
     )
     found = list(canonical_patterns(nodes, placement, *groups))
     labels = range(sum(groups))
@@ -128,6 +128,7 @@ def test_a_sample_has_no_more_views_than_lead_to_a_conflict() -> None:
     assert Question(4, 1, views=9).views_a_sample == 4
 
 
+@pytest.mark.slow
 @given(st.lists(st.lists(st.sampled_from([None, *range(MOST_LABELS)]), min_size=1), min_size=1))
 def test_a_pattern_reads_as_it_is_written(rows: list[list[int | None]]) -> None:
     patterns = tuple(tuple(row) for row in rows)

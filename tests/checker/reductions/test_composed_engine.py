@@ -26,6 +26,7 @@ def composed(nodes: int, faults: int, pattern: str | None = None) -> Question:
     return Question(nodes, faults, engine="composed", predictions=predictions)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
 @pytest.mark.parametrize(
     ("nodes", "faults", "pattern", "broken"),
@@ -82,6 +83,7 @@ def test_a_shortest_run_replaces_the_run_of_composed_views() -> None:
     assert rank_of(best.run) == rank_of(reduced.run)
 
 
+@pytest.mark.slow
 def test_shortest_runs_are_only_searched_in_instances_that_can_have_them() -> None:
     question = Question(4, 1, properties=(property_named("view-consistency"),))
     found = answer(question)

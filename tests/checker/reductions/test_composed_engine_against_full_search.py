@@ -131,7 +131,6 @@ def assert_same_worst_case(flat: Flat) -> None:
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first_seed", "most_nodes", "number", "states"),
     [(200, 3, 14, 300), pytest.param(10_000, 4, 1_500, 3_000, marks=pytest.mark.long)],

@@ -69,7 +69,6 @@ def compare_with_a_plain_search(
     assert expected <= violated
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("instances", "most"), [(12, 400), pytest.param(500, 20_000, marks=pytest.mark.long)]
 )

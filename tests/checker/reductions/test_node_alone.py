@@ -35,12 +35,14 @@ def holds_alone(question: Question) -> bool:
 TIMERS = replace(PAPER, timeout="vote")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "question",
     [
         question_of("AAA,ABA", network="rounds"),
-        question_of("AA?,AB?", network="rounds", fault=CRASH, readings=TIMERS, views=2),
+        pytest.param(
+            question_of("AA?,AB?", network="rounds", fault=CRASH, readings=TIMERS, views=2),
+            marks=pytest.mark.slow,
+        ),
         *(
             pytest.param(question, marks=pytest.mark.long)
             for question in (
@@ -97,8 +99,14 @@ def _if_the_primary_has_most(node: Node) -> bool:
     return node.state.rewards[node.primary] == max(node.state.rewards) >= Fraction(1)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("keeps", [_always, _if_labels_differ, _if_the_primary_has_most])
+@pytest.mark.parametrize(
+    "keeps",
+    [
+        _always,
+        pytest.param(_if_labels_differ, marks=pytest.mark.slow),
+        pytest.param(_if_the_primary_has_most, marks=pytest.mark.slow),
+    ],
+)
 def test_a_rule_that_keeps_a_decided_conflict_is_noticed(
     keeps, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -71,6 +71,7 @@ def test_who_asks_for_little_is_not_behind_all_that_others_ask_for(pool):
     assert [part.request for part in next_batch(requests)] == large[:1]
 
 
+@pytest.mark.slow
 def test_answered_requests_take_no_more_memory_than_their_limit(pool, monkeypatch):
     """The memory limit includes Python's overhead, which dominates for short requests."""
     monkeypatch.setattr("poqi_cluster.node.requests._MOST", 1 << 20)

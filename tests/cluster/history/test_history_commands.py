@@ -96,6 +96,7 @@ def named_files(folder="lab"):
     return " ".join(f"--file {file}" for file in files_of(Path(folder)))
 
 
+@pytest.mark.slow
 def test_the_history_is_searched_by_input_and_time(run):
     found = [json.loads(line) for line in run("history lab --input early.npy --json").splitlines()]
     assert [(one["sample"], one["label"]) for one in found] == [(0, 7), (1, 3)]
@@ -121,6 +122,7 @@ def test_the_table_of_votes_names_the_poisoned_model(run, capsys):
     assert all("node2 zoo:poisoned" in line for line in named)
 
 
+@pytest.mark.slow
 def test_the_table_of_a_cluster_of_numbers_is_read_as_numbers(run, tmp_path):
     async def scenario(lab):
         for number, model in enumerate(lab.models):

@@ -107,6 +107,7 @@ def test_nothing_is_put_aside_if_too_few_are_there_to_decide(tmp_path, capsys):
     run_with_operators(tmp_path, capsys, scenario)
 
 
+@pytest.mark.slow
 def test_new_keys_that_others_approve_are_not_written_over(tmp_path, capsys):
     """Running ``rotate`` twice for node 1 keeps the new keys from the first run.
 

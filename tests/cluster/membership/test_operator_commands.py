@@ -90,6 +90,7 @@ def asked_as_the_first_release_does(cluster, token, node, label):
     return answer.status, answer.read().decode()
 
 
+@pytest.mark.slow
 def test_a_client_of_the_first_release_is_told_which_file_to_copy(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr(replies, "_AT_ONCE", PATIENCE)  # A busy machine retries slowly.
 

@@ -127,6 +127,7 @@ def test_one_input_that_fails_takes_no_other_one_its_vote(
     assert "the model answers 'maybe', but the classes are bad, good" in problem
 
 
+@pytest.mark.slow
 def test_a_model_that_always_fails_is_not_asked_about_every_input(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -134,6 +135,7 @@ def test_a_model_that_always_fails_is_not_asked_about_every_input(
     assert said == "ValueError: asked about 4096"
 
 
+@pytest.mark.slow
 def test_a_model_that_says_nan_is_doubted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     labels, problem = asked("nan", np.array([[1], [2], [3]]), tmp_path, monkeypatch)
     assert labels == (1, ABSTAINS, ABSTAINS)

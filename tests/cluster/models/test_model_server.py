@@ -13,6 +13,8 @@ import poqi
 from poqi_cluster.models.labels import read_answer
 from poqi_runner.models.load import load_model
 
+pytestmark = pytest.mark.slow
+
 ROWS = np.array([[5, 1], [1, 5]], np.uint8)
 
 
@@ -89,7 +91,6 @@ def test_scores_are_found_beside_labels_and_of_two_rows_one_is_named() -> None:
         assert server.asked["outputs"] == [{"name": "scores"}]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "said", ['{"error": "no memory"}', "Traceback (most recent call last):\n  ...\nno memory\n"]
 )

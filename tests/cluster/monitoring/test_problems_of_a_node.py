@@ -122,6 +122,7 @@ def test_a_node_with_another_certificate_says_so(tmp_path: Path) -> None:
     run_lab(tmp_path, scenario, range(3))
 
 
+@pytest.mark.slow
 def test_a_node_that_others_look_for_at_a_wrong_address_says_so(tmp_path: Path) -> None:
     lab, wrong = Lab(tmp_path / "lab"), f"127.0.0.1:{free_port(1)}"
     for number in range(3):
@@ -142,6 +143,7 @@ def test_a_node_that_others_look_for_at_a_wrong_address_says_so(tmp_path: Path) 
     run_lab(tmp_path, scenario, range(3))
 
 
+@pytest.mark.slow
 def test_a_removed_node_that_comes_back_ends_with_a_sentence(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -167,6 +169,7 @@ def test_a_removed_node_that_comes_back_ends_with_a_sentence(
     assert "is no longer a member of the cluster; the node has stopped" in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["deleted", "emptied", "replaced"])
 def test_a_lost_journal_is_reported_while_the_node_runs(tmp_path: Path, how: str) -> None:
     async def scenario(lab: Lab) -> None:

@@ -125,7 +125,6 @@ def test_a_dead_leader_costs_one_change_of_ballot(
     assert ballots == {1}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kills", [6, pytest.param(100, marks=pytest.mark.long)])
 def test_nodes_that_are_killed_at_random_moments_go_on_where_they_were(
     tmp_path: Path, kills: int

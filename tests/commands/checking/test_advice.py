@@ -12,6 +12,8 @@ from poqi.checking import options
 from poqi.main import main
 from poqi_checker.actors.search import engines
 
+pytestmark = pytest.mark.slow
+
 OPTIONS = r"--(?!max-seconds)[a-z-]+ [^\s,;)]+(?: --[a-z-]+ [^\s,;)]+)*"
 ADVICE = re.compile(rf"(?:add|with|or|use) ({OPTIONS})")
 MISUSE = 2

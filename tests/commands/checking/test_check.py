@@ -123,6 +123,7 @@ def test_a_budget_that_runs_out_is_neither_success_nor_failure(
     assert "0 of 1 cases were finished when" in answer["scope"]
 
 
+@pytest.mark.slow
 def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -153,6 +154,7 @@ def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys:
     assert "0 of 1 cases were finished when Ctrl-C" in ask(capsys, question, 3)["scope"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("question", "expected"),
     [

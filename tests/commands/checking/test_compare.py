@@ -79,6 +79,7 @@ def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> Non
     assert "agreement  violated in 3 steps  violated in 3 steps" in found.stdout
 
 
+@pytest.mark.slow
 def test_without_a_change_there_is_nothing_to_compare(tmp_path: Path) -> None:
     found = compare(tmp_path)
     assert found.returncode == 2

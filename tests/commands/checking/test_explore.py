@@ -67,6 +67,7 @@ def test_a_choice_leads_to_the_step_that_its_text_describes(network: str, profil
                     assert not step.changes[0].startswith("ignores it")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("profile", ["paper", "hardened"])
 @pytest.mark.parametrize("predictions", ["?AAB", "?AAB,?ABA"])
 def test_every_honest_step_is_offered_and_no_forged_name(predictions: str, profile: str) -> None:
@@ -198,6 +199,7 @@ def test_a_client_that_sends_nonsense_does_not_block_others(
     assert capfd.readouterr().err == ""
 
 
+@pytest.mark.slow
 def test_the_command_says_where_it_serves_and_ends_with_ctrl_c() -> None:
     process = subprocess.Popen(
         [sys.executable, "-m", "poqi", "explore", "-n", "4", "-f", "1", "--predictions", "?AAB"],

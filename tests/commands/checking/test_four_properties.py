@@ -54,6 +54,7 @@ def test_the_suggested_commands_give_the_missing_verdicts(options, capsys) -> No
         assert not result["vacuous"], one
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "options", "reason"),
     [

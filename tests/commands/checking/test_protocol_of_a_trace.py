@@ -46,6 +46,7 @@ def trace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return Path("run.json")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("asked", [[], ["--property", "heard"], ["--property", "quiet"]])
 def test_a_written_trace_is_shown_replayed_shrunk_and_explored(trace, asked, capsys) -> None:
     assert main(["check", "tiny.py", "--trace", "run.json", *asked]) == 1

@@ -28,6 +28,7 @@ def shown(capsys: pytest.CaptureFixture[str], *options: str, status: int = 0) ->
     return captured.out
 
 
+@pytest.mark.slow
 def test_each_theorem_is_told_with_its_statement_bound_verdict_and_counter_model(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -48,6 +49,7 @@ def test_the_list_states_every_theorem_and_proves_none(capsys: pytest.CaptureFix
         assert f"{theorem.name} {theorem.english} bound: {theorem.bound}" in text
 
 
+@pytest.mark.slow
 def test_json_holds_every_query_with_its_verdict(capsys: pytest.CaptureFixture[str]) -> None:
     document = json.loads(shown(capsys, *QUICK, "--json"))
     assert document["schema"] == 1
@@ -63,6 +65,7 @@ def test_what_is_not_decided_in_time_is_undetermined(capsys: pytest.CaptureFixtu
     assert "0 of 1 theorems proved" in text
 
 
+@pytest.mark.slow
 def test_ctrl_c_is_no_answer(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

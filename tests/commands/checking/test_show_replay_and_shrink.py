@@ -242,6 +242,7 @@ class TestReplay:
         assert main(["trace", "replay", "-"]) == 2
         assert "the standard input is not a trace" in capsys.readouterr().err
 
+    @pytest.mark.slow
     def test_a_name_that_the_terminal_cannot_show_is_escaped(self, tmp_path: Path) -> None:
         path = tmp_path / "\udcff.itf.json"
         try:

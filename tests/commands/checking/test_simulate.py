@@ -67,6 +67,7 @@ def test_what_a_crash_breaks_is_handed_over_and_replays(
     assert " is violated: " in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_a_single_run_is_found_again_by_its_number(capsys: Capture) -> None:
     status, found = report(capsys, f"{BROKEN} --runs 100")
     assert status == 1
@@ -91,6 +92,7 @@ def test_finding_nothing_is_undetermined_whatever_was_tried(capsys: Capture) -> 
     assert "searched    runs 0 to 19 of seed 3, at random; finding nothing" in out
 
 
+@pytest.mark.slow
 def test_a_new_seed_is_drawn_and_told(capsys: Capture) -> None:
     _, one = report(capsys, "simulate -n 3 -f 0 --runs 1")
     _, other = report(capsys, "simulate -n 3 -f 0 --runs 1")

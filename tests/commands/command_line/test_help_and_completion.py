@@ -83,6 +83,7 @@ def test_a_trace_file_alone_is_shown(capsys: Capture) -> None:
     assert output_of(capsys, str(TRACE)) == output_of(capsys, "show", str(TRACE))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("module", ["argparse", "poqi.commands", "poqi_checker.question", "numpy"])
 def test_ctrl_c_while_python_imports_is_told_in_one_line(module: str) -> None:
     program = f"""

@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 OTHER_SYSTEM = Path(__file__).parents[1] / "helpers" / "other_system.py"
 
 MAIN_JOB = """
@@ -33,7 +35,6 @@ def run_on(system: str, *arguments: str, folder: Path) -> subprocess.CompletedPr
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("system", ["macos", "windows"])
 def test_check_evaluate_certify_and_agree_work(system: str, tmp_path: Path) -> None:
     ran = run_on(system, "-c", MAIN_JOB, folder=tmp_path)

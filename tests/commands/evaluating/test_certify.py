@@ -35,6 +35,7 @@ def command(data: Path, *options: str) -> list[str]:
     return ["certify", *where, *options]
 
 
+@pytest.mark.slow
 def test_every_method_has_a_row_and_the_last_lines_are_the_scope(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -56,6 +57,7 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope(
     ]
 
 
+@pytest.mark.slow
 def test_the_figures_of_one_choice_of_faulty_nodes_as_json(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -78,6 +80,7 @@ def test_the_figures_of_one_choice_of_faulty_nodes_as_json(
     assert majority["placements"][0]["blocked"] is None
 
 
+@pytest.mark.slow
 def test_nodes_are_called_by_their_names(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (data / "outputs" / "net0.npy").rename(data / "outputs" / "net10.npy")
     options = ("-f", "1", "--profile", "paper", "--faulty-nodes", "net10")

@@ -50,6 +50,7 @@ def test_many_voters_get_the_labels_of_agree(votes, option, weights, capsys) -> 
     assert (overruled > 0) == (weights is not None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "message"),
     [

@@ -13,6 +13,8 @@ import pytest
 
 from poqi.main import main
 
+pytestmark = pytest.mark.slow
+
 SAMPLES = 12
 CLASSES = ("ship", "cat", "dog")
 TRUE = np.arange(SAMPLES) * 2 % 3

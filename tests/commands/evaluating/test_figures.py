@@ -89,6 +89,7 @@ def test_the_parts_of_a_faulty_run_fit_each_other(report, options: str) -> None:
     assert sum(sent["by_kind"].values()) == sent["total"] > sent["by_faulty_nodes"] > 0
 
 
+@pytest.mark.slow
 def test_only_an_amplitude_brings_the_average_down(report) -> None:
     """Six honest nodes outweigh a random vector that sums to 1, but not one that sums to 1000."""
     meek = report(PERFECT, TRUE, "--faulty-nodes 2")
@@ -132,6 +133,7 @@ def test_settings_that_make_no_sense(printed, options: str, complaint: str) -> N
     assert complaint in printed(PERFECT, TRUE, options, status=2)
 
 
+@pytest.mark.slow
 def test_the_json_object_and_the_text_say_what_repeats_the_run(report, printed) -> None:
     options = "--faulty-nodes 3 --reading quorum=majority"
     configuration = report(PERFECT, TRUE, options)["configuration"]

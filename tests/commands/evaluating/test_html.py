@@ -28,6 +28,7 @@ def words() -> str:
     return " ".join(unescape(re.sub(r"<style>.*?</style>|<[^>]*>", " ", page, flags=re.S)).split())
 
 
+@pytest.mark.slow
 def test_evaluate_counts_most_votes_and_names_the_classes(capsys: Captured) -> None:
     assert main(["evaluate", "--samples", "200", "--json", *PAGE]) == 0
     accuracy = json.loads(capsys.readouterr().out)["accuracy"]
@@ -39,6 +40,7 @@ def test_evaluate_counts_most_votes_and_names_the_classes(capsys: Captured) -> N
     assert "No guarantee" in words()
 
 
+@pytest.mark.slow
 def test_robustness_adds_its_sentence_and_table(capsys: Captured) -> None:
     assert main(["robustness", "--data-set", "fashion_mnist", "--samples", "30", *PAGE]) == 0
     sentence, table, _ = capsys.readouterr().out.split("\n\n")

@@ -74,6 +74,7 @@ def test_all_tables_for_who_asks(data: Path, capsys) -> None:
     assert sum(map(float, shares[0])) == 100
 
 
+@pytest.mark.slow
 def test_a_variant_has_rows_of_its_own(data: Path, capsys: pytest.CaptureFixture[str]) -> None:
     options = ("--workers", "1", "--samples", "5", "--seeds", "1", "--reading", "conflict_after=2")
     assert main(command(data, *options)) == 0
@@ -96,6 +97,7 @@ def test_a_full_disk_is_no_misuse(
     assert "No space left on device" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_ctrl_c_says_that_the_runs_are_kept(
     data: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

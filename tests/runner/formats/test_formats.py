@@ -265,6 +265,7 @@ def test_a_missing_row_is_noticed_even_if_few_samples_are_read(long: Path) -> No
     assert re.search("has 2,999 samples|other models have 2,999", refusal_of(long, "--samples", 5))
 
 
+@pytest.mark.slow
 def test_rows_of_several_lines_and_empty_ones_are_counted_right(tmp_path: Path) -> None:
     """The samples are texts with line breaks, and a spreadsheet has added empty rows at the end."""
     texts = [f'They said "{sample}".\nI left;\n\n' for sample in range(3000)]
@@ -291,6 +292,7 @@ def test_all_labels_tell_whether_they_count_from_1(long: Path) -> None:
     assert accuracy == (LOGITS[:2, :5].argmax(axis=2) == 0).mean(axis=1).tolist()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "write", [numpy_text, text_as_objects, parquet, lists_in_parquet, a_row_for_each_class, a_mac]
 )
@@ -305,6 +307,7 @@ def test_large_arrays_lie_in_temporary_files(
     assert vectors == pytest.approx(PROBABILITIES)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("room", [0, 20_000, 60_000])
 def test_a_long_table_needs_no_room_on_the_disk(
     room: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -321,6 +324,7 @@ def test_a_long_table_needs_no_room_on_the_disk(
     assert pytest.approx(frame.to_numpy()) == vote.predictions.T
 
 
+@pytest.mark.slow
 def test_a_long_table_is_read_right_where_it_is_plain_and_where_it_is_not(tmp_path: Path) -> None:
     texts = [f"{sample}.png" for sample in range(6000)]
     texts[2500] = 'two\nlines, "and" a mark'
@@ -382,6 +386,7 @@ def test_the_names_of_many_samples_are_compared_quickly() -> None:
     assert process_time() - began < 20
 
 
+@pytest.mark.slow
 def test_one_long_text_does_not_make_the_others_large(tmp_path: Path) -> None:
     """One very long text in a column must not inflate the memory used for the other texts."""
     texts = ["long " * 20_000, *(f"review {sample}" for sample in range(1, 3000))]

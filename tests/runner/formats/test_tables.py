@@ -15,6 +15,8 @@ from read_files import vote_and_warnings, vote_on
 from poqi_runner.formats.registry import read_tables
 from poqi_runner.formats.table import TableOptions
 
+pytestmark = pytest.mark.slow
+
 FRAME = pd.DataFrame({"image": ["a.png", "b.png"], "cat": [0.25, 0.5], "dog": [0.75, 0.5]})
 
 
@@ -180,7 +182,6 @@ MANY = pd.DataFrame({"cat": np.linspace(0.01, 0.99, 5000), "dog": np.linspace(0.
 IMAGES = [f"{row}.png" for row in range(5000)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("ending", "write"),
     [

@@ -44,6 +44,7 @@ def question_about(answers: object, doubt: str) -> str:
     return str(question.value)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "fields",
     [
@@ -141,6 +142,7 @@ def test_one_file_has_one_vote_beside_others(
     question_about(tmp_path, "all.csv would have 3 of the 4 votes")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("honest", [PETS, np.arange(3)], ids=["words", "numbers"])
 @pytest.mark.parametrize("lies", [np.array([*"xyz"]), np.arange(5, 8), np.array([0.1, 0.6, 0.9])])
 def test_two_columns_never_push_out_four(
@@ -225,6 +227,7 @@ CELLS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", CELLS)
 @pytest.mark.parametrize("keys", [{"answer": "votes/{model}"}, {"answer": "votes", "split": ","}])
 def test_a_schema_reads_a_list_of_votes_in_a_cell(

@@ -168,6 +168,7 @@ def json_with_a_matrix_for_each_model(folder: Path) -> None:
     (folder / "all.json").write_text(json.dumps(held | {"class_names": ANIMALS}))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "write",
     [

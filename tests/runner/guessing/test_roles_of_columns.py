@@ -42,6 +42,7 @@ def tables(
     return folder
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("outputs", [PROBABILITIES, LOGITS], ids=["probabilities", "logits"])
 @pytest.mark.parametrize(
     ("header", "row", "samples"),
@@ -74,6 +75,7 @@ def test_only_what_a_network_says_about_a_class_is_a_class(
         assert report_on(tmp_path)["classes"] == CLASSES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("classes", "labels"),
     [
@@ -130,6 +132,7 @@ def test_names_can_look_like_numbers_to_python(names: tuple[str, ...], tmp_path:
     assert (len(vote.labels), vote.classes) == (SAMPLES, names)
 
 
+@pytest.mark.slow
 def test_numbers_for_classes_in_several_orders_are_asked_about(tmp_path: Path) -> None:
     save(tmp_path / "a.csv", NAMES, PROBABILITIES[0])
     save(tmp_path / "b.csv", NAMES[::-1], PROBABILITIES[1][:, ::-1])
@@ -200,6 +203,7 @@ def test_a_first_row_that_could_be_names_or_a_sample(tmp_path: Path) -> None:
     assert len(vote_on([*files, tmp_path / "other.npy"]).labels) == 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first", ["0", "3"])
 def test_the_outputs_tell_whether_labels_have_a_header(first: str, tmp_path: Path) -> None:
     np.save(tmp_path / "m.npy", PROBABILITIES[0])

@@ -84,6 +84,7 @@ def test_only_new_inputs_are_asked_and_earlier_ones_are_not_lost() -> None:
     assert calls() == []
 
 
+@pytest.mark.slow
 def test_a_further_model_does_not_even_load_the_others() -> None:
     Path("other.py").write_text("def first(texts): return [0] * len(texts)")
     Path("helper.py").write_text("SHIFT = 0\nopen('calls.log', 'a').write('loaded ')")
@@ -195,6 +196,7 @@ def test_a_saved_answer_votes_only_on_its_own_input(seed: int) -> None:
     assert "f" not in result.nodes
 
 
+@pytest.mark.slow
 def test_a_batch_that_ran_out_of_memory_frees_it() -> None:
     class Block:
         pass
@@ -241,6 +243,7 @@ def test_true_labels_that_fit_no_class_are_refused_before_any_model_runs() -> No
     assert calls() == []
 
 
+@pytest.mark.slow
 def test_a_copy_of_the_folder_follows_its_own_files(
     monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -261,6 +264,7 @@ def test_a_killed_run_goes_on() -> None:
     assert calls() == texts[16:]
 
 
+@pytest.mark.slow
 def test_a_model_is_freed_before_the_next_one_is_loaded(monkeypatch: pytest.MonkeyPatch) -> None:
     alive = weakref.WeakSet[object]()
     monkeypatch.setattr(gc, "alive", alive, raising=False)
@@ -273,6 +277,7 @@ def test_a_model_is_freed_before_the_next_one_is_loaded(monkeypatch: pytest.Monk
     assert [np.load(file)["answers"].tolist() for file in asked.files.values()] == [[1], [1]]
 
 
+@pytest.mark.slow
 def test_a_library_can_be_the_model() -> None:
     assert arrays_of(poqi.ask(["numpy:ravel"], [[3], [4]]))["answers"].tolist() == [3, 4]
     assert sys.modules["numpy"] is np
@@ -354,6 +359,7 @@ def test_two_libraries_may_spell_one_list_of_classes_differently() -> None:
     assert result.support.tolist() == [3, 3, 3]
 
 
+@pytest.mark.slow
 def test_given_classes_can_be_corrected_without_asking_again() -> None:
     for classes in ("xyz", "zyx"):
         assert (
@@ -364,6 +370,7 @@ def test_given_classes_can_be_corrected_without_asking_again() -> None:
     assert calls() == TEXTS
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:.*the same outputs")
 def test_estimators_get_the_columns_of_a_table_as_they_were_fitted() -> None:
     table = pd.DataFrame(np.random.default_rng(0).normal(size=(40, 2)), columns=["width", "age"])

@@ -70,6 +70,7 @@ def test_the_cache_never_mixes_two_models(form: str) -> None:
         assert answers(model, TEXTS[:2]) == ["new"] * 2
 
 
+@pytest.mark.slow
 def test_a_fallback_costs_only_its_own_answers() -> None:
     def answer(asked: Asked) -> object:
         name = "spare" if asked.question == "hard" else "main"
@@ -83,6 +84,7 @@ def test_a_fallback_costs_only_its_own_answers() -> None:
         assert len(requests) <= 10
 
 
+@pytest.mark.slow
 def test_a_model_that_takes_over_during_a_run_stops_it() -> None:
     with chat_server(lambda _: reply("yes", "a" if len(requests) < 2 else "b")) as (api, requests):
         with pytest.raises(ValueError, match="b answers in place of a since the middle"):
@@ -121,6 +123,7 @@ def test_an_error_with_the_status_200_is_not_stored(failure: object) -> None:
         assert answers(f"chat:m@{api}", [*replies]) == ["yes", "no"]
 
 
+@pytest.mark.slow
 def test_a_rate_limit_with_the_status_200_is_waited_for() -> None:
     replies = [reply("yes"), {"error": {"code": 429}}]
     with chat_server(lambda _: replies.pop()) as (api, _):
@@ -141,6 +144,7 @@ def test_answers_of_release_0_5_stay_except_the_empty_ones() -> None:
         assert Counter(request.question for request in requests) == {"a": 1, "-": 2}
 
 
+@pytest.mark.slow
 def test_a_query_stays_in_the_address(monkeypatch: pytest.MonkeyPatch) -> None:
     def answer(asked: Asked) -> object:
         return (400, {"error": "unknown field 'tenant'"}) if "tenant" in asked.body else reply("y")
@@ -156,6 +160,7 @@ def test_a_query_stays_in_the_address(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "ecret" not in str(np.load("poqi-outputs/m.npz")["note"])
 
 
+@pytest.mark.slow
 def test_other_servers_keep_their_query_and_name_their_model() -> None:
     said = {"model_name": "net", "outputs": [{"name": "label", "data": ["cat"]}]}
     with chat_server(lambda asked: said if asked.body else {}) as (api, requests):
@@ -166,6 +171,7 @@ def test_other_servers_keep_their_query_and_name_their_model() -> None:
         poqi.agree(asked)
 
 
+@pytest.mark.slow
 def test_a_server_that_refuses_a_second_request_loses_none() -> None:
     slot = Lock()
 
@@ -202,6 +208,7 @@ def test_a_server_that_queues_requests_loses_none() -> None:
         assert answers(f"chat:m@{api}?seconds=5", TEXTS[:9]) == ["yes"] * 9
 
 
+@pytest.mark.slow
 def test_a_late_request_is_hung_up() -> None:
     """Otherwise a local server would go on working on it, while the next ones wait."""
     with socket.create_server(("127.0.0.1", 0)) as server:

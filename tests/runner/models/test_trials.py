@@ -97,6 +97,7 @@ def test_a_trial_of_numbers(place: str, capsys: pytest.CaptureFixture[str]) -> N
     assert main([*command, "--samples=10"]) == 0, capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_trial_may_be_larger_than_the_inputs(capsys: pytest.CaptureFixture[str]) -> None:
     command = command_for("name name name name", LABELS["words"], "column")
     assert main([*command, "--samples=100", "--json"]) == 0

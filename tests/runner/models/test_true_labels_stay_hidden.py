@@ -92,6 +92,7 @@ def test_any_column_can_be_named_and_then_counts_for_the_cache() -> None:
             sent("{sum}")
 
 
+@pytest.mark.slow
 def test_the_first_prompt_is_printed_as_it_is_sent(capsys: pytest.CaptureFixture[str]) -> None:
     REVIEWS.to_csv("a.csv", index=False)
     Path("true.txt").write_text("\n".join("01" * 3))

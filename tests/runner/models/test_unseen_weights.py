@@ -72,6 +72,7 @@ def test_a_checkpoint_that_appears_is_noticed(
     assert (ask(), ask()) == (("new", 38), ("new", 0))
 
 
+@pytest.mark.slow
 def test_the_files_of_a_run_are_not_weights() -> None:
     Path("mine.py").write_text("import numpy\n" + MODEL.format(answer="int(text.sum())"))
     command = ["evaluate", "--inputs=rows.npy", "--model=mine:answer", "--save-labels=agreed.npz"]
@@ -82,6 +83,7 @@ def test_the_files_of_a_run_are_not_weights() -> None:
     assert Path("calls.log").stat().st_size == 21
 
 
+@pytest.mark.slow
 def test_the_preparation_of_other_models_does_not_run_a_function_again() -> None:
     Path("mine.py").write_text(MODEL.format(answer="text"))
     ask()

@@ -200,6 +200,7 @@ CELLS = {
 }
 
 
+@pytest.mark.slow
 @seeds(1, 12)
 @pytest.mark.parametrize("form", CELLS)
 def test_voters_in_the_cells_of_a_row(seed: int, form: str, tmp_path: Path) -> None:

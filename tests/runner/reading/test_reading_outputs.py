@@ -78,6 +78,7 @@ def test_a_missing_folder_an_empty_one_and_a_missing_node(folder: Path, tmp_path
     assert "cannot read" in refusal(folder)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("array", "complaint"),
     [
@@ -189,6 +190,7 @@ def test_twenty_thousand_classes_take_little_memory() -> None:
     assert most < 5 * 2**20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SHIPPED)
 def test_real_networks_give_no_warning_however_few_samples(name: str) -> None:
     names, vectors, labels = read(shipped_outputs(name)).labelled_scores()
@@ -216,6 +218,7 @@ def test_the_file_of_poqi_paper_outputs_is_read_as_it_was_written(tmp_path: Path
         read_outputs(path)
 
 
+@pytest.mark.slow
 @given(st.lists(st.floats(-30, 30), min_size=2, max_size=10), st.data())
 def test_rounding_keeps_the_label_and_is_hardly_off(
     logits: list[float], data: st.DataObject

@@ -56,6 +56,7 @@ def test_a_random_output_is_drawn_for_each_receiver_and_depends_on_no_other_node
     assert not np.allclose(alone, drawn(RandomOutputs((2,), 9), 5, 10))
 
 
+@pytest.mark.slow
 def test_random_outputs_cover_the_simplex_uniformly() -> None:
     """Each coordinate of a uniform point on the 3-class simplex has mean 1/3 and variance 1/18."""
     points = drawn(RandomOutputs((0,), 1), 2, 50_000)

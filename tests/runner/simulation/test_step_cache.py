@@ -66,8 +66,10 @@ def settings_of_runs(draw: st.DrawFn) -> tuple[list[list[int]], str, tuple[int, 
     return labels.tolist(), draw(st.sampled_from(list(ATTACKS))), tuple(sorted(faulty)), seed
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("name", list(READINGS))
+@pytest.mark.parametrize(
+    "name",
+    [name if name == "paper" else pytest.param(name, marks=pytest.mark.slow) for name in READINGS],
+)
 @settings(max_examples=5)
 @given(setting=settings_of_runs(), asynchronous=st.booleans())
 def test_a_run_is_the_same_with_and_without_the_cache(
