@@ -352,6 +352,7 @@ def test_import_poqi_loads_no_other_package() -> None:
         "poqi.sklearn",
     ],
 )
+@pytest.mark.filterwarnings("ignore:self.within_class_std_dev_")
 def test_the_examples_of_the_docstrings_are_right(name: str) -> None:
     result = doctest.testmod(import_module(name))
     assert result.attempted

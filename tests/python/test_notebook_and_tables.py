@@ -60,6 +60,7 @@ def test_a_program_asks_what_liars_can_do() -> None:
             poqi.certify(VOTES, [*TRUTH[:3], missing])
 
 
+@pytest.mark.filterwarnings("ignore:bob has NaN")
 def test_a_missing_answer_supports_no_class() -> None:
     classes = ["cat", "dog", "fox"]
     scores = {name: np.eye(3)[[0, 1, 2, row]] for row, name in enumerate(("ann", "joe", "eve"))}

@@ -72,6 +72,7 @@ def boxes(*found: tuple[str, int]) -> dict[str, list[object]]:
     }
 
 
+@pytest.mark.filterwarnings("ignore:eve has no class in common")
 def test_boxes_are_matched_by_their_overlap_and_voted_on() -> None:
     street = {
         "ann": [boxes(("car", 0), ("dog", 50)), boxes()],

@@ -79,6 +79,7 @@ def test_another_function_can_match() -> None:
     assert last.answers.tolist() == ["4", "4"]
 
 
+@pytest.mark.filterwarnings("ignore:claude names none of the options")
 def test_a_column_of_texts_can_be_questions_or_answers() -> None:
     unknown = pd.concat([TABLE] * 2, ignore_index=True).rename(columns={"question": "frage"})
     unknown["frage"] = ["a?", "b?", "c?", "d?"]

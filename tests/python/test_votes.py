@@ -42,6 +42,7 @@ def test_whole_numbers_stand_for_themselves() -> None:
     assert result.predictions.tolist() == [[7, -1], [7, 5], [5, 5]]
 
 
+@pytest.mark.filterwarnings("ignore:node . has NaN")
 def test_equal_scores_for_all_classes_are_no_answer() -> None:
     """If equal scores counted as votes for the first class, that class would win here."""
     unsure = [[0.25] * 4, [0.0] * 4, [NAN] * 4, [0.7, 0.1, 0.1, 0.1]]

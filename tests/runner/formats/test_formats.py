@@ -339,6 +339,7 @@ def test_a_long_table_is_read_right_where_it_is_plain_and_where_it_is_not(tmp_pa
 
 
 @pytest.mark.parametrize("ending", ["csv", "parquet"])
+@pytest.mark.filterwarnings("ignore:.* has only one model")
 def test_a_column_of_lists_can_stand_alone(ending: str, tmp_path: Path) -> None:
     frame = pd.DataFrame({"logits": LOGITS[0].tolist()})
     getattr(frame, f"to_{ending}")(tmp_path / f"m.{ending}", index=False)
@@ -410,6 +411,7 @@ def test_sparse_matrices_are_read_as_scipy_reads_them(kind, samples: int, tmp_pa
     assert np.array_equal(vote.predictions, PROBABILITIES[:, :samples])
 
 
+@pytest.mark.filterwarnings("ignore:.* has only one model")
 def test_the_parts_of_a_sparse_matrix_without_a_format_are_read_as_csr(tmp_path: Path) -> None:
     values = np.where(PROBABILITIES[0] > 0.2, PROBABILITIES[0], 0)
     matrix = sparse.csr_matrix(values)

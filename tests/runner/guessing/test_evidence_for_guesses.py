@@ -108,6 +108,7 @@ def test_numbers_whose_order_never_changes_are_no_scores(tmp_path: Path) -> None
     question_about(places, "give one answer to all samples in lat, lon")
 
 
+@pytest.mark.filterwarnings("ignore:no vote for y")
 def test_a_model_cannot_give_itself_more_votes_without_a_word(tmp_path: Path) -> None:
     scores = np.eye(3)[TRUE] * 0.7 + 0.1
     for name in MODELS[:3]:

@@ -34,6 +34,7 @@ def test_a_first_row_that_begins_with_no_answer_is_a_sample(tmp_path: Path, firs
     assert [*map(str, result.answers[1:])] == [*"011" * 9]
 
 
+@pytest.mark.filterwarnings("ignore:.* has only one model")
 def test_scores_of_one_model_among_fields_that_repeat_are_asked_about() -> None:
     sure = np.linspace(0.1, 0.9, len(PETS))
     table = pd.DataFrame({"p_cat": sure, "p_dog": 1 - sure})

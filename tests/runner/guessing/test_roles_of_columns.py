@@ -205,6 +205,7 @@ def test_a_first_row_that_could_be_names_or_a_sample(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first", ["0", "3"])
+@pytest.mark.filterwarnings("ignore:.* has only one model")
 def test_the_outputs_tell_whether_labels_have_a_header(first: str, tmp_path: Path) -> None:
     np.save(tmp_path / "m.npy", PROBABILITIES[0])
     outputs = tmp_path / "m.npy"
