@@ -82,6 +82,22 @@ class Client:
         self.inputs = 0
         self._left, self._since = rate * _BURST, monotonic()
 
+    def _refill(self) -> None:
+        now = monotonic()
+        self._left = min(self._left + (now - self._since) * self.rate, self.rate * _BURST)
+        self._since = now
+
+    def seconds_over_limit(self) -> float:
+        """Return 0 unless the rate limit refuses every request now, whatever its size.
+
+        Otherwise, return the seconds after which it admits any request.  Nothing is charged.
+        """
+        if self.rate == math.inf:
+            return 0.0
+        self._refill()
+        burst = self.rate * _BURST
+        return (burst - self._left) / self.rate if self._left < min(1, burst) else 0.0
+
     def seconds_to_wait(self, inputs: int) -> float:
         """Apply the rate limit to a request with this many ``inputs``; return the seconds to wait.
 
@@ -89,9 +105,7 @@ class Client:
         client.
         """
         if self.rate < math.inf:
-            now = monotonic()
-            self._left = min(self._left + (now - self._since) * self.rate, self.rate * _BURST)
-            self._since = now
+            self._refill()
             # Cap at the burst size, or a larger request could never be admitted.
             if self._left < min(inputs, self.rate * _BURST):
                 return (min(inputs, self.rate * _BURST) - self._left) / self.rate

@@ -22,6 +22,10 @@ class RunsError(ClusterError):
     """Error for a node folder that is in use by a running node."""
 
 
+class DiskFullError(ClusterError):
+    """Error for a history that cannot be written or copied, as the disk is full."""
+
+
 class NotYetError(ClusterError):
     """Error for a new node whose keys the cluster has not accepted yet."""
 

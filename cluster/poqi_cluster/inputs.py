@@ -9,7 +9,7 @@ import json
 import re
 from collections.abc import Iterator, Sequence
 from itertools import chain
-from typing import cast
+from typing import NoReturn, cast
 
 import numpy as np
 from msgspec import msgpack
@@ -93,17 +93,20 @@ def _numbers(values: object) -> Inputs | None:
 
 def _canonical(value: object) -> bytes:
     try:
-        text = json.dumps(value, allow_nan=False, default=_plain)
+        text = json.dumps(value, default=_plain)
         return json.dumps(
-            json.loads(text, parse_float=_number),
+            json.loads(text, parse_float=_number, parse_constant=_refuse_constant),
             allow_nan=False,
             ensure_ascii=False,
             separators=(",", ":"),
             sort_keys=True,
         ).encode()
     except (TypeError, ValueError, RecursionError) as error:
-        hint = "; write null for a missing number" if "float" in str(error) else ""
-        raise ValueError(f"an input must be a JSON value: {error}{hint}") from None
+        raise ValueError(f"an input must be a JSON value: {error}") from None
+
+
+def _refuse_constant(name: str) -> NoReturn:
+    raise ValueError(f"{name} is not one; write null for a missing number")
 
 
 def _plain(value: object) -> object:
@@ -161,8 +164,10 @@ def read_inputs(frame: InputsFrame) -> Inputs:
         except (TypeError, ValueError) as error:
             raise WireError(f"its data does not match its shape: {error}") from None
         inputs = cast("Inputs", array)
-    if not inputs.ndim or not 0 < len(inputs) <= MOST_INPUTS:
+    if not inputs.ndim or not len(inputs):
         raise WireError("it has no inputs")
+    if len(inputs) > MOST_INPUTS:
+        raise WireError(f"it has {len(inputs):,} inputs, more than {MOST_INPUTS:,}")
     return inputs
 
 

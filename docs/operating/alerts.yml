@@ -15,6 +15,9 @@ groups:
           summary: "{{ $labels.instance }} is connected to too few nodes to decide anything"
       - alert: PoqiNoAnswers
         expr: poqi_waiting > 0 and poqi_seconds_since_decision > 60
+        # Idle time counts, too, so a single scrape can meet the first request after a quiet minute.
+        # Keep this longer than the scrape interval.
+        for: 90s
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} requests wait at {{ $labels.instance }}, and nothing is decided"

@@ -1,6 +1,7 @@
 # Prometheus asks the four nodes of a cluster "lab" on this machine.
 scrape_configs:
   - job_name: poqi
+    scrape_interval: 15s
     scheme: https
     authorization: {credentials_file: lab/token}
     tls_config: {ca_file: lab/certificates.pem}

@@ -78,13 +78,19 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.only_new and arguments.since is None:
         raise CommandError("--only-new needs --since, with the head that a full audit has saved")
     try:
-        since = SignedHead.of(read_note(arguments.since)).head if arguments.since else None
-    except ValueError as error:
+        saved = SignedHead.of(read_note(arguments.since)) if arguments.since else None
+    except ValueError:
         raise CommandError(
-            f"{arguments.since} cannot be used: {error}; --save writes one"
+            f"{arguments.since} is damaged, or is not a checkpoint; --save writes one"
         ) from None
+    since = saved.head if saved else None
     check_writable(arguments.save)
     with opened_history(arguments.cluster, arguments.file) as reader:
+        if saved and saved.is_damaged(reader.keys):
+            raise CommandError(
+                f"{arguments.since} is damaged: its signatures do not match its head; use a copy "
+                "of the file, or save a new head with a full audit"
+            )
         with StepProgress(None, "entries") as progress:
             found = audit(
                 reader,

@@ -23,7 +23,7 @@ from poqi_cluster.admin.membership import Operator
 from poqi_cluster.admin.provision import known_models
 from poqi_cluster.config import CLUSTER_FILE, NODE_FILE, TLS_FILE, NodeFolder, read_node
 from poqi_cluster.decision import DecidedBatch
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import ClusterError, DiskFullError
 from poqi_cluster.history.damage import checked_parts
 from poqi_cluster.history.pruning import Retention
 from poqi_cluster.history.recorder import Recorder
@@ -232,9 +232,9 @@ def _copy_history(history: Path, copy: Path) -> str:
             file.copy_to(copy)
         for _ in checked_parts(copy):
             pass
+    except DiskFullError:
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC)) from None
     except ClusterError as error:
-        if "disk is full" in str(error):
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC)) from None
         copy.unlink(missing_ok=True)
         return str(error).replace(str(copy), str(history))
     return ""

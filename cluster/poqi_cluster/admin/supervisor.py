@@ -1,6 +1,6 @@
 """Start nodes, share processor cores among them, and stop on Ctrl-C or a closed terminal.
 
-SIGHUP makes a node reload its settings.
+SIGHUP makes a node reload its settings (:mod:`.signals`).
 """
 
 import asyncio
@@ -13,12 +13,12 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from types import FrameType
 from typing import NamedTuple
 
 from poqi_cluster.admin.backup import BACKUP_FILE
 from poqi_cluster.admin.create import adopt_cluster
 from poqi_cluster.admin.folders import folders_to_start
+from poqi_cluster.admin.signals import end_in_time, handling, reloads_held
 from poqi_cluster.client.cluster import Cluster
 from poqi_cluster.config import (
     CLUSTER_FILE,
@@ -170,15 +170,6 @@ def _own_folder(folder: Path, listen: str) -> tuple[NodeFolder, bool]:
     return read_node(folder), False
 
 
-def _has_terminal() -> bool:
-    """Return whether this process has a terminal that is still open."""
-    try:
-        os.close(os.open("/dev/tty", os.O_RDONLY))
-    except OSError:
-        return False
-    return True
-
-
 async def _run_until_signal(
     begin: Callable[[], Service], log: NodeLog, wait: Callable[[], Awaitable[None]] | None
 ) -> None:
@@ -189,29 +180,34 @@ async def _run_until_signal(
     """
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
     assert task is not None
-    running, reloading = list[Service](), set[asyncio.Task[None]]()
-    has_terminal = _has_terminal()
+    running: asyncio.Future[Service] = loop.create_future()
+    reloading = set[asyncio.Task[None]]()
 
-    def reload() -> None:
-        """Handle SIGHUP: stop the node if its terminal was closed, or else reload its settings."""
-        if has_terminal and not _has_terminal():
-            task.cancel()
-        else:
-            reloading.update(asyncio.create_task(service.reload()) for service in running)
+    async def reload() -> None:
+        await (await asyncio.shield(running)).reload()  # A node that is starting does so later.
 
-    loop.add_signal_handler(signal.SIGHUP, reload)
-    for wish in (signal.SIGINT, signal.SIGTERM):
-        # If Ctrl-C is pressed twice, cancel only once, so that the shutdown stays clean.
-        loop.add_signal_handler(wish, lambda: task.cancelling() or task.cancel())
-    with suppress(asyncio.CancelledError):
+    def begin_reload() -> None:
+        reloading.add(begun := asyncio.create_task(reload()))
+        begun.add_done_callback(reloading.discard)
+
+    def stop() -> None:
+        end_in_time()
+        loop.call_soon_threadsafe(task.cancel)
+
+    with (
+        handling(stop, partial(loop.call_soon_threadsafe, begin_reload)),
+        suppress(asyncio.CancelledError),
+    ):
         if wait is not None:
             await wait()
-        running.append(begin())
-        await _serve(running[0], log)
+        await _serve(begin(), log, running.set_result)
 
 
-async def _serve(service: Service, log: NodeLog) -> None:
-    """Run a node, and answer requests of clients, until it is stopped."""
+async def _serve(service: Service, log: NodeLog, started: Callable[[Service], None]) -> None:
+    """Run a node, and answer requests of clients, until it is stopped.
+
+    ``started`` is called once, when the node has loaded its model and listens.
+    """
     interface = HttpApi(service)
     runner = await interface.open()
     is_first, address, moved = True, service.node.folder.member.http, asyncio.Event()
@@ -222,6 +218,7 @@ async def _serve(service: Service, log: NodeLog) -> None:
         if is_first:
             where = f"clients at https://{node.folder.member.http}"
             log.say(f"node {node.number}, process {os.getpid()}: {where}")
+            started(service)
         else:  # After a membership change the node can have another number, keys and address.
             log.begin(node.number)
             interface.renew()
@@ -263,32 +260,34 @@ def _run_all(nodes: list[Path], options: StartOptions) -> Exit:
     command = [sys.executable, "-m", "poqi", "cluster", "start", *given]
     log = NodeLog(in_json=options.log_in_json)
     threads = max(1, cores() // len(nodes))
-    environment = {"OMP_NUM_THREADS": str(threads), **os.environ}  # The models share this machine.
     log.say(f"starting {counted(len(nodes), 'node')}; Ctrl-C ends them")
-    processes = {node: subprocess.Popen([*command, str(node)], env=environment) for node in nodes}
-    wished = False
+    processes, wished = dict[Path, subprocess.Popen[bytes]](), False
 
-    def end(number: int, frame: FrameType | None) -> None:
+    def end() -> None:
         nonlocal wished
         wished = True
-        for process in processes.values():
-            process.terminate()
 
-    def reload(number: int, frame: FrameType | None) -> None:
+    def reload() -> None:
         for process in processes.values():
             process.send_signal(signal.SIGHUP)
 
-    for wish in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(wish, end)
-    signal.signal(signal.SIGHUP, reload)
-    running = dict(processes)
-    while running:
-        time.sleep(_CHECK_EVERY)
-        for node, process in list(running.items()):
-            if process.poll() is not None:
-                del running[node]
-                if not wished and process.returncode:
-                    again = f"poqi cluster start {node} starts it again"
-                    log.say(f"{node.name} has ended; {again}", is_error=True)
+    with handling(end, reload):
+        environment = {"OMP_NUM_THREADS": str(threads), **os.environ}  # Models share this machine.
+        for node in nodes:
+            with reloads_held():
+                processes[node] = subprocess.Popen([*command, str(node)], env=environment)
+        running = dict(processes)
+        while running and not wished:
+            time.sleep(_CHECK_EVERY)
+            for node, process in list(running.items()):
+                if process.poll() is not None:
+                    del running[node]
+                    if not wished and process.returncode:
+                        again = f"poqi cluster start {node} starts it again"
+                        log.say(f"{node.name} has ended; {again}", is_error=True)
+        for process in running.values():
+            process.terminate()
+        for process in running.values():
+            process.wait()
     failed = any(process.returncode for process in processes.values())
     return Exit.FAILED if failed and not wished else Exit.OK

@@ -19,6 +19,7 @@ from msgspec import DecodeError, json
 
 from poqi_cluster.config import ClusterDescription, host_and_port
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.network.names import LONGEST_LOOKUP
 from poqi_cluster.network.tls import client_context
 from poqi_cluster.network.transport import NEXT_ADDRESS, reason_of
 from poqi_cluster.network.wire import MESSAGE_PACK
@@ -54,7 +55,8 @@ class NodeRequests:
     def __init__(self, cluster: ClusterDescription, token: str, seconds: float) -> None:
         """Prepare for requests.
 
-        ``token`` is the client's bearer token.  ``seconds`` is the timeout for a node's response.
+        ``token`` is the client's bearer token.  ``seconds`` is the timeout for a node's response,
+        which does not count the look-up of its name.
         """
         self._cluster, self._token, self._seconds = cluster, token, seconds
         self._context = client_context(cluster)
@@ -123,6 +125,10 @@ class NodeRequests:
 
             answers.put((node, _response(send, connection, address)))
 
+        def deadline(node: int) -> float:
+            connection, began = running[node]
+            return began + connection.lookup_seconds(since=began) + limit
+
         try:
             while waiting or running:
                 now = time.monotonic()
@@ -134,23 +140,22 @@ class NodeRequests:
                     Thread(target=wait, args=(node, connection, address), daemon=True).start()
                     next_at, patience = now + patience, 2 * patience
                     continue
-                first, (slowest, began) = next(iter(running.items()))
-                ends = began + limit
+                first = min(running, key=deadline)
+                ends = deadline(first)
                 try:
                     until = min(next_at, ends) if waiting else ends
                     node, said = answers.get(timeout=max(until - now, 0))
                 except Empty:
-                    if time.monotonic() < ends:
+                    if time.monotonic() < deadline(first):
                         continue
                     node, said = first, _no_response(self._cluster.members[first].http, "timed out")
-                    _interrupt(slowest)
-                    del running[node]
+                    _interrupt(running.pop(node)[0])
                 else:
                     if node not in running:  # The answer comes after the node was given up.
                         continue
                     connection, began = running.pop(node)
                     self._keep(node, connection)
-                    took = time.monotonic() - began
+                    took = time.monotonic() - began - connection.lookup_seconds(since=began)
                     self._usual += (took - self._usual) / 8
                     heard += not isinstance(said, ClusterError)
                     if heard >= enough:
@@ -177,6 +182,13 @@ class _Connection(HTTPSConnection):
         host, port = host_and_port(address)
         super().__init__(host, port, timeout=seconds, context=context)
         self._tls, self._seconds = context, seconds
+        self._lookup = -math.inf, -math.inf
+        """When the latest look-up of the host name began, and when it ended or infinity."""
+
+    def lookup_seconds(self, since: float) -> float:
+        """Return how long a request that began at ``since`` has waited for the resolver."""
+        began, ended = self._lookup
+        return min(min(ended, time.monotonic()) - began, LONGEST_LOOKUP) if began >= since else 0.0
 
     def connect(self) -> None:
         """Connect to the first address that presents the TLS certificate of a cluster member.
@@ -184,7 +196,12 @@ class _Connection(HTTPSConnection):
         Raises:
             OSError: the node answers at none of its addresses.
         """
-        addresses = getaddrinfo(self.host, self.port, type=SOCK_STREAM)
+        began = time.monotonic()
+        self._lookup = began, math.inf
+        try:
+            addresses = getaddrinfo(self.host, self.port, type=SOCK_STREAM)
+        finally:
+            self._lookup = began, time.monotonic()
         problem = OSError("the host name does not resolve to an address")
         for first in range(len(addresses)):
             in_order = addresses[first:] + addresses[:first]

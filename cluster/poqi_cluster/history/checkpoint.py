@@ -148,6 +148,21 @@ class SignedHead(NamedTuple):
             if has_signed(key, signed, self.signatures.get((origin, _key_id(origin, key)), b""))
         )
 
+    def is_damaged(self, keys: Iterable[bytes]) -> bool:
+        """Return whether it names some of these public ``keys``, but none has signed this head.
+
+        One valid signature shows that the head is as it was signed.  Without a signature of a known
+        key, nothing shows either.
+        """
+        text, valid = head_text(self.head).encode(), list[bool]()
+        for key in keys:
+            for (name, key_id), signature in self.signatures.items():
+                if key_id == _key_id(name, key):
+                    valid.append(has_signed(key, text, signature))
+                elif key_id == _key_id(name, key, _COSIGNATURE):
+                    valid.append(cosigned_at(key, self.head, signature) is not None)
+        return bool(valid) and not any(valid)
+
     def vouching(self, clusters: Iterable[ClusterDescription]) -> ClusterDescription | None:
         """Return the latest of the epochs ``clusters`` in which more than f members signed."""
         for cluster in sorted(clusters, key=lambda cluster: -cluster.epoch):

@@ -63,6 +63,7 @@ class HistoryReader:
         is_earlier: whether the cluster has begun another history since.
         clusters: the epochs of this history that the folder knows, by number.
         cluster: the latest of them.
+        keys: the public keys of the members in all known epochs, also those of other histories.
         replicas: each node's copy of the history.
         checkpoint: the latest head that more than f current members have signed; None if no node
             shows one.
@@ -100,6 +101,7 @@ class HistoryReader:
                 else f"{folder} keeps no history; poqi cluster history {folder} --start begins one"
             )
         self.cluster = self.clusters[max(self.clusters)]
+        self.keys = {member.key for one in known.values() for member in one.members}
         self.folder, self.folders = folder, _folders(folder, self.cluster)
         self.has_only_files, self.is_earlier = bool(files), origin != client.description.history
         earlier = (cluster for epoch, cluster in known.items() if epoch < min(self.clusters))

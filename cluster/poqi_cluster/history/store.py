@@ -20,7 +20,7 @@ from typing import NamedTuple, Self
 
 from msgspec import Struct, structs
 
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.errors import ClusterError, DiskFullError
 from poqi_cluster.history.checkpoint import history_id
 from poqi_cluster.history.entry import PREFIX
 from poqi_cluster.history.tree import SHA256, TILE, completed_by, halves, read_leaf, with_leaves
@@ -138,6 +138,7 @@ class HistoryFile:
     """
 
     _verb = "read"
+    _lacks_tables = False
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -157,6 +158,7 @@ class HistoryFile:
 
     def _prepare(self) -> None:
         found = self._number("PRAGMA user_version")
+        self._lacks_tables = not found  # One transaction writes the tables and the format.
         if found > _FORMAT:
             raise ClusterError(f"{self.path} cannot be used: {too_new_error(found, _FORMAT, '')}")
 
@@ -168,9 +170,10 @@ class HistoryFile:
             told = f"cannot {self._verb} {self.path}: {error}"
             if self._verb == "write" and not isinstance(error, sqlite3.OperationalError | OSError):
                 told += "; move the damaged file away, and the node fetches it from its peers"
-            elif "no such table" in told:
+            elif self._lacks_tables:
                 told += "; a plain copy of a running node's file is not whole, but a backup is"
-            raise ClusterError(told) from None
+            is_full = getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_FULL
+            raise (DiskFullError if is_full else ClusterError)(told) from None
 
     def _number(self, query: str, *values: float) -> int:
         (found,) = self._database.execute(query, values).fetchone()
@@ -356,7 +359,7 @@ class HistoryStore(HistoryFile):
 
     def _prepare(self) -> None:
         super()._prepare()
-        is_new = not self._number("PRAGMA user_version")
+        is_new, self._lacks_tables = self._lacks_tables, False
         if is_new:
             self._database.execute("PRAGMA auto_vacuum = FULL")
         self._database.execute("PRAGMA journal_mode = WAL")

@@ -21,6 +21,7 @@ from poqi_cluster.certificate import Certificate, CertificateError, result_hash,
 from poqi_cluster.config import ClusterDescription, Member, NodeFolder, read_cluster, write_cluster
 from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.membership.changes import ACCEPTED, approved_cluster, change_request
+from poqi_cluster.network.names import LONGEST_LOOKUP
 from poqi_cluster.network.tls import client_context
 from poqi_cluster.network.wire import MemberChangesFrame, StateFrame, WireError, hashed, packed
 from poqi_cluster.storage.documents import FORMAT, read_json
@@ -255,8 +256,8 @@ ASK_EVERY = 5.0
 """Seconds between polls for missed membership changes.  A node polls only while it has too few
 connected peers to decide anything."""
 
-_PATIENCE = ClientTimeout(5.0)
-"""Timeout in seconds for the answer of a node."""
+_PATIENCE = ClientTimeout(total=LONGEST_LOOKUP + 5.0, sock_connect=5.0, sock_read=5.0)
+"""Timeouts in seconds for the answer of a node; only the total counts the look-up of its name."""
 
 _MOST_SENT = 16
 """Maximum number of membership change proofs in one frame."""

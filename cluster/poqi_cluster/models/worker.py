@@ -82,7 +82,11 @@ class ProcessEndedError(ClusterError):
 
 
 class FunctionProcess(Generic[Argument, Returned]):
-    """Function that runs in its own subprocess, one call at a time."""
+    """Function that runs in its own subprocess, one call at a time.
+
+    Attributes:
+        timeout: the seconds that one call may take.
+    """
 
     def __init__(
         self,
@@ -100,7 +104,7 @@ class FunctionProcess(Generic[Argument, Returned]):
             loading_seconds: the timeout for ``load``.
         """
         self._name = name
-        self._seconds = seconds
+        self.timeout = seconds
         self._load, self._loading_seconds = load, loading_seconds
         self._turn = asyncio.Lock()
         self._process: multiprocessing.process.BaseProcess | None = None
@@ -115,19 +119,20 @@ class FunctionProcess(Generic[Argument, Returned]):
         context = multiprocessing.get_context("spawn")
         self._connection, theirs = context.Pipe()
         process = context.Process(target=_serve, args=(theirs, self._load), daemon=True)
-        # Ctrl-C reaches every process of a terminal, but this one must end with the node.  The
-        # resource tracker is started first, since start() would unblock the signal for it.
-        resource_tracker.ensure_running()
-        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+        # Ctrl-C and SIGHUP can reach the whole process group, but this process must end with the
+        # node.  The resource tracker is started first, since starting it unblocks SIGINT.
+        before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP})
         try:
+            resource_tracker.ensure_running()
+            signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
             process.start()
             self._process = process
         finally:
-            signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
+            signal.pthread_sigmask(signal.SIG_SETMASK, before)
         theirs.close()
         try:
             await self._answer(self._loading_seconds)
-        except ClusterError:
+        except (ClusterError, asyncio.CancelledError):
             self.stop()
             raise
 
@@ -147,8 +152,13 @@ class FunctionProcess(Generic[Argument, Returned]):
             ClusterError: the function cannot be loaded.
         """
         async with self._turn:
-            if self._process is None:
-                await self.start()
+            await self._start_if_ended()
+
+    async def _start_if_ended(self) -> None:
+        # The kernel may have killed an idle process for its memory.  No input is to blame for that.
+        if self._process is None or not self._process.is_alive():
+            self.stop()
+            await self.start()
 
     async def call(self, argument: Argument, seconds: float | None = None) -> Returned:
         """Call the function in its process, restarting the process if necessary.
@@ -160,12 +170,11 @@ class FunctionProcess(Generic[Argument, Returned]):
             ClusterError: the function failed; the message says why.
         """
         # A cancelled call must still consume its reply, or the next call would get it.
-        return await asyncio.shield(self._call(argument, seconds or self._seconds))
+        return await asyncio.shield(self._call(argument, seconds or self.timeout))
 
     async def _call(self, argument: Argument, seconds: float) -> Returned:
         async with self._turn:
-            if self._process is None:
-                await self.start()
+            await self._start_if_ended()
             return cast("Returned", await self._answer(seconds, argument))
 
     async def _answer(self, seconds: float, *arguments: Argument) -> Returned | None:
@@ -423,7 +432,7 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
 
     def replaced_by(self, model: str, cluster: ClusterDescription) -> "ModelProcess":
         """Return a process for another ``model`` with the same timeout."""
-        return ModelProcess(model, self._seconds, cluster.classes, cluster.decimals)
+        return ModelProcess(model, self.timeout, cluster.classes, cluster.decimals)
 
     async def classify(self, inputs: Inputs, *, in_parts: bool = False) -> Labels | str:
         """Return the label of each input, or an error message if the model gave none.
@@ -434,7 +443,7 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
         self.has_ended = False
         try:
             if in_parts:
-                labels, self.problem = await answer_despite_crashes(self, inputs, self._seconds)
+                labels, self.problem = await answer_despite_crashes(self, inputs, self.timeout)
             else:
                 labels, self.problem = await self.call(inputs)
         except ClusterError as error:

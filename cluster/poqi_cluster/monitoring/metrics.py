@@ -76,7 +76,7 @@ class NodeStatus:
         sample: the number of the next input to decide.  Inputs are numbered from 0.
         ballot: the current ballot, which is the number of failed attempts to decide ``sample``.
         waiting: how many requests the nodes have not decided yet.
-        connected: the numbers of the other nodes to which the node is connected.
+        connected: the numbers of the other nodes to which the node is connected in both directions.
         counts: the counters of the node since its start.
         epoch: the node's epoch; None if its release does not support membership changes.
         problems: descriptions of the node's current problems (:mod:`.health`).
@@ -146,7 +146,7 @@ _GAUGES = {
     "ballot": "Failed attempts to decide the next input, as leaders did not answer.",
     "waiting": "Requests that the nodes have not decided yet.",
     "epoch": "Number of membership changes so far.",
-    "connected": "Other nodes to which the node is connected.",
+    "connected": "Other nodes to which the node is connected in both directions.",
     "needed": "Nodes that are needed to decide, including this one.",
     "seconds_since_decision": "Time since the last decision, or since the start.",
     "disk_free_bytes": "Free space on the disk with the journal.",
@@ -214,5 +214,5 @@ def metrics(
     add("latency_seconds", "histogram", "How long clients waited for their answers.", waited)
     others = (peer for peer in range(nodes) if peer != status.node)
     there = [_sample("peer", "node", peer, peer in status.connected) for peer in others]
-    add("peer", "gauge", "1 if the node is connected to this peer.", there)
+    add("peer", "gauge", "1 if the node is connected to this peer in both directions.", there)
     return "\n".join(lines) + "\n"

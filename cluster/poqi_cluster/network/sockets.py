@@ -23,6 +23,10 @@ _SETTING = re.compile(r"(\[[^]]*\]|[^:]*)(?::(\d{1,9}))?|(.*:.*:.*)")
 
 _LOCAL = "localhost"
 
+CLOSING = 2.0
+"""Seconds that requests in progress get when the port for clients is closed.  aiohttp waits up to
+twice as long, and then closes their connections."""
+
 
 def listen_setting(text: str) -> tuple[str, int | None]:
     """Parse ``host``, ``host:port`` or ``:port`` into ``(host, port)``.

@@ -18,13 +18,14 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, suppress
 from itertools import count
 from time import monotonic
-from typing import cast
+from typing import NamedTuple, cast
 
 from aiohappyeyeballs import start_connection
 from msgspec import DecodeError, msgpack
 
 from poqi_cluster.config import NodeFolder, host_and_port
 from poqi_cluster.monitoring.log import LOG
+from poqi_cluster.network.names import addresses_of
 from poqi_cluster.network.sockets import listen_for_nodes
 from poqi_cluster.network.tls import tls_context
 from poqi_cluster.network.wire import ALPN_NAME, LARGEST_FRAME, THIRD_FORMAT, Greeting, WireError
@@ -316,8 +317,8 @@ _CHECK_EVERY = 1.0
 
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.05, 0.5
 _CONNECTING = 2.0
-"""Timeout in seconds for opening a TCP connection.  The operating system alone would retry for much
-longer."""
+"""Timeout in seconds for opening a TCP connection, once the addresses are known.  The operating
+system alone would retry for much longer."""
 
 _RECONNECTING = 3.0
 """Seconds after a membership change during which a node assumes that enough peers are connected.
@@ -336,6 +337,13 @@ _HANDSHAKE, _RETRIED_AFTER = 5.0, 1.0
 peer itself connects to this node.  The peer is then known to be running, so a new attempt is likely
 to succeed.
 """
+
+
+class Unreached(NamedTuple):
+    """The address of a peer, and why the latest attempt to connect to it failed."""
+
+    address: str
+    reason: str
 
 
 class Connections:
@@ -384,11 +392,8 @@ class Connections:
         self._strangers: dict[asyncio.Task[None], None] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self._listeners: list[socket.socket] = []
-        self.unreached: dict[int, str] = {}
-        """For each unreachable peer, why the latest connection attempt failed.
-
-        The keys are node numbers, and the values have the form "address: reason".
-        """
+        self.unreached: dict[int, Unreached] = {}
+        """Peer number -> why it cannot be reached."""
 
     async def open(self) -> None:
         """Open the node's port, and start connecting to all peers.
@@ -424,10 +429,15 @@ class Connections:
         return set(self._links)
 
     @property
+    def both_ways(self) -> set[int]:
+        """Numbers of the nodes to which messages can be sent, and from which messages arrive."""
+        return self.connected & self.incoming
+
+    @property
     def taking_part(self) -> int:
         """Number of nodes that can take part in decisions, including this node."""
         # After a membership change, all nodes need some time to connect to each other again.
-        there = len(self._links) + 1
+        there = len(self.both_ways) + 1
         return max(there, self._needed) if monotonic() < self.reconnects_until else there
 
     def allow_time_to_reconnect(self) -> None:
@@ -436,8 +446,10 @@ class Connections:
 
     @property
     def incoming(self) -> set[int]:
-        """Numbers of the nodes that have opened a connection to this one."""
-        return {link.peer for link in self._accepted if link.peer is not None}
+        """Numbers of the nodes that have a connection to this one, on which data still arrives."""
+        # A firewall drops packets without closing the connection.  A peer pings once a second.
+        heard = (link.peer for link in self._accepted if link.idle <= _PATIENCE)
+        return {peer for peer in heard if peer is not None}
 
     def understands(self, peer: int, format: int) -> bool:
         """Return whether ``peer`` is connected and supports the message ``format``."""
@@ -492,7 +504,7 @@ class Connections:
                     del links[peer]
                     self._changed(peer)
             except OSError as error:
-                self.unreached[peer] = f"{address}: {reason_of(error)}"
+                self.unreached[peer] = Unreached(address, reason_of(error))
             await asyncio.sleep(pause)
             pause = min(2 * pause, _LONGEST_PAUSE)
 
@@ -519,8 +531,8 @@ class Connections:
         """
         loop = asyncio.get_running_loop()
         host, port = host_and_port(address)
+        places = list(await addresses_of(host, port))
         async with asyncio.timeout(_CONNECTING) as limit:
-            places = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
             first = attempt % len(places)
             with ExitStack() as closing:
                 connection = closing.enter_context(

@@ -17,8 +17,11 @@ from poqi_core.version import __version__, too_new_error
 LARGEST_FRAME = 1 << 25
 """Maximum size of a frame in bytes."""
 
-LARGEST_WITHOUT_INPUTS = 1 << 20
-"""Maximum size in bytes of a frame that contains no inputs of clients."""
+_LARGEST_WITHOUT_INPUTS = 1 << 20
+"""Maximum size in bytes of a frame that contains neither inputs of clients nor evidence."""
+
+_BYTES_PER_VOTE = 17
+"""Most bytes that one node's answer to one input takes in a message: 16 digits and a comma."""
 
 MESSAGE_PACK = "application/msgpack"
 """Content type of HTTP requests whose body is a frame."""
@@ -308,6 +311,18 @@ def unpacked(data: bytes) -> Frame:
         return _DECODER.decode(data)
     except DecodeError as error:
         raise WireError(str(error)) from None
+
+
+def largest_size(frame: Frame, votes: int) -> int:
+    """Return the most bytes that an honest node needs for a frame of this kind.
+
+    ``votes`` is the number of nodes times the number of inputs in the largest batch.
+    """
+    if isinstance(frame, InputsFrame | ForwardedFrame | EntriesFrame):
+        return LARGEST_FRAME
+    # A proposal has the votes twice: in its evidence, and in the lock that it quotes.
+    evidence = 2 * votes * _BYTES_PER_VOTE if isinstance(frame, MessageFrame) else 0
+    return _LARGEST_WITHOUT_INPUTS + evidence
 
 
 def inputs_frame(data: bytes) -> InputsFrame:

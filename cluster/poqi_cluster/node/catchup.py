@@ -5,13 +5,14 @@ how often), and buffers messages about later batches meanwhile.
 
 After a restart, the peers report the latest signatures that they have seen from this node.  If the
 journal lacks one, it is an old copy and the node could contradict that signature, so it must stop.
-It signs nothing until enough peers have reported.
+It signs nothing until enough peers have reported.  Peers forget these signatures when they restart,
+so the node notes the finding in its folder (:mod:`.outdated`).
 """
 
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable
 
-from poqi_cluster.errors import ClusterError
+from poqi_cluster.config import NodeFolder
 from poqi_cluster.network.signatures import UnknownEvidenceError
 from poqi_cluster.network.transport import Connections
 from poqi_cluster.network.wire import (
@@ -25,6 +26,7 @@ from poqi_cluster.network.wire import (
     packed,
 )
 from poqi_cluster.node.replica import CoreAndJournal
+from poqi_cluster.storage.outdated import mark_outdated
 from poqi_cluster.storage.records import MessageEntry
 from poqi_core.messages.message_types import EVIDENCE_MESSAGES, BallotChange
 from poqi_core.messages.quoted_signatures import Statement
@@ -179,8 +181,8 @@ _STATEMENTS = {kind.__name__ for kind in EVIDENCE_MESSAGES if issubclass(kind, S
 class JournalCheck:
     """Detector of an outdated journal: an old copy that lacks some of the node's signatures."""
 
-    def __init__(self, core: CoreAndJournal, connections: Connections) -> None:
-        self._core, self._connections = core, connections
+    def __init__(self, folder: NodeFolder, core: CoreAndJournal, connections: Connections) -> None:
+        self._folder, self._core, self._connections = folder, core, connections
         self._signatures: dict[int, dict[str, SignedStatement]] = defaultdict(dict)
         """Peer number -> message type -> that peer's latest signature."""
         self._answered: set[int] = set()
@@ -226,8 +228,4 @@ class JournalCheck:
             ClusterError: the journal is an old copy, or has lost its end.
         """
         if self._is_outdated:
-            raise ClusterError(
-                "other nodes have messages that this node signed but that its journal lacks: the "
-                "journal is an old copy, or is truncated; leave the node stopped, and give it "
-                "new keys: poqi cluster replace"
-            )
+            raise mark_outdated(self._folder)

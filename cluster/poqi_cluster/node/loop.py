@@ -26,7 +26,7 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.declarations import Declarations, DeclaredModel
 from poqi_cluster.history.keeper import HistoryFrame, HistoryKeeper
 from poqi_cluster.history.tree import TILE
-from poqi_cluster.inputs import Inputs, batch_digest, read_inputs, request_of
+from poqi_cluster.inputs import MOST_INPUTS, Inputs, batch_digest, read_inputs, request_of
 from poqi_cluster.membership.changes import (
     approved_cluster,
     cannot_keep_history,
@@ -49,7 +49,6 @@ from poqi_cluster.monitoring.metrics import Counts, HistoryStatus, NodeStatus
 from poqi_cluster.network.transport import PIECE, Connections
 from poqi_cluster.network.wire import (
     FOURTH_FORMAT,
-    LARGEST_WITHOUT_INPUTS,
     SECOND_FORMAT,
     THIRD_FORMAT,
     AnswerFrame,
@@ -58,7 +57,6 @@ from poqi_cluster.network.wire import (
     BatchPart,
     CatchUpFrame,
     Declaration,
-    EntriesFrame,
     FetchFrame,
     ForwardedFrame,
     Frame,
@@ -70,6 +68,7 @@ from poqi_cluster.network.wire import (
     WireError,
     hashed,
     inputs_frame,
+    largest_size,
     packed,
     unpacked,
 )
@@ -83,6 +82,10 @@ from poqi_cluster.node.requests import BusyError, KeptForOthers, RequestPool
 from poqi_cluster.node.timeouts import DelayedActions, Timeouts
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.node.state import NodeState
+
+_STALLED_AFTER = 20.0
+"""Seconds without a decision after which a node that has voted counts as stalled.  The timeout of a
+model is added, since the other nodes may still be waiting for theirs."""
 
 
 class ClusterNode:
@@ -109,6 +112,7 @@ class ClusterNode:
         self._result: asyncio.Future[Sequence[EpochLink]] | None = None
         """Future result of :meth:`run`: the proof of a membership change, or an error.  None until
         the node runs."""
+        self._is_listening = False
         kept = KeptForOthers()
         self._requests = RequestPool(model, self._wake, kept)
         self._answers = ClientAnswers(folder, self._requests)
@@ -124,7 +128,7 @@ class ClusterNode:
         self._timers = DelayedActions(self._run_steps, self._wake)
         self._core = CoreAndJournal(folder, self._send, self._on_decision, kept)
         self._missed = MissedDecisions(self._core, self.connections, self._count_refused)
-        self._journal_check = JournalCheck(self._core, self.connections)
+        self._journal_check = JournalCheck(folder, self._core, self.connections)
         self.lag = Lag(self._core)
         self._batch = CurrentBatch(self._core, self._requests)
         self._leadership = Leadership(
@@ -153,7 +157,7 @@ class ClusterNode:
             count_failed=self._count_failed_ballot,
         )
         self._changes = VotesOnChanges(folder, self._core, self._answers, self._wake)
-        self._model_name = model.name
+        self._model_name, self._model_seconds = model.name, model.timeout
         self.model: DeclaredModel | None = None
         """The model that this node declares; None until the node runs."""
         self._declarations = Declarations(folder)
@@ -169,6 +173,9 @@ class ClusterNode:
         if self._core.change_decision is None:
             self._answers.expire_soon()
         self._batch.resume()
+        self._waits_since: float | None = time.monotonic()
+        """Since when the node has waited for its start, or for the decision on its vote; None if it
+        waits for neither."""
 
     @property
     def counts(self) -> Counts:
@@ -201,6 +208,7 @@ class ClusterNode:
             self._declare(self.model or await asyncio.to_thread(DeclaredModel.of, self._model_name))
             self._changes.resume()
             await self.connections.open()
+            self._is_listening, self._waits_since = True, None
             ready()
             self._wake()
             links = await self._result
@@ -249,6 +257,8 @@ class ClusterNode:
             self.end_epoch(self._changes.proof())
             self._missed.answer()
             self._timers.run(self._timeouts.needed())
+            has_voted = self.state.prediction is not None and len(self._requests) > 0
+            self._waits_since = (self._waits_since or time.monotonic()) if has_voted else None
         except Exception as error:
             self._result.set_exception(error)
 
@@ -287,6 +297,7 @@ class ClusterNode:
         self._speed.note_decision(self._batch.began)
         self._pause.note_decision(waiting, sources.count(self.number))
         self._missed.must_ask |= not self._batch.parts
+        self._waits_since = None
         self._batch.end()
         self._sender.relayed = []
 
@@ -317,7 +328,8 @@ class ClusterNode:
         name, data = request_of(inputs)
         given = self._answers.remembered(name)
         request = Request(data, inputs, self.number, client)
-        is_new = given is None and self._requests.add(name, request, held=len(data) > PIECE)
+        is_held = len(data) > PIECE and self.config.nodes_needed > 1
+        is_new = given is None and self._requests.add(name, request, held=is_held)
         certificate = self._answers.wait(name, len(inputs))
         if given is not None:
             self._core.after_flush.append(partial(self._answers.add_signature, self.number, given))
@@ -463,9 +475,7 @@ class ClusterNode:
 
     def _handle_frame(self, sender: int, data: bytes) -> None:
         frame = unpacked(data)
-        if len(data) > LARGEST_WITHOUT_INPUTS and not isinstance(
-            frame, InputsFrame | ForwardedFrame | EntriesFrame
-        ):
+        if len(data) > largest_size(frame, votes=self.config.nodes * MOST_INPUTS):
             raise WireError("it is too long")
         match frame:
             case MessageFrame():
@@ -561,6 +571,20 @@ class ClusterNode:
         return self._requests.model_queue.last_failure or "it did not answer in time"
 
     @property
+    def has_started(self) -> bool:
+        """Whether the node has loaded its model, and listens for other nodes."""
+        return self._is_listening or time.monotonic() < self.connections.reconnects_until
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether the node has waited too long for its start, or for the decision on its vote.
+
+        Counting connections does not show this, as the peers may be cut off from each other.
+        """
+        since, patience = self._waits_since, _STALLED_AFTER + self._model_seconds
+        return since is not None and time.monotonic() > since + patience
+
+    @property
     def is_catching_up(self) -> bool:
         """Whether the node cannot vote yet, as it lacks decisions or still checks its journal."""
         if time.monotonic() < self.connections.reconnects_until:
@@ -581,7 +605,7 @@ class ClusterNode:
             self.state.sample,
             self.state.ballots.ballot,
             self._requests.undecided,
-            tuple(sorted(self.connections.connected)),
+            tuple(sorted(self.connections.both_ways)),
             replace(self.counts, failures=self._requests.model_queue.failures),
             self.folder.cluster.epoch,
             seconds_since_decision=round(time.monotonic() - self._after_decision.latest, 3),

@@ -25,7 +25,7 @@ from poqi_cluster.membership.epochs import EpochLink
 from poqi_cluster.membership.keys import read_new_node
 from poqi_cluster.models.worker import Labels, ModelProcess
 from poqi_cluster.monitoring.log import LOG
-from poqi_cluster.network.sockets import listen_for_clients, listen_for_nodes
+from poqi_cluster.network.sockets import CLOSING, listen_for_clients, listen_for_nodes
 from poqi_cluster.network.tls import tls_context
 from poqi_cluster.network.wire import StateFrame
 from poqi_cluster.node.replica import CoreAndJournal
@@ -158,7 +158,7 @@ async def wait_to_join(
             closing.enter_context(listener)  # Others check that the port is open.
         application = web.Application()
         application.add_routes([web.get("/v1/status", _status), web.get("/health", _health)])
-        runner = web.AppRunner(application, access_log=None)
+        runner = web.AppRunner(application, access_log=None, shutdown_timeout=CLOSING)
         await runner.setup()
         context = tls_context(folder, server=True)
         context.verify_mode = ssl.CERT_NONE

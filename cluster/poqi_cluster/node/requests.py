@@ -277,12 +277,13 @@ class RequestPool:
         ``inputs`` is the number of inputs that the leader announced for the request.  If this
         number is wrong, the request keeps waiting for another decision.
         """
-        request = self._waiting.get(name)
+        requests = self._held if name in self._held else self._waiting
+        request = requests.get(name)
         if request is None:
             return True
         if len(request.inputs) != inputs:
             return False
-        del self._waiting[name]
+        del requests[name]
         self._keep(name, request)
         return True
 

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from poqi_cluster.config import TLS_FILE, NodeFolder
 from poqi_cluster.monitoring.metrics import NodeStatus
+from poqi_cluster.network.transport import Unreached
 from poqi_cluster.node.loop import ClusterNode
 from poqi_cluster.storage.journal import JOURNAL
 from poqi_traces.text.words import node_names
@@ -63,19 +64,35 @@ _LEAST_ROOM = 1 << 28
 def health_of(node: ClusterNode, problems: Iterable[str]) -> dict[str, object]:
     """Return the answer to ``GET /health``, given the names of the node's current ``problems``.
 
-    A node is healthy if it can vote on the next batch and record it, so that another node may be
-    stopped.  The route needs no token, so the answer must not reveal addresses or model errors.
+    A node is healthy if it can answer a client, vote on the next batch and record it, so that
+    another node may be stopped.  The route needs no token, so the answer must not reveal addresses
+    or model errors.
     """
     said: dict[str, object] = {"healthy": True}
     told = [PROBLEMS[name] for name in problems if name != _LAG]
     if node.history and not node.history.is_sound:
         said["healthy"], told = False, list(dict.fromkeys([PROBLEMS[_HISTORY], *told]))
+    if node.is_stalled and node.has_started:
+        said["healthy"], told = False, list(dict.fromkeys([PROBLEMS[_STUCK], *told]))
     if node.is_catching_up:
         said, told = {"healthy": False, "lag": node.lag.samples}, [PROBLEMS[_LAG], *told]
     if node.connections.taking_part < node.config.nodes_needed:
         said["healthy"] = False
         told.insert(0, "It is connected to too few other nodes to decide anything.")
+    if not node.has_started:
+        said["healthy"] = False
+        told.insert(0, "It is still starting.")
     return said | ({"problems": told} if told else {})
+
+
+def why_no_answer(node: ClusterNode) -> str:
+    """Return why a client of the node would wait in vain; "" if it can expect an answer."""
+    if not node.has_started and (node.is_stalled or node.config.nodes_needed > 1):
+        return "the node is still loading its model"
+    connected, needed = node.connections.taking_part, node.config.nodes_needed
+    if connected < needed:
+        return f"too few nodes are connected: {connected} of the {needed} needed"
+    return "the nodes decide nothing; poqi cluster status may say why" if node.is_stalled else ""
 
 
 def problems_of(node: ClusterNode) -> dict[str, str]:
@@ -156,12 +173,11 @@ class ProblemDetector:
         self,
         status: NodeStatus,
         found: Mapping[str, str],
-        unreached: Mapping[int, str],
+        unreached: Mapping[int, Unreached],
     ) -> Iterator[str]:
         """Update the problems from a new ``status``, and yield log lines about what has changed.
 
-        ``found`` is the result of :func:`problems_of`.  ``unreached`` maps each unreachable peer to
-        "address: reason".
+        ``found`` is the result of :func:`problems_of`.  ``unreached`` has the unreachable peers.
         """
         yield from self._check_peers(status)
         yield from self._check_unreached(unreached)
@@ -200,14 +216,14 @@ class ProblemDetector:
         few = "" if there >= self._needed else f", too few to decide: {self._needed} are needed"
         return (f"{there} nodes are connected" if there > 1 else "no other node is connected") + few
 
-    def _unreached_because(self, unreached: Mapping[int, str], peers: Iterable[int]) -> str:
+    def _unreached_because(self, unreached: Mapping[int, Unreached], peers: Iterable[int]) -> str:
         """Explain why ``peers`` are unreachable, adding a warning if too few are connected."""
         is_enough = len(self._connected) + 1 >= self._needed
         return _reasons_in_words(unreached, peers) + (
             "" if is_enough else f"; {self._connected_in_words()}"
         )
 
-    def _check_unreached(self, unreached: Mapping[int, str]) -> Iterator[str]:
+    def _check_unreached(self, unreached: Mapping[int, Unreached]) -> Iterator[str]:
         """Yield a line for the log as soon as nodes have been unreachable for several checks."""
         self._unreached = Counter({peer: self._unreached[peer] + 1 for peer in unreached})
         lasting = [peer for peer in unreached if self._unreached[peer] >= _CHECKS_TO_REPORT_PEERS]
@@ -247,11 +263,11 @@ class ProblemDetector:
                 yield self.problems[_OUTVOTED]
 
 
-def _reasons_in_words(unreached: Mapping[int, str], peers: Iterable[int]) -> str:
+def _reasons_in_words(unreached: Mapping[int, Unreached], peers: Iterable[int]) -> str:
     """Explain why ``peers`` are unreachable, grouped by reason."""
     by_reason = defaultdict[str, list[str]](list)
     for peer in sorted(peers):
-        where, _, reason = unreached[peer].partition(": ")
+        where, reason = unreached[peer]
         by_reason[reason].append(f"node {peer} at {where}")
     said = (f"{', '.join(places)}: {reason}" for reason, places in by_reason.items())
     return f"cannot reach {'; '.join(said)}"

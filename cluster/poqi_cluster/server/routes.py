@@ -11,147 +11,41 @@ needs a token in the header ``Authorization: Bearer ...``.
 import asyncio
 import math
 import ssl
-import zlib
-from collections.abc import Callable, Mapping
-from contextlib import suppress
 from dataclasses import asdict
 from time import monotonic
 
 from aiohttp import web
 from aiohttp.typedefs import Handler
-from msgspec import DecodeError, json, to_builtins
+from msgspec import json, to_builtins
 
 from poqi_cluster.auth import Client, is_member, needs_token
+from poqi_cluster.certificate import Certificate
 from poqi_cluster.config import TLS_FILE
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.checkpoint import TLOG, history_id
 from poqi_cluster.history.queries import ExtentQuery, query_of, tile_in
-from poqi_cluster.inputs import Inputs, inputs_of, read_inputs, request_of
+from poqi_cluster.inputs import request_of
 from poqi_cluster.membership.changes import TooFewError
-from poqi_cluster.models.worker import FunctionProcess
 from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.monitoring.metrics import Latency, metrics
-from poqi_cluster.network.sockets import listen_for_clients
+from poqi_cluster.network.sockets import CLOSING, listen_for_clients
 from poqi_cluster.network.tls import tls_context
-from poqi_cluster.network.wire import MESSAGE_PACK, WireError, inputs_frame
+from poqi_cluster.network.wire import WireError
 from poqi_cluster.node.loop import ClusterNode
 from poqi_cluster.node.replies import ADVICE, can_be_old
 from poqi_cluster.node.requests import BusyError
-from poqi_cluster.server.health import PROBLEMS, health_of
+from poqi_cluster.server.bodies import LARGEST_BODY, BodyReader
+from poqi_cluster.server.health import PROBLEMS, health_of, why_no_answer
 from poqi_cluster.server.service import Service
-
-LARGEST_BODY = 1 << 25
-"""Maximum size of a request body in bytes, both before and after decompression."""
-
-_AT_ONCE = 1 << 16
-"""Limit that decides whether a JSON body is parsed in a subprocess.
-
-A body of at least this many bytes goes to the subprocess, so that parsing does not block the node.
-"""
-
-_PATIENCE = 60.0
-"""Timeout in seconds for starting the JSON subprocess, and for parsing one body in it."""
-
-_CHUNK, _MOST_MEMBERS = 1 << 16, 10_000
-"""Limits on the work of decompressing a request body.
-
-- ``_CHUNK``: the number of compressed bytes that are processed at a time.
-- ``_MOST_MEMBERS``: a body is rejected if it consists of more gzip files than this.  A body can
-  hold several files in a row, as written by ``cat a.gz b.gz``.
-"""
-
-_GZIP = b"\x1f"
-"""First byte of a body that is compressed with gzip."""
-
-_ANY_HEADER = 32 + zlib.MAX_WBITS
-"""Value of zlib's ``wbits`` that auto-detects a gzip or zlib (HTTP "deflate") header."""
-
-
-def _from_json(body: bytes) -> Inputs | str:
-    """Return the inputs in a JSON body, or the reason why they cannot be read."""
-    document = None
-    with suppress(DecodeError, RecursionError):
-        document = json.decode(body)
-    if not isinstance(document, dict) or "inputs" not in document:
-        return 'the body must be {"inputs": [...]}'
-    try:
-        return inputs_of(document["inputs"])
-    except ValueError as error:
-        return str(error)
-
-
-def _reader() -> Callable[[bytes], Inputs | str]:
-    return _from_json
-
-
-def _unpack(body: bytes) -> bytes:
-    """Decompress a body.
-
-    Raises:
-        ValueError: the body is damaged, or too large once it is decompressed.
-    """
-    header = _ANY_HEADER if body[:1] in (b"", _GZIP) or _has_header(body) else -zlib.MAX_WBITS
-    unpacker, members, data = zlib.decompressobj(header), 1, bytearray()
-    for begins in range(0, len(body), _CHUNK):
-        left = body[begins : begins + _CHUNK]
-        while left := left.lstrip(b"\0") if unpacker.eof else left:  # Skip zero padding.
-            if unpacker.eof:
-                unpacker, members = zlib.decompressobj(header), members + 1
-            try:
-                data += unpacker.decompress(left, LARGEST_BODY + 1 - len(data))
-            except zlib.error as error:
-                raise ValueError(f"the body does not match its Content-Encoding: {error}") from None
-            if len(data) > LARGEST_BODY or members > _MOST_MEMBERS:
-                raise ValueError("the body is too large once it is decompressed")
-            left = unpacker.unused_data
-    if not unpacker.eof:
-        raise ValueError("the body is truncated")
-    return bytes(data)
-
-
-def _has_header(body: bytes) -> bool:
-    """Return whether compressed data begins with a zlib header, which some clients leave out."""
-    return int.from_bytes(body[:2], "big") % 31 == 0 and body[0] & 15 == zlib.DEFLATED
-
-
-class BodyReader:
-    """Parser that extracts the inputs from the bodies of a node's HTTP requests."""
-
-    def __init__(self) -> None:
-        self._process = FunctionProcess("the reader of requests", _PATIENCE, _reader, _PATIENCE)
-
-    async def inputs(self, request: web.Request) -> Inputs:
-        """Return the inputs in the body of a request.
-
-        Raises:
-            ValueError: the body has no valid inputs, or too many.
-            WireError: the body is not valid MessagePack with inputs.
-            ClusterError: parsing took too long, or needed too much memory.
-        """
-        body = await request.read()
-        packings = request.headers.get("Content-Encoding", "identity").lower()
-        for packing in reversed(packings.split(",")):
-            if packing.strip() in ("gzip", "x-gzip", "deflate"):
-                body = await asyncio.to_thread(_unpack, body)
-            elif packing.strip() != "identity":
-                raise ValueError(f"the body is compressed as {packing}; send gzip or plain")
-        if request.content_type == MESSAGE_PACK:
-            return inputs_of(read_inputs(inputs_frame(body)))
-        # Parsing JSON blocks all threads of a process, so long JSON is parsed in another process.
-        read = _from_json(body) if len(body) < _AT_ONCE else await self._process.call(body)
-        if isinstance(read, str):
-            raise ValueError(read)
-        return read
-
-    def close(self) -> None:
-        """Stop the subprocess that parses large JSON bodies."""
-        self._process.stop()
-
 
 _HISTORY = "/v1/history/"
 
-_CHECK_EVERY = 5.0
-"""Seconds between checks that enough nodes are still connected, while a client is waiting."""
+_CHECK_EVERY = 1.0
+"""Seconds between checks that the node can still answer, while a client is waiting."""
+
+_CHECKS_TO_REFUSE = 5
+"""Number of consecutive checks that must fail before the client is refused.  Nodes that have just
+started, or have lost a connection, usually connect sooner."""
 
 
 class HttpApi:
@@ -199,6 +93,7 @@ class HttpApi:
             access_log=None,
             auto_decompress=False,
             handler_cancellation=True,  # Drop requests whose client has disconnected.
+            shutdown_timeout=CLOSING,
         )
         await runner.setup()
         folder = self._node.folder
@@ -233,40 +128,51 @@ class HttpApi:
     def _client_of(self, request: web.Request) -> Client | None:
         return self._service.clients.find(request.headers.get("Authorization", ""))
 
+    def _sender_of(self, request: web.Request) -> Client:
+        """Return the client of a request that was authorised; a reload replaces the object."""
+        client = self._client_of(request)
+        if client is None:
+            raise web.HTTPUnauthorized(text="the client has just been removed from clients.toml")
+        return client
+
+    async def _wait_for(self, asked: asyncio.Future[Certificate]) -> str:
+        """Wait for an answer; return "" once it is there, or the reason why none will come."""
+        failed = 0
+        while not (await asyncio.wait({asked}, timeout=_CHECK_EVERY))[0]:
+            if self._service.has_stopped:
+                return "the node is stopping"
+            reason = why_no_answer(self._node)
+            failed = failed + 1 if reason else 0
+            if failed >= _CHECKS_TO_REFUSE:
+                return reason
+        return ""
+
     async def _classify(self, request: web.Request) -> web.StreamResponse:
-        began = monotonic()
+        began, asks = monotonic(), self._sender_of(request)
+        client = asks.name or request.remote or ""
+
+        def admit() -> None:
+            asks = self._sender_of(request)
+            _refuse_for(asks.seconds_over_limit(), client, asks.rate)
+
         try:
-            inputs = await self._bodies.inputs(request)
+            inputs = await self._bodies.inputs(request, client, admit)
         except (ValueError, WireError) as error:
             return _refusal(400, str(error))
         except ClusterError as error:
             return _refusal(503, str(error))
-        asks = self._client_of(request)
-        if asks is None:
-            return _refusal(401, "the client has just been removed from clients.toml")
-        client = asks.name or request.remote or ""
         if self._node.folder.cluster.epoch and can_be_old(request.headers, request.content_type):
             if self._node.old_clients.has_just_asked_elsewhere(client, request_of(inputs)[0]):
                 return _refusal(410, ADVICE)
-        if pause := asks.seconds_to_wait(len(inputs)):
-            reason = (
-                f"{client} has exceeded its rate limit of {asks.rate:g} inputs per second; try "
-                "again later"
-            )
-            return _refusal(429, reason, {"Retry-After": str(math.ceil(pause))})
+        asks = self._sender_of(request)
+        _refuse_for(asks.seconds_to_wait(len(inputs)), client, asks.rate)
         try:
             asked = self._node.classify(inputs, client)
         except BusyError as error:
             return _refusal(503, str(error))
         try:
-            while not (await asyncio.wait({asked}, timeout=_CHECK_EVERY))[0]:
-                connected, needed = (
-                    self._node.connections.taking_part,
-                    self._node.config.nodes_needed,
-                )
-                if connected < needed:
-                    reason = f"too few nodes are connected: {connected} of the {needed} needed"
-                    return _refusal(503, reason)
+            if reason := await self._wait_for(asked):
+                return _refusal(503, reason)
         finally:
             self._node.give_up(asked)
         self._latency.add(monotonic() - began)
@@ -360,15 +266,24 @@ async def _in_json(request: web.Request, handler: Handler) -> web.StreamResponse
         return await handler(request)
     except web.HTTPException as refusal:
         answer = _refusal(refusal.status, refusal.text or refusal.reason)
-        if "Allow" in refusal.headers:
-            answer.headers["Allow"] = refusal.headers["Allow"]
+        for name in "Allow", "Retry-After":
+            if name in refusal.headers:
+                answer.headers[name] = refusal.headers[name]
         return answer
     except Exception:
         LOG.exception("a request has failed")
         return _refusal(500, "the node has failed; its log says why")
 
 
-def _refusal(
-    status: int, reason: str, headers: Mapping[str, str] | None = None
-) -> web.StreamResponse:
-    return web.json_response({"error": reason}, status=status, headers=headers)
+def _refuse_for(pause: float, client: str, rate: float) -> None:
+    """Refuse the request of a client that must ``pause`` for its rate limit, unless that is 0."""
+    if pause:
+        raise web.HTTPTooManyRequests(
+            text=f"{client} has exceeded its rate limit of {rate:g} inputs per second; try again "
+            "later",
+            headers={"Retry-After": str(math.ceil(pause))},
+        )
+
+
+def _refusal(status: int, reason: str) -> web.StreamResponse:
+    return web.json_response({"error": reason}, status=status)

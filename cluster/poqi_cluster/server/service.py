@@ -27,7 +27,11 @@ from poqi_core.version import __version__
 
 
 class Service:
-    """Long-running node, whose :attr:`node` object is replaced at each membership change."""
+    """Long-running node, whose :attr:`node` object is replaced at each membership change.
+
+    Attributes:
+        has_stopped: True once :meth:`run` has ended.
+    """
 
     def __init__(self, folder: Path, model: ModelProcess, listen: str = "") -> None:
         """Prepare a node; :meth:`run` starts it.
@@ -39,7 +43,7 @@ class Service:
             ClusterError: the folder cannot be used, or the node is already running.
         """
         self._path, self._model, self._listen = folder, model, listen
-        self._reloading = asyncio.Lock()
+        self._reloading, self.has_stopped = asyncio.Lock(), False
         read = self._read()
         self.clients = Clients(read)
         self.node = self.begin(read)
@@ -101,6 +105,7 @@ class Service:
             # The command that removes a node also moves its folder, perhaps before the node stops.
             LOG.warning("%s does not exist any more; its node has stopped", self._path)
         finally:
+            self.has_stopped = True
             self._model.stop()
 
     async def reload(self) -> None:

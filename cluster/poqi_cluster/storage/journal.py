@@ -39,6 +39,7 @@ from poqi_cluster.config import CLUSTER_FILE, NodeFolder
 from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.network.wire import StateFrame
 from poqi_cluster.storage.lock import LOCK, lock_folder
+from poqi_cluster.storage.outdated import refuse_if_marked
 from poqi_cluster.storage.records import (
     AnyEntry,
     FlushedEntry,
@@ -178,9 +179,10 @@ class Journal:
         """Open the journal in a node's folder, and truncate an incomplete last entry.
 
         Raises:
-            ClusterError: the journal is lost, damaged or cannot be written, or the node is already
-                running.
+            ClusterError: the journal is lost, damaged, known to be an old copy or cannot be
+                written, or the node is already running.
         """
+        refuse_if_marked(folder)
         self.path = folder.path / JOURNAL
         self._writer = structs.replace(WRITER, epoch=folder.cluster.epoch)
         self._unsigned: UnsignedBallotEntry | None = None

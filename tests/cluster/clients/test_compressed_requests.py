@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from poqi_cluster.server.routes import LARGEST_BODY, _unpack
+from poqi_cluster.server.bodies import LARGEST_BODY, _unpack
 
 DATA = bytes(Random(0).choices(range(256), k=200_000)) + b" " * 200_000
 

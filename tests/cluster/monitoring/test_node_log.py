@@ -3,6 +3,7 @@
 from collections.abc import Collection
 
 from poqi_cluster.monitoring.metrics import Counts, Latency, NodeStatus, metrics
+from poqi_cluster.network.transport import Unreached
 from poqi_cluster.server.health import ProblemDetector
 
 
@@ -56,8 +57,9 @@ def test_metrics_are_what_prometheus_reads() -> None:
 
 def test_why_a_peer_is_not_reached_is_told_once_and_known_until_it_is() -> None:
     watch = ProblemDetector(3)
-    refused, silent = "10.0.0.2:7100: Connection refused", "10.0.0.3:7100: no answer in time"
-    unreached = {1: refused, 2: refused.replace(".2:", ".9:"), 3: silent}
+    refused = Unreached("10.0.0.2:7100", "Connection refused")
+    silent = Unreached("10.0.0.3:7100", "no answer in time")
+    unreached = {1: refused, 2: refused._replace(address="10.0.0.9:7100"), 3: silent}
     lines = [line for _ in range(9) for line in watch.check(status([]), {}, unreached)]
     told = (
         "cannot reach node 1 at 10.0.0.2:7100, node 2 at 10.0.0.9:7100: Connection refused; node "

@@ -136,7 +136,7 @@ def test_a_peer_that_is_silent_counts_as_away_until_it_is_heard_again(tmp_path, 
     async def scenario(lab):
         monkeypatch.setattr(Incoming, "data_received", data_received)
         await lab.until(lambda: lab.nodes[0].connections.connected == {1, 2})
-        assert lab.nodes[0].status().connected == (1, 2)
+        await lab.until(lambda: lab.nodes[0].status().connected == (1, 2))
         await lab.ask(1)
         frozen.clear()
         await lab.connected()
