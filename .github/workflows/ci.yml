@@ -1,0 +1,34 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  tests:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    env:
+      PIP_NO_CACHE_DIR: "1" # The disk is small, and torch takes gigabytes.
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # The tests of upgrades run earlier releases from the history.
+          persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      - uses: mamba-org/setup-micromamba@v2 # .ci/newest-python fetches its Python with it.
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - run: .ci/run
