@@ -29,6 +29,7 @@ usage: poqi COMMAND [OPTION ...]     poqi COMMAND --help     poqi --version
 Examples:
   poqi compare --paper
   poqi check --profile paper -n 5 -f 1 --property agreement
+  poqi check FILE.py      # your own protocol, written in Python
   poqi evaluate --outputs DIR --labels FILE --faulty-nodes 3,5
 
 For completion by Tab, run: eval "$(poqi --completion bash)"   (or zsh, or fish)
@@ -179,15 +180,20 @@ class Parser(argparse.ArgumentParser):
         return "\n".join([head + title + usual, "", *lines, ""]) if groups else whole
 
     def error(self, message: str) -> NoReturn:
-        """Raise an error, with a suggestion if an option is misspelled."""
-        unknown = next((word for word in message.split() if word.startswith("--")), "")
+        """Raise an error that points to the help."""
+        raise CommandError(f"{message}; see {self.prog} --help")
+
+    def refuse(self, words: Sequence[str]) -> NoReturn:
+        """Raise an error about unknown arguments, with a suggestion if there is one."""
+        given = " ".join(words)
+        message = f"unrecognized arguments: {given}"
+        if "--outputs" in self._option_string_actions and Path(given).exists():
+            raise CommandError(f"{message}; did you mean --outputs {given}?")
+        unknown = next((word for word in words if word.startswith("--")), "")
         options = [option for option in self._option_string_actions if option not in OLD_SPELLINGS]
-        close = get_close_matches(unknown.partition("=")[0], options, 1)
-        hint = f"did you mean {close[0]}?" if "unrecognized" in message and close else ""
-        file = message.removeprefix("unrecognized arguments: ")
-        if "--outputs" in self._option_string_actions and Path(file).exists():
-            hint = f"did you mean --outputs {file}?"
-        raise CommandError(f"{message}; {hint or f'see {self.prog} --help'}")
+        if close := get_close_matches(unknown.partition("=")[0], options, 1):
+            raise CommandError(f"{message}; did you mean {close[0]}?")
+        self.error(message)
 
 
 def arguments_of(name: str, words: Sequence[str]) -> argparse.Namespace:
@@ -204,7 +210,10 @@ def arguments_of(name: str, words: Sequence[str]) -> argparse.Namespace:
     module = module_of(name)
     parser = Parser(f"poqi {name}", module.__doc__ or "", columns())
     module.configure(parser)
-    return parser.parse_intermixed_args(options_today(name, words))
+    parsed, unknown = parser.parse_known_intermixed_args(options_today(name, words))
+    if unknown:
+        parser.refuse(unknown)
+    return parsed
 
 
 def _say(text: str, status: Exit) -> Exit:

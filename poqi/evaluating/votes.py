@@ -14,7 +14,7 @@ def warnings_about_missing_votes(reading: LoadedAnswers, readings: Readings) -> 
     if readings.agree_on != "label":
         return
     # Equal scores alone are worth no warning: the paper says what becomes of them.
-    is_told = reading.answers.scores is None or "no vote" in "".join(reading.answers.warnings)
+    is_told = reading.answers.scores is None or reading.has_invalid_answers
     if is_told and (reading.answers.labels < 0).any():
         yield (
             "the published protocol has no abstention, so missing answers count as votes for the "

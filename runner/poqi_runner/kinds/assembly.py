@@ -224,7 +224,8 @@ def _with_findings(
         unreadable=reading.answers.unreadable + sum(model.unread for model in models),
         key_columns=None if reading.kind == "masks" else key_columns_of(reading, search),
     )
-    return replace(reading, answers=answers, caveats=caveats)
+    is_flawed = complaints.has_invalid_answers
+    return replace(reading, answers=answers, caveats=caveats, has_invalid_answers=is_flawed)
 
 
 def _has_header_as_row(truth: Table, used: Mapping[str, str]) -> bool:

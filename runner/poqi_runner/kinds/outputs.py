@@ -80,6 +80,7 @@ class LoadedAnswers:
         previews: name of a sample -> its input, for the report; None if they are unknown.
         versions: name of each model that PoQI has asked -> which model that was.
         caveats: those of the warnings that must stand beside every guarantee.
+        has_invalid_answers: True if some model has lost a vote because its answer is invalid.
     """
 
     answers: NodeAnswers
@@ -97,6 +98,7 @@ class LoadedAnswers:
     previews: Mapping[str, str | bytes] | None = None
     versions: Mapping[str, str] = field(default_factory=dict)
     caveats: tuple[str, ...] = ()
+    has_invalid_answers: bool = False
 
     @property
     def names(self) -> tuple[str, ...]:

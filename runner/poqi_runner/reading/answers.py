@@ -156,6 +156,11 @@ class Complaints:
         )
 
     @property
+    def has_invalid_answers(self) -> bool:
+        """True if some model has lost a vote through a fault or a problem."""
+        return bool(self._about_models)
+
+    @property
     def warnings(self) -> tuple[str, ...]:
         """All that has been noted."""
         more = len(self._about_models) - _MOST_WARNINGS
