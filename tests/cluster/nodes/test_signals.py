@@ -34,6 +34,7 @@ while os.path.exists("hold"):
 
 def length(texts):
     if "hang" in texts:
+        os.fork()  # Like a data loader's worker, the child keeps the pipe to the node open.
         pathlib.Path("hangs").touch()
         time.sleep(1000)
     return [len(text) for text in texts]
