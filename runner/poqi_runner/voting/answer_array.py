@@ -64,17 +64,19 @@ def answers_of(labels: NDArray[np.int64], classes: Sequence[Hashable]) -> Agreed
     if not classes:
         if not is_open.any():
             return labels.copy().view(AnswerArray)
-        return np.where(is_open, None, labels)
+        answers = labels.astype(np.object_)
+        answers[is_open] = None
+        return answers
     names = objects_of([*classes, None])  # The label -1 is the index of None.
     is_agreed = np.zeros(len(names), np.bool_)
     is_agreed[labels] = True
     for dtype, fits in (np.bool_, _is_boolean), (np.int64, _is_whole):
         if all(map(fits, names[is_agreed])):
             return np.where(is_agreed, names, 0).astype(dtype)[labels].view(AnswerArray)
-    return names[labels]
+    return np.asarray(names[labels], np.object_)
 
 
-def _can_store(dtype: np.dtype[np.generic], value: object) -> bool:
+def _can_store(dtype: np.dtype[np.int64 | np.bool_], value: object) -> bool:
     given = np.asarray(value, np.object_)
     try:
         return bool((given.astype(dtype) == given).all())

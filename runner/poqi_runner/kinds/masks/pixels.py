@@ -37,7 +37,7 @@ _ENDINGS = (".png", ".tif", ".tiff", ".bmp")
 
 Shape: TypeAlias = tuple[int, ...]
 
-_Pixel = TypeVar("_Pixel", np.int64, np.float64, np.object_)
+_Pixel = TypeVar("_Pixel", bound=np.int64 | np.float64 | np.bool_ | np.object_)
 
 
 class MaskAnswers(NamedTuple):
