@@ -105,7 +105,7 @@ def _name(name: str) -> tuple[str, str, str]:
 def _row(number: int, step: ToldStep, run: ToldRun, places: Mapping[str, int]) -> StepRow:
     every: Sequence[ToldStep] = run.every
     # A lie needs the steps in which its signatures were sent, but not to this process.
-    is_lie = any(f" from {liar}" in step.event for liar in step.liars)
+    is_lie = bool(step.liars and step.message)
     upon = () if is_lie else step.upon
     arrivals = [Arrival(places[every[sending - 1].process], sending) for sending in upon]
     arrivals += [Arrival(places[liar], None) for liar in step.liars]

@@ -29,6 +29,13 @@ _MOST_ZOOM = 1.6
 """A slide with arrows may be this many times larger than usual; its labels then have 9 pixels."""
 
 
+class _Fact(NamedTuple):
+    """What a node concludes, as text; ``decided`` is the letter of the label if it decides."""
+
+    text: str
+    decided: str | None = None
+
+
 class _Mark(NamedTuple):
     """A step on the slide.
 
@@ -47,7 +54,7 @@ class _Mark(NamedTuple):
     says: str
     sender: int | None
     sending: int | None
-    facts: tuple[str, ...]
+    facts: tuple[_Fact, ...]
 
     @property
     def is_lie(self) -> bool:
@@ -113,17 +120,18 @@ def _label(step: ExecutedStep) -> tuple[str, str]:
     return "timer", ""
 
 
-def _facts(step: ExecutedStep, *, names_samples: bool) -> Iterator[str]:
+def _facts(step: ExecutedStep, *, names_samples: bool) -> Iterator[_Fact]:
     for output in step.outputs:
         match output:
             case Decided(sample, label):
-                yield f"decides {letter(label)}" + (f" for {sample}" if names_samples else "")
+                about = f" for {sample}" if names_samples else ""
+                yield _Fact(f"decides {letter(label)}{about}", letter(label))
             case Rejected(view=view):
-                yield f"rejects view {view}"
+                yield _Fact(f"rejects view {view}")
             case Conflicted():
-                yield "conflict"
+                yield _Fact("conflict")
             case Undecided():
-                yield "undecided"
+                yield _Fact("undecided")
 
 
 class _Slide:
@@ -137,7 +145,7 @@ class _Slide:
         self._inks = {says: f"ink{place % INKS}" for place, says in enumerate(contents)}
         widths = [0] * (max((mark.column for mark in marks.values()), default=-1) + 1)
         for mark in marks.values():
-            letters = max(map(len, (mark.label, *mark.facts)))
+            letters = max(map(len, (mark.label, *(fact.text for fact in mark.facts))))
             widths[mark.column] = max(widths[mark.column], (letters + 3) * CHARACTER)
         self.frame = Frame(trace, sentences, sum(widths) + MARGIN, _LANE * len(self._nodes))
         self._top, self._bottom = self.frame.top, self.frame.height - FOOT
@@ -215,10 +223,9 @@ class _Slide:
         if mark.label:
             ink = self._inks.get(mark.says, "")
             yield tag(f"label {ink}", x - 14, y + 19 * side, mark.label)
-        for place, fact in enumerate(mark.facts):
-            ink = self._inks.get(fact.removeprefix("decides ").partition(" ")[0], "")
-            style = f"decision {ink}" if fact.startswith("decides") else "label"
-            yield tag(style, x + 14, y - side * (22 + 23 * place), fact)
+        for place, (text, decided) in enumerate(mark.facts):
+            style = "label" if decided is None else f"decision {self._inks.get(decided, '')}"
+            yield tag(style, x + 14, y - side * (22 + 23 * place), text)
 
     def _legend(self) -> Iterator[str]:
         x, y = MARGIN, self._bottom + 20

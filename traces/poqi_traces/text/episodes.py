@@ -11,7 +11,7 @@ from typing import TypeVar
 from poqi_common.words import joined
 from poqi_core.config import Config
 from poqi_core.messages.events import Crash, Received
-from poqi_core.messages.message_types import Message, ViewChange
+from poqi_core.messages.message_types import BallotChange, Message, ViewChange
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import (
     Conflicted,
@@ -105,10 +105,10 @@ def message_label(message: Message) -> tuple[str, str]:
     """Return a message in a few words, such as ``prepare A``, and its content alone."""
     if isinstance(message, ViewChange):
         return "view-change", "vote against the primary"
-    says = " ".join(message_in_short(message)).removeprefix("evidence ")
     kind = name_in_words(type(message))
-    if says.startswith("a "):  # Such as "a ballot change", which only repeats the kind.
+    if isinstance(message, BallotChange):  # Its summary would only repeat the kind.
         return kind, kind
+    says = " ".join(message_in_short(message)).removeprefix("evidence ")
     says = says.replace(" with final decision ", ", final ")
     return f"{kind} {says}", says
 

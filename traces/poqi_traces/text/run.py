@@ -12,7 +12,8 @@ from typing import NamedTuple
 from poqi_common.words import briefly, counted, joined
 from poqi_core.history import Record
 from poqi_core.messages.events import Received
-from poqi_core.messages.prediction import ABSTAINS
+from poqi_core.messages.message_types import Commit, Message, Prepare
+from poqi_core.messages.prediction import ABSTAINS, label_of
 from poqi_core.properties import property_named
 from poqi_core.readings import PAPER, PROFILES
 from poqi_core.runs.possible_events import ExecutedStep
@@ -88,21 +89,27 @@ def opening(
 
 def _lies_in_words(node: int, trace: Trace, steps: Sequence[Step]) -> str:
     """Describe what a Byzantine node told which nodes, in the steps that led to the violation."""
-    heard: dict[int, set[str]] = {}
+    heard: dict[int, set[Message]] = {}
     for step, delivery in zip(steps, trace.run.deliveries, strict=True):
         if step.needed and step.byzantine == node and isinstance(delivery.event, Received):
-            heard.setdefault(delivery.node, set()).update(message_in_short(delivery.event.message))
-    receivers: dict[str, list[int]] = {}
-    for receiver, claims in sorted(heard.items()):
-        clauses = [
-            one
-            for one in sorted(claims)
-            if not any(other.startswith(f"{one} with ") for other in claims)
-        ]
-        receivers.setdefault(joined(clauses), []).append(receiver)
-    parts = [f"{what} to {node_names(nodes)}" for what, nodes in receivers.items()]
-    sent = ("; " if any(" and " in what for what in receivers) else " and ").join(parts)
+            heard.setdefault(delivery.node, set()).add(delivery.event.message)
+    receivers: dict[tuple[str, ...], list[int]] = {}
+    for receiver, messages in sorted(heard.items()):
+        receivers.setdefault(_claims_in(messages), []).append(receiver)
+    parts = [f"{joined(claims)} to {node_names(nodes)}" for claims, nodes in receivers.items()]
+    sent = ("; " if any(len(claims) > 1 for claims in receivers) else " and ").join(parts)
     return f"node {node} lied: it sent {sent}" if sent else f"node {node} sent nothing"
+
+
+def _claims_in(messages: set[Message]) -> tuple[str, ...]:
+    """Summarise messages; a label that also comes with another final decision is named once."""
+    claims = {claim for message in messages for claim in message_in_short(message)}
+    implied = {
+        letter(message.label)
+        for message in messages
+        if isinstance(message, Prepare | Commit) and label_of(message.final) != message.label
+    }
+    return tuple(sorted(claims - implied))
 
 
 def meaning(trace: Trace) -> str:
