@@ -15,6 +15,8 @@ from poqi_checker.actors.fuzzing.fuzzer import Target
 from poqi_checker.actors.fuzzing.series import CheckRuns, SimulatedRuns
 from poqi_checker.actors.network.byzantine import Lies, LiesWithNumbers
 from poqi_checker.actors.network.channels import CAPACITY, chosen_network, too_many_in_transit
+from poqi_checker.actors.processes.attributes import paths_left_out
+from poqi_checker.actors.processes.constants import forget_constants
 from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
 from poqi_checker.actors.processes.faults import (
     Faults,
@@ -140,6 +142,7 @@ class Protocol(Runnable, Generic[Kind]):
             ModelError: an argument is invalid.
         """
         check_list(processes)
+        forget_constants()
         given = {
             "never": never,
             "in_the_end": in_the_end,
@@ -312,6 +315,7 @@ class Protocol(Runnable, Generic[Kind]):
             ),
             mid_step=self._mid_step,
             honest=self._honest_classes,
+            left_out=[f"{kind.__name__}.{it}" for kind in kinds for it in paths_left_out(kind)],
         )
         results = [
             reversed_result(one, self._gap(found))

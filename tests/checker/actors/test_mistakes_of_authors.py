@@ -212,36 +212,9 @@ class Locked(Process):
         self.lock = Lock()
 
 
-class SelfContaining(Process):
-    def start(self):
-        self.all = [1]
-        self.all.append(self.all)
-
-
-@pytest.mark.parametrize(
-    ("kind", "message"),
-    [
-        (Locked, "of the class lock, which cannot be copied"),
-        (SelfContaining, "an object that contains itself"),
-    ],
-)
-def test_an_attribute_that_cannot_be_copied_is_refused(kind, message: str) -> None:
-    with pytest.raises(ModelError, match=message):
-        Protocol([kind]).check()
-
-
-class Dispatcher(Process):
-    def start(self):
-        self.handlers = {"ping": self.answer}
-
-    def answer(self):
-        self.answered = True
-
-
-def test_a_process_that_stores_its_own_method_is_refused() -> None:
-    """Each step works on a new copy of the process, but a stored method is bound to an old copy."""
-    with pytest.raises(ModelError, match=r"cannot remember the method answer.*getattr\(self"):
-        Protocol([Dispatcher], never={"anything": lambda all: False}).check()
+def test_an_attribute_that_cannot_be_copied_is_refused() -> None:
+    with pytest.raises(ModelError, match=r"lock \(of the class lock\), which cannot be copied"):
+        Protocol([Locked]).check()
 
 
 class Colour(Enum):

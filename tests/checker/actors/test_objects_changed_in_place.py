@@ -1,7 +1,7 @@
 """If a process mutates objects in place, the checker reaches the same states as plain Python.
 
 Random programs nest and mutate containers and objects.  Each program runs with and without the
-checker.  After each step, the values must be equal and aliasing must be preserved.
+checker.  After each step, the values must be equal and aliasing and cycles must be kept.
 """
 
 from array import array
@@ -31,6 +31,12 @@ class Slotted:
     second: Any = 0
 
 
+class Ordinary:
+    def __init__(self) -> None:
+        self.first: Any = 0
+        self.__second = [1]
+
+
 class Pair(NamedTuple):
     number: int
     several: list[int]
@@ -49,7 +55,14 @@ class NamedNumber(int):
 LISTS: tuple[Callable[[], Any], ...] = (list, UserList, NamedList, lambda: deque(maxlen=3))
 NUMBERS = (lambda: bytearray(b"x"), lambda: array("i", [1]))
 DICTIONARIES = (dict, UserDict, Counter, OrderedDict, ChainMap, lambda: defaultdict(list))
-RECORDS = (Record, Slotted, lambda: SimpleNamespace(first=0), lambda: NamedNumber(3), NamedList)
+RECORDS = (
+    Record,
+    Slotted,
+    Ordinary,
+    lambda: SimpleNamespace(first=0),
+    lambda: NamedNumber(3),
+    NamedList,
+)
 TUPLES = (lambda: Pair(1, []), lambda: (1, [2]))
 MAKERS = (*LISTS, *NUMBERS, *DICTIONARIES, *RECORDS, *TUPLES)
 
@@ -86,12 +99,6 @@ def written(value: Any, known: dict[int, int]) -> str:
     return f"{type(value).__name__}{number}{[written(part, known) for part in parts(value)]}"
 
 
-def contains(value: Any, wanted: Any) -> bool:
-    if type(value) in (int, str):
-        return False
-    return value is wanted or any(contains(part, wanted) for part in parts(value))
-
-
 def step(held: dict[str, Any], random: Random) -> None:
     """Change one variable, chosen at random; ``held`` maps the names of variables to values.
 
@@ -100,8 +107,6 @@ def step(held: dict[str, Any], random: Random) -> None:
     name, other, number = random.choice([*held]), held[random.choice([*held])], random.randrange(3)
     value = held[name]
     new = random.choice((number, other))
-    if contains(new, value):  # The checker refuses objects that contain themselves.
-        new = number
     if random.random() < 0.2:
         held[name] = random.choice(MAKERS)()
     elif random.random() < 0.2:

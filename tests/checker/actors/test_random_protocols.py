@@ -2,8 +2,8 @@
 
 The plain search (``plain_protocol.py``) is slow, but easy to review.  The tests compare the verdict
 on each property, the length of the counterexample, and the number of states, and they replay each
-counterexample.  The protocols have every kind of container, network, fault and property.  To test
-new random protocols for an hour, run
+counterexample.  The protocols have every kind of container, object, network, fault and property.
+To test new random protocols for an hour, run
 
     export PYTHONPATH=tests/checker/helpers
     python tests/checker/actors/test_random_protocols.py --seconds 3600
@@ -15,6 +15,8 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
+from copy import deepcopy
+from dataclasses import replace
 from itertools import count
 from random import SystemRandom
 from tempfile import TemporaryDirectory
@@ -152,15 +154,51 @@ def in_parts(drawn: RandomProtocol, searches: list[PlainSearch]) -> Findings:
 
 def protocol_of(drawn: RandomProtocol) -> Protocol[Any]:
     environment = arguments_of(drawn.environment)
-    return Protocol(
-        drawn.kinds, **drawn.promises, **drawn.faults, **environment, within=drawn.within
+    never = drawn.promises["never"]
+    sometimes = {name: never[name] for name in asked_as_sometimes(drawn)}
+    promises = {
+        **drawn.promises,
+        "never": {name: it for name, it in never.items() if name not in sometimes},
+        "sometimes": sometimes,
+    }
+    return Protocol(drawn.kinds, **promises, **drawn.faults, **environment, within=drawn.within)
+
+
+def asked_as_sometimes(drawn: RandomProtocol) -> list[str]:
+    """Return the ``never`` properties that the checker gets as ``sometimes``."""
+    return [*drawn.promises["never"]][len(drawn.kinds[0].rules) % 2 :: 2]
+
+
+def as_never(drawn: RandomProtocol, searches: list[PlainSearch], found: Findings) -> Findings:
+    """Reverse the verdicts on ``sometimes``, after checking those that rest on the bounds."""
+    names, results = asked_as_sometimes(drawn), []
+    leaves_bounds = drawn.within is not None and any(
+        not all(map(drawn.within, search.look(world)))
+        for search in searches
+        for world in search.depths
+        if not search.failed(world)
     )
+    is_bounded = drawn.within is not None or (drawn.environment and drawn.environment.is_joint)
+    for result in found.results:
+        verdict = result.verdict
+        if result.name in names:
+            covered[f"sometimes {verdict.value}"] += 1
+            assert (verdict is Verdict.HOLDS) == (result.run is not None)
+            assert verdict is not Verdict.VIOLATED or not leaves_bounds
+            assert verdict is not Verdict.UNDETERMINED or is_bounded
+            verdict = Verdict.VIOLATED if verdict is Verdict.HOLDS else Verdict.HOLDS
+        results.append(replace(result, verdict=verdict))
+    return replace(found, results=tuple(results))
 
 
 def features(drawn: RandomProtocol, searches: list[PlainSearch]) -> Iterator[str]:
     """Yield the features that have played a part in the plain search of a protocol."""
     environment = drawn.environment or Environment()
     yield from ["compared", environment.network, *["lossy"] * environment.loses]
+    if any(kind.has_objects for kind in drawn.kinds):
+        yield "objects"
+    if any("Note" in words for search in searches for words in search.messages_sent()):
+        yield "objects in messages"
     if environment.forbidden:
         yield "history"
     if environment.allowed:
@@ -183,11 +221,15 @@ def features(drawn: RandomProtocol, searches: list[PlainSearch]) -> Iterator[str
         ):
             if len(one.numbers()) > 1:
                 yield "dicts" if one.container.can_drop_order else "other containers"
+            if one.has_objects and one.numbers():
+                yield f"a filled {type(one.box).__name__}"
 
 
 def has_other_lies(run: ToldRun, searches: list[PlainSearch]) -> bool:
     """Return whether a run has a lie that the plain search lacks, as random runs tell them."""
-    lies = {literal(freeze(Actor.messages[lie])) for search in searches for lie in search.lies}
+    lies = {
+        literal(freeze(deepcopy(Actor.messages[lie]))) for search in searches for lie in search.lies
+    }
     return any(step.liars and step.message not in lies for step in run.every)
 
 
@@ -229,6 +271,7 @@ def difference(seed: int) -> str | None:
             if way == "in parts"
             else protocol.check({"dropping": "fast", "by splitting": "auto"}.get(way, way))
         )
+    found = as_never(drawn, searches, found)
     states = sum(len(search.depths) for search in searches)
     is_joint = drawn.environment is not None and drawn.environment.is_joint
     # A dropped message takes no room in its channel, so the search can cover more runs.

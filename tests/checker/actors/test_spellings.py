@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 import pytest
-from spellings import chain, digest_of, register, voting
+from spellings import WITH_OBJECTS, chain, digest_of, register, voting
 
 from poqi import Process, Protocol
 from poqi_checker.actors.effort import turns
@@ -21,7 +21,12 @@ VARIANTS = [
     *((register, it) for it in ("", "same time", "higher time")),
 ]
 """A protocol with its mistake, which is empty for the correct one."""
-QUICK = {(voting, "empty passes", 3), (register, "higher time", 0), (register, "same time", 2)}
+QUICK = {
+    (voting, "empty passes", 3),
+    (register, "higher time", 0),
+    (register, "same time", 2),
+    (register, "same time", WITH_OBJECTS + 3),
+}
 
 
 @pytest.fixture
@@ -37,7 +42,8 @@ def search_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     [
         pytest.param(*it, seed, marks=() if (*it, seed) in QUICK else pytest.mark.long)
         for it in VARIANTS
-        for seed in range(2 if it == (chain, "") else 8)
+        for seed in (*range(8), *range(WITH_OBJECTS, WITH_OBJECTS + 4))
+        if it != (chain, "") or seed in (0, 1, WITH_OBJECTS + 3)
     ],
 )
 def test_every_spelling_has_the_same_verdict(make, mistake: str, seed: int) -> None:
@@ -50,7 +56,7 @@ def test_every_spelling_has_the_same_verdict(make, mistake: str, seed: int) -> N
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", [10, 13, 15])
+@pytest.mark.parametrize("seed", [10, 13, 15, WITH_OBJECTS + 3])
 def test_random_runs_alone_have_these_verdicts_too(seed: int) -> None:
     for make, mistake in VARIANTS:
         spelling, protocol = make(seed, mistake)

@@ -15,17 +15,19 @@ follows these rules:
 - Processes restart only finitely often.
 """
 
+from _thread import LockType
 from array import array
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from copy import deepcopy
 from functools import lru_cache
 from itertools import product
-from types import MappingProxyType
+from types import MappingProxyType, MethodType
 from typing import Any, ClassVar, NamedTuple, TypeAlias
 
 import networkx as nx
 import plain_lies
+from ordinary_objects import Base, Token
 
 from poqi import Signed
 
@@ -85,8 +87,12 @@ class Actor:
 
     def __init__(self, kinds, me, attributes, options=()):
         self.kinds, self.me, self.options, self.effects = kinds, me, list(options), []
-        self.before, self.chosen = {}, 0
+        self.before, self.chosen, Actor.newest = {}, 0, self
         vars(self).update(deepcopy(attributes))
+
+    def __deepcopy__(self, memo):
+        """Let what refers to a process refer to the one that gets the copy."""
+        return Actor.newest
 
     def __getattr__(self, name):
         found = getattr(self.kinds[self.me], name)
@@ -158,7 +164,13 @@ def written(value: Any, known: dict[int, int]) -> str:
     """
     if value is None or isinstance(value, int | str):
         return repr(value)
+    if isinstance(value, Actor | LockType):
+        return type(value).__name__
+    if isinstance(value, MethodType):
+        return f"{value.__name__} of {written(value.__self__, known)}"
     if isinstance(value, set | frozenset):
+        if any(isinstance(part, Token) for part in value):
+            return f"{len(value)} blank tokens"
         return f"{type(value).__name__}{sorted(value)}"
     if type(value) is tuple:
         return f"tuple{[written(part, known) for part in value]}"
@@ -166,10 +178,12 @@ def written(value: Any, known: dict[int, int]) -> str:
         return f"#{known[id(value)]}"
     known[id(value)] = len(known)
     if isinstance(value, dict):
-        pairs = [(key, written(part, known)) for key, part in value.items()]
+        pairs = [(written(key, known), written(part, known)) for key, part in value.items()]
         return f"{type(value).__name__}{pairs}"
     if isinstance(value, list | deque | bytearray | array):
         return f"{type(value).__name__}{[written(part, known) for part in value]}"
+    if isinstance(value, Base):
+        return f"{type(value).__name__}{value.__getstate__()}"
     return type(value).__name__ + written(vars(value), known)
 
 

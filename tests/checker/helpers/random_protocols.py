@@ -7,6 +7,7 @@ from random import Random
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
+from ordinary_objects import BOXES, Calling, Mark, Note
 from plain_network import Environment
 from random_containers import CONTAINERS, Container
 
@@ -52,11 +53,22 @@ class Drawn(Process):
     """``(repr of the event, x)`` -> the actions to take, such as ``("set", 2)``."""
     container: Container
     """The kind of ``self.box``, which holds some of the :data:`VALUES`."""
+    has_objects = False
+    """Whether its log has a :class:`Mark`, and it sends a :class:`Note` for a :class:`Vote`."""
 
     def start(self):
         self.x, self.heard, self.log, self.waiting = 0, set(), [], {}
         self.box, self.kept = self.container.new(), frozenset()
+        if isinstance(self.box, Calling):
+            self.box.notify = self.hears
         self.follow("start")
+
+    def hears(self, number):
+        self.heard.add(number)
+
+    def says(self, to, message):
+        is_object = self.has_objects and type(message) is Vote
+        self.send(to, Note(number=message.number) if is_object else message)
 
     def restart(self):
         self.follow("restart")
@@ -70,7 +82,9 @@ class Drawn(Process):
         self.follow("rests")
 
     def receive(self, sender, message):
-        if isinstance(message, Signed):
+        if isinstance(message, Note):
+            self.follow(Vote(message.read()), sender)
+        elif isinstance(message, Signed):
             self.follow(("signed by", message.signer), sender, message)
         elif isinstance(message, list):
             self.follow(("certified by", len({one.signer for one in message})), sender)
@@ -95,15 +109,15 @@ class Drawn(Process):
                 case "choose":
                     self.x = self.choose(*arguments)
                 case "tell":
-                    self.send(self.others, *arguments)
+                    self.says(self.others, *arguments)
                 case "tell one":
-                    self.send(*arguments)
+                    self.says(*arguments)
                 case "answer":
-                    self.send(sender, *arguments)
+                    self.says(sender, *arguments)
                 case "hear":
                     self.heard.add(sender)
                 case "append" if not self.log:
-                    self.log.append(Entry())
+                    self.log.append(Mark(self.log) if self.has_objects else Entry())
                     self.waiting[sender] = self.log[0]
                 case "mark" if self.waiting:
                     next(iter(self.waiting.values())).count = 1
@@ -367,6 +381,11 @@ def draw(seed: int) -> RandomProtocol:
             allowed if random.random() < 0.4 else None,
         )
     chosen = [random.choice(several) for _ in range(processes)]
+    spelling = Random(f"objects {seed}")
+    for kind in several if spelling.random() < 0.6 else ():
+        box = spelling.choice([*BOXES])
+        kind.has_objects, kind.container = True, BOXES[box]
+        kind.leaves_out = ("box.lock",) if box == "Locked" else ()
     options = {"crashes": crashes, "liars": liars, "lies": random.choice(("auto", "auto", "whole"))}
     if 0 < liars <= chosen.count(chosen[-1]) and random.random() < 0.3:
         options["may_lie"] = chosen[-1]

@@ -13,6 +13,9 @@ RECORDS = (
     *("tuple", "list", "dict", "named tuples", "dataclasses", "mutable dataclasses"),
     *("one named tuple", "one dataclass"),
 )
+OBJECTS = "ordinary objects", "objects with slots", "private objects", "objects in a cycle"
+"""Further ways to write records, for the seeds from :data:`WITH_OBJECTS` on."""
+WITH_OBJECTS = 1_000
 VALUES = "texts", "numbers", "hashes", "blocks"
 CERTIFICATES = "frozenset", "set", "list", "tuple", "dict", "pairs", "signers beside"
 
@@ -32,6 +35,45 @@ class Block:
         object.__setattr__(self, "digest", digest_of(self.payload))
 
 
+class Message:
+    """The base of ordinary classes, without ``__eq__``."""
+
+    __slots__ = ()
+
+    def __init__(self, **fields):
+        for name in sorted(fields):
+            setattr(self, name, fields[name])
+
+
+class Private(Message):
+    def __init__(self, **fields):
+        super().__init__(**{f"_Private__{name}": it for name, it in fields.items()})
+
+    def __getattr__(self, name):
+        return object.__getattribute__(self, f"_Private__{name}")
+
+
+class Enveloped(Message):
+    """Has its fields in a body that refers back to it, and reads them through a bound method."""
+
+    def __init__(self, **fields):
+        self.body = Body(envelope=self, **fields)
+        self.read = self.body.read
+
+    def __getattr__(self, name):
+        return object.__getattribute__(self, "read")(name)
+
+
+class Body(Message):
+    def read(self, name):
+        return getattr(self.envelope.body, name)
+
+
+def _ordinary_class(records: str, name: str, names: list[str]) -> type:
+    base = {"private objects": Private, "objects in a cycle": Enveloped}.get(records, Message)
+    return type(name, (base,), {"__slots__": names} if records == "objects with slots" else {})
+
+
 class Spelling:
     """One way to write messages, values and certificates."""
 
@@ -39,6 +81,8 @@ class Spelling:
         """Draw a spelling of messages with these kinds and fields; seeds cycle through records."""
         random = Random(seed)
         self.records = RECORDS[seed % len(RECORDS)]
+        if seed >= WITH_OBJECTS:
+            self.records = OBJECTS[seed % len(OBJECTS)]
         self.certificates = CERTIFICATES[seed % len(CERTIFICATES)]
         self.values, self.signs_hashes = random.choice(VALUES), random.random() < 0.5
         self.tag_name, self.is_tag_last = random.choice(("kind", "op")), random.random() < 0.5
@@ -58,6 +102,8 @@ class Spelling:
         return str({name: it for name, it in vars(self).items() if name != "classes"})
 
     def _class(self, name: str, names: list[str]) -> type:
+        if self.records in OBJECTS:
+            return _ordinary_class(self.records, name, names)
         if "dataclass" not in self.records:
             return namedtuple(name, names, defaults=[None] * len(names))
         fields = [(it, Any, None) for it in names]

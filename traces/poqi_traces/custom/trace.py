@@ -5,21 +5,33 @@ other viewers.  The file is in the Informal Trace Format (ITF), like a trace of 
 variables.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Set
+from collections.abc import Callable, Collection, Iterator, Mapping, Set
 from dataclasses import dataclass, fields, is_dataclass
 from enum import Enum
-from types import MappingProxyType
+from types import MappingProxyType, ModuleType
 from typing import NamedTuple
 
 from poqi_common.output import MARK
 from poqi_common.words import counted, joined
 from poqi_core.version import __version__, too_new_error
+from poqi_traces.custom.fields import fields_of, without_addresses
 from poqi_traces.custom.signatures import with_short_signatures
 from poqi_traces.itf.codec import AnyValue, Json, by_name, decode, encode, parse, written
 from poqi_traces.trace import TraceError
 
 AT_REST = "nothing can change any more"
 """The phrase for a quiescent final state, in which only a fault could change anything."""
+
+
+_LONGEST_STATE = 600
+"""The number of characters of a process's state that a printed run shows; the file has all."""
+
+
+def _shortened(state: str) -> str:
+    state = with_short_signatures(state)
+    if len(state) <= _LONGEST_STATE:
+        return state
+    return f"{state[:_LONGEST_STATE]}... (poqi show --html has the rest)"
 
 
 class ToldStep(NamedTuple):
@@ -84,7 +96,7 @@ class ToldRun(NamedTuple):
     lying: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        lines = [f"      {name} begins: {state}" for name, state in self.initial]
+        lines = [f"      {name} begins: {_shortened(state)}" for name, state in self.initial]
         for number, step in enumerate(self.every, 1):
             if number == len(self.steps) + 1:
                 lines.append("from then on, again and again:")
@@ -97,7 +109,7 @@ class ToldRun(NamedTuple):
             lines.append("  * a crash, or with the help of a faulty process")
         end = f"in the end {AT_REST}" if self.resting else "in the end"
         lines += ["", "before it goes on forever" if self.for_ever else end]
-        lines += [f"  {name}: {state}" for name, state in self.final]
+        lines += [f"  {name}: {_shortened(state)}" for name, state in self.final]
         lines += [f"  {sentence}" for sentence in self.in_vain()]
         return "\n".join(map(with_short_signatures, lines))
 
@@ -300,7 +312,30 @@ def own_from_text(text: str) -> OwnTrace | None:
 
 
 def itf_value(value: object) -> Json:
-    """Convert any Python value to ITF JSON, falling back to ``str(value)``."""
+    """Convert any Python value to ITF JSON, falling back to ``str(value)``.
+
+    An object that refers back to itself is written once, and from then on only named.
+    """
+    named, cuts = set[int](), 0
+
+    def converted(one: object) -> Json:
+        nonlocal cuts
+        if one is None or isinstance(one, int | str | Enum | tuple | frozenset):
+            return _converted(one, converted)
+        if id(one) in named:
+            cuts += 1
+            return f"{type(one).__name__}(...)"
+        named.add(id(one))
+        before, result = cuts, _converted(one, converted)
+        if cuts == before:
+            named.remove(id(one))
+        return result
+
+    return converted(value)
+
+
+def _converted(value: object, part: Callable[[object], Json]) -> Json:
+    """Convert one value to ITF JSON; ``part`` converts what it holds."""
     if value is None or isinstance(value, bool | str):
         return value
     if isinstance(value, Enum):
@@ -308,17 +343,21 @@ def itf_value(value: object) -> Json:
     if isinstance(value, int):
         return {"#bigint": str(value)}
     if isinstance(value, Mapping):
-        return {"#map": [[itf_value(key), itf_value(part)] for key, part in value.items()]}
+        return {"#map": [[part(key), part(one)] for key, one in value.items()]}
     if isinstance(value, Set):
-        return {"#set": sorted(map(itf_value, value), key=repr)}
+        return {"#set": sorted(map(part, value), key=repr)}
     if is_dataclass(value) and not isinstance(value, type):
-        return by_name({one.name: itf_value(getattr(value, one.name)) for one in fields(value)})
+        return by_name({one.name: part(getattr(value, one.name)) for one in fields(value)})
     if isinstance(value, tuple):
         names = getattr(value, "_fields", None)
-        parts = [itf_value(part) for part in value]
+        parts = list(map(part, value))
         return {"#tup": parts} if names is None else by_name(dict(zip(names, parts, strict=True)))
-    if isinstance(value, Iterable) and not isinstance(value, bytes):
-        return [itf_value(part) for part in value]
-    if hasattr(value, "__dict__") and not callable(value):
-        return by_name({name: itf_value(part) for name, part in vars(value).items()})
-    return str(value)
+    if isinstance(value, Collection) and not isinstance(value, bytes):
+        return list(map(part, value))
+    kind = type(value)
+    is_shared = isinstance(value, ModuleType) or kind.__module__ == "logging"
+    if (kind.__dictoffset__ or kind.__repr__ is object.__repr__) and not (
+        callable(value) or is_shared
+    ):
+        return by_name({name: part(one) for name, one in fields_of(value).items()})
+    return without_addresses(str(value))

@@ -18,7 +18,7 @@ from poqi_checker.actors.effort.random_turns import RandomTurns
 from poqi_checker.actors.fuzzing.series import RandomFind
 from poqi_checker.actors.processes.errors import NO_ERROR
 from poqi_checker.actors.processes.process import Packet
-from poqi_checker.actors.processes.state import value_as_text
+from poqi_checker.actors.processes.text import value_as_text
 from poqi_checker.actors.properties.safety import Kind
 from poqi_checker.actors.runs.result import Findings, ModelResult, merged
 from poqi_checker.actors.search.explore import ProtocolRuns

@@ -8,8 +8,9 @@ from typing import NamedTuple, cast
 
 from poqi_checker.actors.fuzzing.messages import Fact, FactTable, Messages, RunMessage, Stimulus
 from poqi_checker.actors.fuzzing.values import NeedsFreezingError, Value, ValueTable, size_of_all
+from poqi_checker.actors.processes.attributes import frozen_attributes, paths_left_out
 from poqi_checker.actors.processes.errors import error_as_text
-from poqi_checker.actors.processes.freeze import freeze_together, thaw
+from poqi_checker.actors.processes.freeze import UncopyableError
 from poqi_checker.actors.processes.observation import AttributeTracker, Memory, Seen, load
 from poqi_checker.actors.processes.process import (
     Packet,
@@ -26,6 +27,7 @@ from poqi_checker.actors.processes.state import (
     crash,
     restart_after,
 )
+from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.system import ModelError
 
 _LARGEST = 3_000
@@ -202,7 +204,7 @@ class Handlers:
             one = self._process(local, turn)
             try:
                 method(one, *arguments)  # type: ignore[operator]
-                key = self._key(local.process, vars(one))
+                key = self._key(local.process, one, vars(one))
             except (Exception, SystemExit) as error:
                 failure = Failure(error_as_text(error), isinstance(error, AssertionError))
                 results.append(Result(local, failure=failure))
@@ -230,9 +232,9 @@ class Handlers:
 
     def of_state(self, process: int, state: ProcessState) -> KnownState:
         """Return the state that a search stores as ``state``."""
-        attributes: dict[str, object] = {}
-        load(attributes, state.memory, process, None)
-        return self._with(KnownState(self._key(process, attributes)), is_crashed=state.crashed)
+        one = object.__new__(self.kinds[process])
+        key = self._key(process, one, load(one, state.memory, process, None))
+        return self._with(KnownState(key), is_crashed=state.crashed)
 
     def _process(self, local: KnownState, turn: Turn) -> Process:
         one = object.__new__(self.kinds[local.process])
@@ -240,7 +242,7 @@ class Handlers:
         if local.is_frozen:
             held = [value.original for value in local.values]
             memory = cast("Memory", tuple(zip(local.names, held, strict=True)))
-            load(attributes, memory, local.process, None)
+            load(one, memory, local.process, None)
         else:
             for name, value in zip(local.names, local.values, strict=True):
                 attributes[name] = value.original if value.is_constant else value.copy()
@@ -249,18 +251,22 @@ class Handlers:
 
     def _before_start(self, process: int) -> KnownState:
         # This state is not kept, since ``within`` may need attributes that only ``start`` sets.
-        return KnownState(self._key(process, initial_attributes(self.prototypes[process])))
+        prototype = self.prototypes[process]
+        return KnownState(self._key(process, prototype, initial_attributes(prototype)))
 
-    def _key(self, process: int, attributes: dict[str, object]) -> _LocalKey:
+    def _key(self, process: int, one: Process, attributes: dict[str, object]) -> _LocalKey:
         attributes.pop("_turn", None)
-        try:
-            values = self._values.of_all(attributes.values(), set())
-        except (NeedsFreezingError, RecursionError):
-            frozen = freeze_together(list(attributes.values()))
-            values = self._values.of_all(frozen, set())
-            self.work += 2 * size_of_all(values)
-            return process, tuple(attributes), values, True, (), False
-        return process, tuple(attributes), values, False, (), False
+        if not paths_left_out(type(one)):
+            try:
+                values = self._values.of_all(attributes.values(), set())
+            except (NeedsFreezingError, UncopyableError, RecursionError):
+                pass
+            else:
+                return process, tuple(attributes), values, False, (), False
+        frozen = frozen_attributes(attributes, list(attributes), one, process)
+        values = self._values.of_all(frozen, set())
+        self.work += 2 * size_of_all(values)
+        return process, tuple(attributes), values, True, (), False
 
     def _with(
         self, local: KnownState, *, unsent: tuple[Sending, ...] = (), is_crashed: bool = False

@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 from poqi_checker.actors.fuzzing.values import Value, ValueTable
 from poqi_checker.actors.network.terms import Form, Term, Terms
-from poqi_checker.actors.processes.freeze import thaw
 from poqi_checker.actors.processes.process import Packet
 from poqi_checker.actors.processes.state import ProcessEvent
+from poqi_checker.actors.processes.thaw import thaw
 
 
 class LieOrigin(IntEnum):

@@ -8,7 +8,8 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from functools import cached_property
 from typing import cast
 
-from poqi_checker.actors.processes.freeze import PLAIN, Strict, freeze
+from poqi_checker.actors.processes.freeze import Strict, freeze
+from poqi_checker.actors.processes.frozen import PLAIN, Outside
 
 _MUTABLE = frozenset({list, set, dict})
 _BYTES_PER_PART = 64
@@ -106,7 +107,7 @@ class ValueTable:
 
     def _of_other(self, one: object) -> Value:
         frozen = freeze(one)
-        if isinstance(frozen, tuple) and frozen is not one:
+        if isinstance(frozen, tuple | Outside) and frozen is not one:
             raise NeedsFreezingError
         key = Strict(frozen)
         return self._values.get(key) or self._new(key, Value(object, leaf=frozen))

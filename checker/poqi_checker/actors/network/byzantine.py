@@ -6,7 +6,6 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from random import Random
-from typing import cast
 
 from poqi_checker.actors.network.assembly import Assembly, TooManyLiesError
 from poqi_checker.actors.network.channels import NetworkKind
@@ -15,9 +14,10 @@ from poqi_checker.actors.network.kinds import Fit
 from poqi_checker.actors.network.numbers import NumberInventor
 from poqi_checker.actors.network.signatures import Publication, signatures_in
 from poqi_checker.actors.network.terms import Term, Terms
-from poqi_checker.actors.processes.freeze import Strict, StrictNumbering, freeze, thaw
+from poqi_checker.actors.processes.attributes import frozen_attributes
+from poqi_checker.actors.processes.freeze import Strict, StrictNumbering
 from poqi_checker.actors.processes.lint import encoded_messages, is_encoded, texts_with_numbers
-from poqi_checker.actors.processes.observation import process_with
+from poqi_checker.actors.processes.observation import load, process_with
 from poqi_checker.actors.processes.process import (
     Packet,
     Process,
@@ -26,6 +26,7 @@ from poqi_checker.actors.processes.process import (
     timer_methods,
 )
 from poqi_checker.actors.processes.state import RESTART, names_on_disk
+from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.budget import check_budget
 
 _MOST_LIES = 50_000
@@ -213,11 +214,11 @@ class _LiveRun:
         return Turn(number, self._kinds, self._random.randbytes(_CHOICES))
 
     def _started(self, number: int) -> Process:
-        attributes = cast(
-            "dict[str, object]", thaw(freeze(initial_attributes(self._prototypes[number])))
-        )
-        process = process_with(self._kinds[number], (), self._turn(number))
-        vars(process).update(attributes)
+        prototype = self._prototypes[number]
+        attributes = initial_attributes(prototype)
+        values = frozen_attributes(attributes, list(attributes), prototype, number)
+        memory = tuple(zip(attributes, values, strict=True))
+        process = process_with(self._kinds[number], memory, self._turn(number))
         process.start()
         return process
 
@@ -270,9 +271,9 @@ class _LiveRun:
             return
         if timer == RESTART:
             names = names_on_disk(type(process), vars(process)).intersection(vars(process))
-            on_disk = {name: vars(process)[name] for name in names}
+            on_disk = frozen_attributes(vars(process), sorted(names), process, number)
             process = self._processes[number] = self._started(number)
-            vars(process).update(on_disk)
+            load(process, tuple(zip(sorted(names), on_disk, strict=True)), number, None)
         getattr(process, timer)()
         self._send(process)
 

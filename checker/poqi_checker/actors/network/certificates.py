@@ -11,7 +11,8 @@ from math import prod
 from typing import NamedTuple, cast
 
 from poqi_checker.actors.network.terms import Form, Term, Terms
-from poqi_checker.actors.processes.freeze import freeze, thaw
+from poqi_checker.actors.processes.freeze import freeze
+from poqi_checker.actors.processes.thaw import thaw
 
 _MOST_COMBINATIONS = 256
 """Up to how many combinations of its fields a certificate is put beside; else one field changes."""

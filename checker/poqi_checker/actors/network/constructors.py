@@ -12,7 +12,10 @@ from inspect import Parameter, signature
 from sys import stdlib_module_names
 from types import FunctionType
 
-from poqi_checker.actors.processes.freeze import PLAIN, Frozen, Strict, freeze, thaw
+from poqi_checker.actors.processes.freeze import Strict, freeze
+from poqi_checker.actors.processes.frozen import PLAIN, Frozen, has_shared
+from poqi_checker.actors.processes.thaw import thaw
+from poqi_traces.custom.fields import as_in_source, fields_of
 
 
 class UnmakeableError(Exception):
@@ -41,8 +44,12 @@ def arguments_of(kind: type, frozen: Hashable) -> dict[str, Hashable] | None:
     if not parameters:
         return None
     one, arguments = thaw(frozen), dict[str, Hashable]()
+    if has_shared(frozen):
+        frozen = freeze(one)  # Its numbers were those of a larger value.
+    private = {as_in_source(kind, name): name for name in fields_of(one)}
     for parameter in parameters:
-        names = [name for name in (parameter.name, f"_{parameter.name}") if hasattr(one, name)]
+        spellings = parameter.name, f"_{parameter.name}", private.get(f"__{parameter.name}", "")
+        names = [name for name in spellings if hasattr(one, name)]
         if names:
             arguments[parameter.name] = freeze(getattr(one, names[0]))
     if not arguments or not _makes(kind, arguments, frozen):

@@ -9,7 +9,7 @@ which attributes their effect depends (:mod:`.unread`).
 from bisect import bisect_left
 from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
-from itertools import starmap
+from itertools import compress, starmap
 from operator import is_, length_hint
 from types import FunctionType
 from typing import NamedTuple, TypeAlias, cast
@@ -17,17 +17,16 @@ from typing import NamedTuple, TypeAlias, cast
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.network.signatures import publications
 from poqi_checker.actors.processes.freeze import (
-    PLAIN,
     Strict,
     StrictNumbering,
-    freeze,
-    same_types,
-    thaw,
+    outline,
 )
+from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.observation import Memory
 from poqi_checker.actors.processes.order import WATCHED, ReversedFrozenSet, ReversedSet, Shuffle
 from poqi_checker.actors.processes.process import Packet, Process, Turn
 from poqi_checker.actors.processes.state import ProcessEvent, ProcessState
+from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.actors.processes.unread import EVERYTHING, Unread, UnreadError
 from poqi_checker.budget import count_work
 
@@ -49,19 +48,21 @@ Comparing elements is cheap.  Mutable objects of other types must be frozen and 
 _WATCHED = tuple(WATCHED.values())
 
 
-def _parts(values: Iterable[object]) -> Iterator[object]:
+def _parts(values: Iterable[object], met: set[int]) -> Iterator[object]:
     """Yield every object in ``values`` that may be mutable, including objects inside containers."""
     for value in values:
-        if type(value) not in PLAIN:
+        if type(value) not in PLAIN and id(value) not in met:
+            met.add(id(value))
             if not isinstance(value, _WATCHED):
                 yield value
             if isinstance(value, dict):
                 # These views do not count as reading the order of a dictionary (``Shuffle``).
                 yield dict.keys(value)
                 yield dict.values(value)
-                yield from _parts(dict.values(value))
+                yield from _parts(dict.keys(value), met)
+                yield from _parts(dict.values(value), met)
             elif isinstance(value, list | set | deque | tuple):
-                yield from _parts(value)
+                yield from _parts(value, met)
 
 
 def _same(one: Collection[object], other: Collection[object]) -> bool:
@@ -241,19 +242,24 @@ class MessageListener:
         before, count = list(held.items()), len(held)
         remembered = [value for value in held.values() if value is not turn]
         constant = tuple, ReversedFrozenSet
-        parts = [part for part in _parts(remembered) if not isinstance(part, constant)]
+        parts = [
+            part for part in _parts(remembered, {id(process)}) if not isinstance(part, constant)
+        ]
         inside = [
             (part, list(part))
             for part in parts
             if type(part) in _CONTAINERS and isinstance(part, Collection)
         ]
-        # Other objects may be mutated in place, so their frozen values are compared.
-        others = [
-            (part, was)
-            for part in parts
-            if type(part) not in _CONTAINERS
-            and ((was := freeze(part)) is not part or isinstance(part, FunctionType))
-        ]
+        # Other objects may be mutated in place, so their outlines are compared.
+        others = [part for part in parts if type(part) not in _CONTAINERS]
+        if others:
+            frozen, met, _ = outline(others, process)
+            can_change = [
+                copied is not part or isinstance(part, FunctionType)
+                for part, copied in zip(others, frozen, strict=True)
+            ]
+            others = list(compress(others, can_change))
+            was = Strict((*compress(frozen, can_change), *met))
         # A protocol with many messages spends most of its time in this loop.
         try:
             for arrival in arrivals:
@@ -273,9 +279,9 @@ class MessageListener:
                         return number
                 if inside and not all(starmap(_same, inside)):
                     return number
-                for part, was in others:
-                    now = freeze(part)
-                    if now != was or not same_types(now, was):
+                if others:
+                    now = outline(others, process)
+                    if Strict((*now.frozen, *now.met)) != was:
                         return number
                 wanted = unread.wanted
                 (ignored if wanted is None else waiting.setdefault(wanted, [])).append(arrival)

@@ -18,6 +18,7 @@ from types import NoneType
 from typing import TypeAlias
 
 from poqi_checker.actors.network.terms import Term
+from poqi_traces.custom.fields import as_in_source
 
 _Types: TypeAlias = dict[Hashable, set[type]]
 """The name of a field -> the types that it has in some records."""
@@ -72,7 +73,11 @@ class Kinds:
 
 def _declared_tag(records: Sequence[Term]) -> Collection[Hashable]:
     """Return the names of the fields in which authors usually put the kind."""
-    return (0,) if records[0].head.names[0] == 0 else _NAMES_OF_TAGS
+    kind, names = records[0].head.kind, records[0].head.names
+    if names[0] == 0:
+        return (0,)
+    texts = [name for name in names if isinstance(name, str)]
+    return [name for name in texts if as_in_source(kind, name).lstrip("_") in _NAMES_OF_TAGS]
 
 
 def _types_by_value(records: Sequence[Term], name: Hashable) -> dict[Term, _Types]:

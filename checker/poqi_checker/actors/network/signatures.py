@@ -8,8 +8,10 @@ every lie with this signature needs.
 from collections.abc import Collection, Hashable, Iterator
 from dataclasses import fields, is_dataclass
 
-from poqi_checker.actors.processes.freeze import PLAIN, Strict, freeze, thaw
+from poqi_checker.actors.processes.freeze import Strict, freeze
+from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.process import Packet, Signed
+from poqi_checker.actors.processes.thaw import thaw
 
 
 class Publication(Strict):

@@ -11,8 +11,11 @@ from functools import cached_property
 from typing import NamedTuple, cast
 
 from poqi_checker.actors.network.constructors import arguments_of, constructed
-from poqi_checker.actors.processes.freeze import PLAIN, Frozen, Shared, Strict, freeze, thaw
+from poqi_checker.actors.network.cycles import filled, frame_of
+from poqi_checker.actors.processes.freeze import Strict, freeze, freeze_together
+from poqi_checker.actors.processes.frozen import PLAIN, Frozen, Outside, Shared, has_shared, is_open
 from poqi_checker.actors.processes.process import Signed
+from poqi_checker.actors.processes.thaw import thaw
 
 
 class Form(IntEnum):
@@ -36,6 +39,8 @@ class Parts(IntEnum):
     ATTRIBUTES = auto()
     ARGUMENTS = auto()
     """The arguments of the constructor, which computes the rest (:mod:`.constructors`)."""
+    IN_FRAME = auto()
+    """The values in the fields of a cycle of objects (:mod:`.cycles`)."""
 
 
 class TermHead(NamedTuple):
@@ -43,8 +48,8 @@ class TermHead(NamedTuple):
 
     Attributes:
         kind: the class of the value.
-        label: a leaf's value, a signature's signer, or the :class:`.Frozen` object without its
-            content.
+        label: a leaf's value, a signature's signer, the frame of a cycle, or the :class:`.Frozen`
+            object without its content.
         names: the names of the parts of a record.
     """
 
@@ -131,6 +136,11 @@ class Term:
         parts = [part.value for part in self.parts]
         if form is Form.LEAF:
             return cast("Strict", label).value
+        if role is Parts.IN_FRAME:
+            return filled(label, parts)
+        if any(part._has_shared for part in self.parts):
+            # Each part has numbered its shared objects from 0.
+            parts = freeze_together(list(map(thaw, parts)))
         if form is Form.SIGNATURE:
             return Signed(cast("int", label), parts[0])
         held = cast("tuple[tuple[str, Hashable], ...]", tuple(zip(names, parts, strict=False)))
@@ -146,6 +156,12 @@ class Term:
             return freeze(thaw(label._replace(content=content)))
         make = cast("Callable[[list[Hashable]], Hashable]", getattr(kind, "_make", kind))
         return make(parts)
+
+    @cached_property
+    def _has_shared(self) -> bool:
+        if self.form is Form.LEAF or self.head.role in (Parts.ARGUMENTS, Parts.IN_FRAME):
+            return has_shared(self.value)
+        return any(part._has_shared for part in self.parts)
 
     def walk(self) -> "Iterator[Term]":
         """Yield the term, its parts, their parts, and so on."""
@@ -184,7 +200,7 @@ class Terms:
         """Return the term of a frozen value; an object with two references becomes two objects."""
         kind = type(value)
         if isinstance(value, Shared):
-            return self.of(value.content)
+            return self._of_cycle(value) if is_open(value.content) else self.of(value.content)
         if isinstance(value, Signed) and type(value.signer) is int:
             head = TermHead(Form.SIGNATURE, Signed, value.signer)
             return self.made(head, [self.of(value.value)])
@@ -206,8 +222,25 @@ class Terms:
             return self._of_tuple(value)
         return self._leaf(value)
 
+    def _of_cycle(self, value: Shared) -> Term:
+        kind, cycle = cast("Frozen", value.content).kind, freeze(thaw(value))
+        arguments = arguments_of(kind, cycle)
+        # An argument that is part of the cycle would be taken apart forever.
+        if arguments and not any(map(has_shared, arguments.values())):
+            head = TermHead(Form.RECORD, kind, None, tuple(arguments), Parts.ARGUMENTS)
+            return self.made(head, map(self.of, arguments.values()))
+        frame, parts = frame_of(cycle)
+        if not parts:
+            return self.made(TermHead(Form.LEAF, kind, Strict(cycle)), ())
+        head = TermHead(Form.RECORD, kind, frame, tuple(parts), Parts.IN_FRAME)
+        return self.made(head, map(self.of, parts.values()))
+
     def _leaf(self, value: Hashable) -> Term:
         kind = value.kind if isinstance(value, Frozen) else type(value)
+        if isinstance(value, Outside):
+            kind = type(value.value)
+        elif has_shared(value):
+            value = freeze(thaw(value))
         return self.made(TermHead(Form.LEAF, kind, Strict(value)), ())
 
     def _of_tuple(self, value: tuple[Hashable, ...]) -> Term:

@@ -10,6 +10,7 @@ from pathlib import Path
 from types import CodeType, FrameType
 
 from poqi_checker.actors.processes.process import Process
+from poqi_traces.custom.fields import without_addresses
 
 
 def suggestion(name: str, known: Iterable[str], *, quoted: bool = True) -> str:
@@ -50,7 +51,7 @@ def error_as_text(error: BaseException) -> str:
     If the name of an attribute is misspelt, the text suggests the right name.
     """
     # Trace files store this text and a replay compares it, so rewording it breaks old traces.
-    words = type(error).__name__ + (f": {error}" if str(error) else "")
+    words = type(error).__name__ + (f": {without_addresses(str(error))}" if str(error) else "")
     if isinstance(error, AttributeError) and isinstance(error.obj, Process):
         words += suggestion(error.name or "", vars(error.obj)) or "; start(self) can set it"
     return words + line_of_error(error)
@@ -77,7 +78,14 @@ row.  So a stuck call is interrupted after one to two intervals.
 _CALLERS = tuple(
     f"poqi_checker.actors.{part}"
     for part in (
-        *("processes.freeze", "processes.observation", "processes.state", "network."),
+        *(
+            "processes.freeze",
+            "processes.thaw",
+            "processes.text",
+            "processes.observation",
+            "processes.state",
+            "network.",
+        ),
         *("steps.step", "properties.", "search.dead_messages", "fuzzing.", "proof."),
     )
 )

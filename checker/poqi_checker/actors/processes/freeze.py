@@ -1,9 +1,9 @@
-"""Freeze process attributes into hashable copies and back; reject uncopyable objects.
+"""Freeze process attributes and messages into hashable copies; reject uncopyable objects.
 
 A search compares and stores states, so a process state consists of *frozen* values, which are
-immutable and hashable (:func:`freeze_together`).  Each step gets fresh mutable objects from
-:func:`thaw`, so that runs cannot affect each other.  Aliasing is preserved: an entry that is in
-both a list and a queue stays one object (:class:`Shared`).
+immutable and hashable (:mod:`.frozen`).  Each step gets fresh mutable objects from :func:`.thaw`,
+so that runs cannot affect each other.  The state of an object is its fields.  Aliasing and cycles
+are preserved: an entry that is in both a list and a queue stays one object.
 
 Frozen values are compared with their types (:func:`same_types`).  ``Prepare(0, 1)`` equals
 ``Commit(0, 1)`` in Python if both are named tuples, and ``1`` equals ``True``, but in a protocol
@@ -11,37 +11,43 @@ they mean different things.  An object whose ``==`` may ignore a part of it is t
 no ``__eq__`` of a user's class decides whether two states are the same.
 """
 
-from array import array
-from collections import Counter, OrderedDict, defaultdict, deque
-from collections.abc import Callable, Hashable, Iterable, Sequence
-from copy import copy
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import cached_property, partial
 from itertools import repeat
 from operator import is_
 from sys import stdlib_module_names
-from types import (
-    BuiltinFunctionType,
-    CellType,
-    FunctionType,
-    MethodType,
-    ModuleType,
-    SimpleNamespace,
-)
-from typing import NamedTuple, Protocol, TypeAlias, TypeVar, cast
+from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType, SimpleNamespace
+from typing import NamedTuple, TypeAlias, TypeVar, cast
 from weakref import ReferenceType
 
-from poqi_checker.actors.processes.order import (
-    STANDS_FOR,
-    WATCHED,
-    ReversedFrozenSet,
-    ReversedSet,
-    Shuffle,
-    has_unsteady_order,
+from poqi_checker.actors.processes.constants import constant_for, contents
+from poqi_checker.actors.processes.frozen import (
+    OWNER,
+    PLAIN,
+    Frozen,
+    Link,
+    Outside,
+    Recipe,
+    Shared,
+    is_open,
+    sorting_text,
+)
+from poqi_checker.actors.processes.order import STANDS_FOR, WATCHED, ReversedFrozenSet
+from poqi_checker.actors.processes.thaw import (
+    FUNCTIONS,
+    METHODS,
+    PRIMITIVES,
+    SEQUENCES,
+    Call,
+    maker_of,
+    thaw,
+    with_attributes,
 )
 from poqi_checker.system import ModelError
 from poqi_core.interning import Numbering
+from poqi_traces.custom.fields import fields_of, slots_of
 
 Value = TypeVar("Value")
 
@@ -138,151 +144,267 @@ class StrictNumbering(Numbering[Value]):
         return [] if first is None else [first, *self._twins.get(value, ())]
 
 
-PLAIN = frozenset({int, str, bool, float, type(None), bytes})
-"""The most common immutable types, whose values need no freezing."""
+_IN_PYTHON, _ONLY_IN_C = 1 << 9, 1 << 7 | 1 << 8
+"""Bits of a class's ``__flags__``: one that each class in Python has, and two that none has.
 
-_SEQUENCES = (list, deque, bytearray, array)
-_PRIMITIVES = (tuple, frozenset, int, str, bytes, float, complex)
-"""Immutable built-in types; a user's subclass of one can still have mutable attributes."""
-
-
-class _Call(Protocol):
-    """The type of a function or a class that can be called with any arguments."""
-
-    def __call__(self, *arguments: object, **named: object) -> object: ...
-
-
-_Partial: TypeAlias = tuple[_Call, tuple[object, ...], dict[str, object]]
-"""The ``(func, args, keywords)`` of a ``functools.partial``."""
-
-_BASES: tuple[type, ...] = (
-    *(OrderedDict, defaultdict, dict, set, SimpleNamespace),
-    *_SEQUENCES,
-    *_PRIMITIVES,
-)
-"""Standard types whose instances the checker can copy, including instances of subclasses."""
-
-_IN_PYTHON = 1 << 9
-"""Flag that decides whether an object can be frozen by copying its attributes.
-
-This bit of ``__flags__`` is set for classes written in Python.  Instances of C classes can hold
-data outside their attributes, and the copy would miss that data.
+Instances of C classes can hold data outside their attributes, and a copy would miss that data.
 """
 
-
-class Frozen(NamedTuple):
-    """An immutable, hashable copy of a mutable object.
-
-    Attributes:
-        content: the elements of a container, or the items of a dictionary.
-        made_with: an extra argument that is needed to rebuild the object, such as the factory of a
-            ``defaultdict``, the ``maxlen`` of a ``deque`` or the type code of an ``array``.  If the
-            object's class extends ``int`` or another of the :data:`_PRIMITIVES`, the argument is
-            the underlying value, such as 5.
-        attributes: the instance attributes, as ``(name, frozen value)`` pairs.
-    """
-
-    kind: type
-    content: tuple[Hashable, ...] | frozenset[Hashable] = ()
-    made_with: Hashable = None
-    attributes: tuple[tuple[str, Hashable], ...] = ()
-
-    def __str__(self) -> str:
-        return str(thaw(self))
+_Freezer: TypeAlias = Callable[[object, "_Freezing"], Hashable]
 
 
-class Shared(NamedTuple):
-    """A frozen copy of an object with several references, such as an entry in two lists.
+class UncopyableError(ModelError):
+    """Some ``objects`` cannot be copied, such as locks."""
 
-    Attributes:
-        number: identifies the object; all references to it carry the same number.
-    """
-
-    number: int
-    content: Hashable
+    def __init__(self, objects: Sequence[object]) -> None:
+        super().__init__(
+            f"an object of the class {type(objects[0]).__name__} cannot be copied; do without it"
+        )
+        self.objects = objects
 
 
 class _Freezing:
-    """One pass over an object graph, which makes an immutable copy of each object.
+    """A first pass over an object graph, which makes an immutable copy of each object.
 
-    The first pass also detects shared objects: mutable objects that are referenced more than once.
-    If there are any, a second pass copies the graph again and gives each shared object a number.
+    Its result is final unless it meets a mutable object twice; then :class:`_Sharing` follows.
 
     Attributes:
         in_order: whether dictionaries keep the order of their keys.
-        met: the ``id`` of each mutable object, once per reference to it.
-        shared: None in the first pass.  In the second, maps the ``id`` of each shared object to its
-            :attr:`Shared.number`, or to None until the object is visited.
+        met: the mutable objects by ``id``.
+        shared: the ``id`` of each that was met again.
+        sets: the ``id`` of each set that has such objects in it.
+        refused: the objects that cannot be copied.
+        constants: the references to constants (:mod:`.constants`).
     """
 
-    __slots__ = ("in_order", "met", "shared")
+    # Most passes leave these as they are, and creating them each time would be slow.
+    in_order = True
+    shared: frozenset[int] = frozenset()
+    sets: frozenset[int] = frozenset()
+    refused: tuple[object, ...] = ()
+    constants: tuple[Outside, ...] = ()
 
-    def __init__(self, shared: dict[int, int | None] | None = None) -> None:
-        self.in_order, self.shared = True, shared
-        self.met: list[int] = []
+    def __init__(self, owner: object = None) -> None:
+        self.owner = owner
+        self.met: dict[int, object] = {}
 
     def freeze(self, value: object) -> Hashable:
         """Return an immutable, hashable copy of ``value``."""
         kind = type(value)
         if kind in PLAIN:
             return value
-        freezer, can_change, _, _, _ = _class(kind)
-        if not can_change:
-            return freezer(value, self)
-        self.met.append(id(value))
-        if self.shared is None or id(value) not in self.shared:
-            return freezer(value, self)
-        number = self.shared[id(value)]
-        if number is None:
-            number = sum(one is not None for one in self.shared.values())
-            self.shared[id(value)] = number
-        return Shared(number, freezer(value, self))
+        freezer, can_change, _, _ = _classes.get(kind) or _class(kind)
+        return self.mutable(value, freezer) if can_change else freezer(value, self)
+
+    def mutable(self, value: object, freezer: _Freezer) -> Hashable:
+        """Return the copy of an object whose identity matters."""
+        if value is self.owner:
+            return OWNER
+        key = id(value)
+        if key in self.met:
+            self.shared |= {key}
+            return Link(key)
+        self.met[key] = value
+        return freezer(value, self)
 
     def freeze_all(self, values: Iterable[object]) -> list[Hashable]:
         return [value if type(value) in PLAIN else self.freeze(value) for value in values]
 
+    def elements(self, value: Collection[object]) -> list[Hashable]:
+        """Return the copies of the elements of a set."""
+        met, shared = len(self.met), self.shared
+        parts = self.freeze_all(value)
+        if len(self.met) > met or self.shared is not shared:
+            self.sets |= {id(value)}
+        return parts
+
+    def content(self, parts: list[Hashable]) -> tuple[Hashable, ...] | frozenset[Hashable]:
+        """Return the :meth:`elements` of a set as :attr:`.Frozen.content`."""
+        content = frozenset(parts)
+        return content if len(content) == len(parts) else tuple(sorted(parts, key=sorting_text))
+
     def attributes(self, value: object) -> tuple[tuple[str, Hashable], ...]:
         """Return the attributes of ``value`` as ``(name, frozen value)`` pairs."""
-        known = _class(type(value))
-        held = {name: getattr(value, name) for name in known.slots if hasattr(value, name)}
-        held |= getattr(value, "__dict__", {})
-        for name in known.cached:
+        held = fields_of(value)
+        for name in _class(type(value)).cached:
             held.pop(name, None)
-        return tuple([(name, self.freeze(part)) for name, part in held.items()])
+        return tuple(zip(held, self.freeze_all(held.values()), strict=True))
 
 
-def freeze_together(values: Sequence[object], in_order: Sequence[bool] = ()) -> list[Hashable]:
+class _Sketching(_Freezing):
+    """A pass over one element of a set, which gives a key to sort it by.
+
+    It stops at the objects that have a rank already, and at the objects in further sets.
+    """
+
+    def __init__(self, owner: object, ranks: Mapping[int, int]) -> None:
+        super().__init__(owner)
+        self._ranks = ranks
+
+    def mutable(self, value: object, freezer: _Freezer) -> Hashable:
+        if id(value) in self._ranks or id(value) in self.met:
+            return Link(self._ranks.get(id(value), -1))
+        return super().mutable(value, freezer)
+
+    def elements(self, value: Collection[object]) -> list[Hashable]:
+        return [it if type(it) in PLAIN else Link(self._ranks.get(id(it), -1)) for it in value]
+
+
+class _Ranking(_Freezing):
+    """A pass that sorts the sets with objects in them, so that equal states get equal numbers.
+
+    Objects with equal fields differ in what else refers to them, so the sets are visited last.
+    """
+
+    def __init__(self, first: _Freezing) -> None:
+        super().__init__(first.owner)
+        self._first, self._waiting = first, list[Collection[object]]()
+
+    def elements(self, value: Collection[object]) -> list[Hashable]:
+        if id(value) in self._first.sets:
+            self._waiting.append(value)
+        return []
+
+    def orders(self, values: Iterable[object]) -> dict[int, list[object]]:
+        """Map the ``id`` of each such set among ``values`` to its sorted elements."""
+        self.freeze_all(values)
+        orders = dict[int, list[object]]()
+        for elements in self._waiting:  # This list grows while the loop runs.
+            if id(elements) not in orders:
+                ranks = {key: rank for rank, key in enumerate(self.met)}
+                members = [set(map(id, one)) for one in self._waiting]
+                key = partial(self._key, ranks=ranks, members=members)
+                orders[id(elements)] = sorted(elements, key=key)
+                self.freeze_all(orders[id(elements)])
+        return orders
+
+    def _key(
+        self, element: object, ranks: Mapping[int, int], members: Iterable[Collection[int]]
+    ) -> tuple[str, list[bool], bool]:
+        sketch = sorting_text(_Sketching(self.owner, ranks).freeze(element))
+        return sketch, [id(element) in one for one in members], id(element) in self._first.shared
+
+
+class _Sharing(_Freezing):
+    """The last pass if objects are shared, which gives each of them a number.
+
+    It finds the cycles as in Tarjan's algorithm: an object stays *open*, and is only linked to,
+    until the first object of its cycles is complete.
+    """
+
+    def __init__(self, first: _Freezing, orders: Mapping[int, Sequence[object]]) -> None:
+        super().__init__(first.owner)
+        self.shared, self._orders = first.shared, orders
+        self._numbers: dict[int, int] = {}
+        self._open: dict[int, int] = {}
+        """The ``id`` of each open object -> how many were open before it."""
+        self._lowest = 0
+        """The earliest open object that the present one links to."""
+
+    def mutable(self, value: object, freezer: _Freezer) -> Hashable:
+        key = id(value)
+        if key not in self.shared:
+            return OWNER if value is self.owner else freezer(value, self)
+        number = self._numbers.setdefault(key, len(self._numbers))
+        if key in self._open:
+            self._lowest = min(self._lowest, self._open[key])
+            return Link(number)
+        outer = self._lowest
+        self._lowest = self._open[key] = depth = len(self._open)
+        content = freezer(value, self)
+        while self._lowest == depth < len(self._open):
+            self._open.popitem()
+        self._lowest = min(outer, self._lowest)
+        return Shared(number, content)
+
+    def elements(self, value: Collection[object]) -> list[Hashable]:
+        return self.freeze_all(self._orders.get(id(value), value))
+
+    def content(self, parts: list[Hashable]) -> tuple[Hashable, ...] | frozenset[Hashable]:
+        # One element of a cycle may link to the one before it.
+        return tuple(parts) if self._open and any(map(is_open, parts)) else super().content(parts)
+
+
+def freeze_together(
+    values: Sequence[object], in_order: Sequence[bool] = (), owner: object = None
+) -> list[Hashable]:
     """Return immutable copies of several values, preserving aliasing among them.
 
-    :func:`thaw` converts the copies back.  Dictionaries keep the order of their keys, except in
-    those values for which ``in_order`` has False.  If objects are shared, all keep it.
+    :func:`.thaw` converts the copies back.  Dictionaries keep the order of their keys, except in
+    those values for which ``in_order`` has False.  If objects are shared, all keep it.  ``owner``
+    is the process whose attributes the values are; they may refer to it.
 
     Raises:
-        ModelError: an object cannot be copied; the message names its class.
+        UncopyableError: an object cannot be copied.
+        ModelError: the objects are nested too deeply, or a constant has changed.
     """
-    freezing, found = _Freezing(), list[Hashable]()
+    first, found = _Freezing(owner), list[Hashable]()
     try:
-        for value, freezing.in_order in zip(values, in_order or repeat(True), strict=False):
-            found.append(value if type(value) in PLAIN else freezing.freeze(value))
+        for value, first.in_order in zip(values, in_order or repeat(True), strict=False):
+            found.append(value if type(value) in PLAIN else first.freeze(value))
+        if first.refused:
+            raise UncopyableError(first.refused)
+        if first.constants:
+            _check_constants(first.constants)
+        if first.shared:
+            orders = _Ranking(first).orders(values) if first.sets else {}
+            return _Sharing(first, orders).freeze_all(values)
     except RecursionError:
         raise ModelError(
-            "a process cannot remember an object that contains itself; let it hold a number or a "
-            "name instead"
+            "a process cannot remember objects that are nested hundreds of levels deep, or an "
+            "immutable one that contains itself; let it hold a number or a name instead"
         ) from None
-    met = freezing.met
-    if len(met) > 1 and len(set(met)) < len(met):
-        shared = dict.fromkeys(one for one, places in Counter(met).items() if places > 1)
-        return _Freezing(shared).freeze_all(values)
     return found
 
 
 def freeze(value: object) -> Hashable:
-    """Return an immutable, hashable copy of ``value``; :func:`thaw` converts it back.
+    """Return an immutable, hashable copy of ``value``; see :func:`freeze_together`."""
+    return freeze_together([value])[0]
+
+
+class Outline(NamedTuple):
+    """What some live objects hold and refer to; any change in them changes their outline.
+
+    Attributes:
+        frozen: a copy of each, which cannot be thawed.
+        met: the mutable objects in them, by ``id``.
+        refused: the objects in them that cannot be copied.
+    """
+
+    frozen: list[Hashable]
+    met: Mapping[int, object]
+    refused: Sequence[object]
+
+
+def outline(values: Iterable[object], owner: object) -> Outline:
+    """Return the outline of some attributes of the process ``owner``."""
+    first = _Freezing(owner)
+    frozen = first.freeze_all(values)
+    if first.constants:
+        _check_constants(first.constants)
+    return Outline(frozen, first.met, first.refused)
+
+
+def _check_constants(constants: Iterable[Outside]) -> None:
+    """Check that some constants, and those in their fields, hold what they held at first.
 
     Raises:
-        ModelError: an object cannot be copied; the message names its class.
+        ModelError: one has changed.
     """
-    return freeze_together([value])[0]
+    every = list(dict.fromkeys(constants))
+    for constant in every:  # This list grows while the loop runs.
+        freezing, kind = _Freezing(), type(constant.value)
+        now = [
+            (name, freezing.freeze(part))
+            for name, part in fields_of(constant.value).items()
+            if not isinstance(getattr(kind, name, None), cached_property)
+        ]
+        if contents.setdefault(constant, now) != now:
+            raise ModelError(
+                f"a process holds the global object {constant.name}, which has changed; processes "
+                "must not share memory, so create the object in start, or use copy.deepcopy"
+            )
+        every += [one for one in dict.fromkeys(freezing.constants) if one not in every]
 
 
 def without_order(frozen: Hashable) -> Hashable:
@@ -290,39 +412,29 @@ def without_order(frozen: Hashable) -> Hashable:
     return freeze_together([thaw(frozen)], [False])[0]
 
 
-_Freezer: TypeAlias = Callable[[object, _Freezing], Hashable]
-
-
 def _keep(value: Hashable, freezing: _Freezing) -> Hashable:
     return value
-
-
-def _maker(value: object) -> _Call:
-    """Return a function that turns an iterable into an object of the same type as ``value``.
-
-    ``value`` is a tuple, a named tuple or a set.
-    """
-    return cast("_Call", getattr(value, "_make", type(value)))
 
 
 def _freeze_tuple(value: tuple[object, ...], freezing: _Freezing) -> Hashable:
     parts = freezing.freeze_all(value)
     unchanged = all(map(is_, parts, value))
-    return value if unchanged else _maker(value)(parts)
+    return value if unchanged else maker_of(value)(parts)
 
 
 def _freeze_frozenset(value: frozenset[Hashable], freezing: _Freezing) -> Hashable:
-    parts = freezing.freeze_all(value)
-    is_frozen = type(value) is not ReversedFrozenSet and all(map(is_, parts, value))
-    return value if is_frozen else frozenset(parts)
+    parts = freezing.elements(value)
+    if type(value) is not ReversedFrozenSet and all(map(is_, parts, value)):
+        return value
+    content = freezing.content(parts)
+    return content if isinstance(content, frozenset) else Frozen(frozenset, content)
 
 
 def _freeze_primitive(value: Hashable, freezing: _Freezing) -> Hashable:
     """Freeze an object whose class inherits from an immutable type, such as ``int``."""
-    base: type = next(one for one in _PRIMITIVES if isinstance(value, one))
-    attributes = freezing.attributes(value)
-    if attributes or _has_own_equality(type(value)):
-        return Frozen(type(value), (), freezing.freeze(base(value)), attributes)
+    base: type = next(one for one in PRIMITIVES if isinstance(value, one))
+    if fields_of(value) or _has_own_equality(type(value)):
+        return Frozen(type(value), (), freezing.freeze(base(value)), freezing.attributes(value))
     return _freeze_tuple(value, freezing) if isinstance(value, tuple) else value
 
 
@@ -334,17 +446,40 @@ def _freeze_constant_record(value: Hashable, freezing: _Freezing) -> Hashable:
         return Frozen(type(value), (), None, attributes)
     if all(part is getattr(value, name) for name, part in attributes):
         return value
-    if all(thaw(part) is part for _, part in attributes):  # It has a reversed set.
-        return _with_attributes(value, attributes)
+    if not any(_needs_thawing(part) for _, part in attributes):  # It has a reversed set.
+        return with_attributes(value, attributes)
     return Frozen(type(value), (), None, attributes)
 
 
-def _with_attributes(record: Value, attributes: Iterable[tuple[str, object]]) -> Value:
-    """Return a copy of an instance of a frozen dataclass, with other ``attributes``."""
-    record = copy(record)
-    for name, part in attributes:
-        object.__setattr__(record, name, part)
-    return record
+def _needs_thawing(frozen: object) -> bool:
+    if isinstance(frozen, Frozen | Shared | Link | Outside):
+        return True
+    return isinstance(frozen, tuple | frozenset) and any(map(_needs_thawing, frozen))
+
+
+def _freeze_ordinary(value: object, freezing: _Freezing) -> Hashable:
+    """Freeze an object that equals only itself."""
+    constant = constant_for(value)
+    if constant is None:
+        return freezing.mutable(value, _freeze_record)
+    freezing.constants += (constant,)
+    return constant
+
+
+def _freeze_by_recipe(value: object, freezing: _Freezing) -> Hashable:
+    """Freeze an object of a C class of the standard library, if ``pickle`` could copy it."""
+    try:
+        function, arguments, *rest = cast("tuple[Call, tuple[object]]", value.__reduce_ex__(4))
+        function(*arguments)
+    except Exception:
+        return _refuse(value, freezing)
+    state, *more = rest or [None]
+    # Without that method the state is the attributes, and they are copied anyway.
+    has_state = hasattr(value, "__setstate__") and state is not getattr(value, "__dict__", None)
+    recipe = Recipe(*freezing.freeze_all([function, arguments, state if has_state else None]))
+    if any(more) or (isinstance(freezing, _Sharing) and is_open(recipe)):
+        raise UncopyableError([value])
+    return Frozen(type(value), (), recipe, freezing.attributes(value))
 
 
 def _freeze_record(value: object, freezing: _Freezing) -> Hashable:
@@ -376,8 +511,7 @@ def _freeze_sequence(value: list[object], freezing: _Freezing) -> Hashable:
 
 def _freeze_set(value: set[Hashable], freezing: _Freezing) -> Hashable:
     kind = STANDS_FOR.get(type(value), type(value))
-    parts = value if freezing.shared is None else sorted(value, key=repr)
-    return Frozen(kind, frozenset(freezing.freeze_all(parts)), None, _added(value, freezing))
+    return Frozen(kind, freezing.content(freezing.elements(value)), None, _added(value, freezing))
 
 
 def _freeze_dict(value: dict[Hashable, object], freezing: _Freezing) -> Hashable:
@@ -387,19 +521,15 @@ def _freeze_dict(value: dict[Hashable, object], freezing: _Freezing) -> Hashable
     pairs = value.items() if has_order else dict.items(value)
     frozen = [(freezing.freeze(key), freezing.freeze(part)) for key, part in pairs]
     factory = freezing.freeze(getattr(value, "default_factory", None))
-    content = tuple(frozen) if has_order or len(frozen) < 2 else frozenset(frozen)
+    content: tuple[Hashable, ...] | frozenset[Hashable] = tuple(frozen)
+    # Two keys with equal fields can be two objects.
+    if not has_order and len(frozen) > 1 and len(unordered := frozenset(frozen)) == len(frozen):
+        content = unordered
     return Frozen(kind, content, factory, _added(value, freezing))
 
 
 def _freeze_partial(value: partial[object], freezing: _Freezing) -> Hashable:
     return Frozen(type(value), (), freezing.freeze((value.func, value.args, value.keywords)))
-
-
-_functions: dict[Hashable, FunctionType] = {}
-"""Cache of nested functions and lambdas, by code object.
-
-Each call of the enclosing method creates a new function object; the first one represents them all.
-"""
 
 
 def _freeze_function(value: FunctionType, freezing: _Freezing) -> Hashable:
@@ -408,28 +538,33 @@ def _freeze_function(value: FunctionType, freezing: _Freezing) -> Hashable:
     defaults = value.__defaults__, value.__kwdefaults__
     frozen: object = freezing.freeze(defaults)
     if not value.__closure__ and frozen is defaults:
-        return _functions.setdefault((value.__code__, cast("Hashable", frozen)), value)
-    _functions.setdefault(value.__code__, value)
+        return FUNCTIONS.setdefault((value.__code__, cast("Hashable", frozen)), value)
+    FUNCTIONS.setdefault(value.__code__, value)
     cells = freezing.freeze_all(cell.cell_contents for cell in value.__closure__ or ())
     return Frozen(FunctionType, (frozen, *cells), value.__code__)
 
 
 def _freeze_method(value: MethodType, freezing: _Freezing) -> Hashable:
-    if isinstance(value.__self__, type | ModuleType | None):
+    holder = value.__self__
+    if isinstance(holder, type | ModuleType | None):
         return value
-    name = value.__name__
-    raise ModelError(
-        f"a process cannot remember the method {name}, which belongs to a single copy of its "
-        f"object; remember the name, and call getattr(self, {name!r})"
-    )
+    if not isinstance(value, MethodType):
+        return Frozen(type(value), (freezing.freeze(holder),), value.__name__)
+    function = value.__func__
+    name = getattr(function, "__qualname__", "")
+    # A method of a class inside a function is made once, so what it has captured is not state.
+    if "<locals>" in name and (holder is OWNER or _is_method_of(type(holder), function)):
+        return Frozen(MethodType, (Outside(name, id(function), function), freezing.freeze(holder)))
+    return Frozen(MethodType, tuple(freezing.freeze_all([function, holder])))
+
+
+def _is_method_of(kind: type, function: object) -> bool:
+    return any(one is function for base in kind.__mro__ for one in vars(base).values())
 
 
 def _refuse(value: object, freezing: _Freezing) -> Hashable:
-    name = type(value).__name__
-    raise ModelError(
-        f"a process cannot remember an object of the class {name}, which cannot be copied; "
-        f"make {name} a dataclass or a NamedTuple, or do without it"
-    )
+    freezing.refused += (value,)
+    return Link(id(value))
 
 
 class _Class(NamedTuple):
@@ -443,7 +578,6 @@ class _Class(NamedTuple):
 
     freezer: _Freezer
     can_change: bool
-    slots: tuple[str, ...]
     compared: frozenset[str] = frozenset()
     cached: tuple[str, ...] = ()
 
@@ -455,7 +589,7 @@ def _class(kind: type) -> _Class:
     known = _classes.get(kind)
     if known is None:
         freezer, can_change = _freezer_of(kind)
-        known = _Class(cast("_Freezer", freezer), can_change, _slots(kind))
+        known = _Class(cast("_Freezer", freezer), can_change)
         if freezer is _freeze_constant_record:
             cached = (
                 it for it in dir(kind) if isinstance(getattr(kind, it, None), cached_property)
@@ -480,20 +614,22 @@ def _has_own_equality(kind: type) -> bool:
 def _freezer_of(kind: type) -> tuple[object, bool]:
     """Return ``(freezing function, whether instances are mutable)`` for a class."""
     in_python = bool(kind.__flags__ & _IN_PYTHON)
-    if kind is FunctionType:
-        return _freeze_function, False
-    if kind in (MethodType, BuiltinFunctionType):
-        return _freeze_method, False
-    if kind is ReversedFrozenSet:
-        return _freeze_frozenset, False
-    if issubclass(kind, Enum | type):
+    special: dict[type, object] = {
+        FunctionType: _freeze_function,
+        ReversedFrozenSet: _freeze_frozenset,
+    }
+    if kind in special or kind in METHODS:
+        return special.get(kind, _freeze_method), False
+    if issubclass(kind, Enum | type | Outside):
         return _keep, False
-    if issubclass(kind, _SEQUENCES):
+    if getattr(kind, "_is_process", False):  # Only the owner is let through.
+        return _refuse, True
+    if issubclass(kind, SEQUENCES):
         return _freeze_sequence, True
     if issubclass(kind, set | dict):
         return _freeze_set if issubclass(kind, set) else _freeze_dict, True
-    if issubclass(kind, _PRIMITIVES):
-        if in_python and (kind.__dictoffset__ or _slots(kind)):
+    if issubclass(kind, PRIMITIVES):
+        if in_python and (kind.__dictoffset__ or slots_of(kind)):
             return _freeze_primitive, True
         if _has_own_equality(kind):
             return _freeze_primitive, False
@@ -502,10 +638,10 @@ def _freezer_of(kind: type) -> tuple[object, bool]:
         return next(found, _keep), False
     if issubclass(kind, partial):
         return _freeze_partial, False
-    if issubclass(kind, ReferenceType) or not any(
-        name in vars(one) for one in kind.__mro__[:-1] for name in ("__eq__", "__call__")
-    ):
+    if issubclass(kind, ReferenceType):
         return _refuse, False
+    if not any(name in vars(one) for one in kind.__mro__[:-1] for name in ("__eq__", "__call__")):
+        return _freezer_without_equality(kind)
     parameters = vars(kind).get("__dataclass_params__")
     if parameters is not None and parameters.frozen and kind.__hash__ is not None:
         return _freeze_constant_record, False
@@ -518,113 +654,34 @@ def _freezer_of(kind: type) -> tuple[object, bool]:
     return _refuse if kind.__hash__ is None else _freeze_foreign, False
 
 
-def _slots(kind: type) -> tuple[str, ...]:
-    """Return the names of the attributes in ``__slots__`` of a class and its base classes."""
-    found = list[str]()
-    for one in kind.__mro__:
-        slots = vars(one).get("__slots__", ())
-        for name in (slots,) if isinstance(slots, str) else slots:
-            is_private = name.startswith("__") and not name.endswith("__")
-            found.append(f"_{one.__name__.lstrip('_')}{name}" if is_private else name)
-    return tuple(name for name in found if name not in ("__dict__", "__weakref__"))
+def _is_written_in_python(kind: type) -> bool:
+    """Return whether a class keeps no data outside the attributes of its instances."""
+    has_own_memory = isinstance(vars(kind).get("__new__"), BuiltinFunctionType)
+    return kind.__flags__ & (_IN_PYTHON | _ONLY_IN_C) == _IN_PYTHON and not has_own_memory
 
 
-def thaw(
-    value: object, shared: dict[int, object] | None = None, shuffle: Shuffle | None = None
-) -> object:
-    """Rebuild the original value from a frozen one, with fresh mutable objects.
-
-    Args:
-        value: the result of :func:`freeze`.
-        shared: an initially empty memo of the objects with several references.  Pass the same
-            dictionary for all values from one call of :func:`freeze_together`.
-        shuffle: gives other orders to sets, and to dictionaries that were frozen without theirs.
-    """
-    kind = type(value)
-    if kind in PLAIN:
-        return value
-    if isinstance(value, Frozen):
-        return _thawed(value, {} if shared is None else shared, shuffle)
-    if isinstance(value, Shared):
-        shared = {} if shared is None else shared
-        if value.number not in shared:
-            shared[value.number] = thaw(value.content, shared, shuffle)
-        return shared[value.number]
-    if isinstance(value, tuple | frozenset):
-        own = [thaw(part, shared, shuffle) for part in value]
-        is_same = all(map(is_, own, value))
-        if kind is frozenset and shuffle is not None and has_unsteady_order(value):
-            shuffle.has_sets = True
-            return ReversedFrozenSet(value if is_same else frozenset(own))
-        return value if is_same else _maker(value)(own)
-    if shuffle is not None and _class(kind).freezer is _freeze_constant_record:
-        held = [(name, thaw(it, shared, shuffle)) for name, it in _Freezing().attributes(value)]
-        if any(part is not getattr(value, name) for name, part in held):
-            return _with_attributes(value, held)
-    return value
+def _freezer_without_equality(kind: type) -> tuple[object, bool]:
+    """Return what :func:`_freezer_of` does, for a class that has no ``__eq__``."""
+    names = {f"{base.__module__}.{base.__name__}" for base in kind.__mro__}
+    if not names.isdisjoint(("logging.Logger", "builtins.module", "builtins.ellipsis")):
+        return _keep, False
+    in_c = [base for base in kind.__mro__[:-1] if not _is_written_in_python(base)]
+    if not in_c:
+        return _freeze_ordinary, False
+    is_standard = all(base.__module__.partition(".")[0] in stdlib_module_names for base in in_c)
+    return (_freeze_by_recipe, True) if is_standard else (_refuse, False)
 
 
-def _thawed(frozen: Frozen, shared: dict[int, object], shuffle: Shuffle | None) -> object:
-    """Make a new object from its immutable copy; the arguments are those of :func:`thaw`."""
-    kind, content, made_with, attributes = frozen
-    lacks_order = kind in WATCHED and isinstance(content, frozenset)
-    parts = [
-        part if type(part) in PLAIN else thaw(part, shared, shuffle)
-        # Sort dictionaries frozen without their order, so that equal ones thaw identically.
-        for part in (_sorted(content) if lacks_order else content)
-    ]
-    if kind is list:
-        return parts
-    if kind is set:
-        if shuffle is None or not has_unsteady_order(content):
-            return set(parts)
-        shuffle.has_sets = True
-        return ReversedSet(parts)
-    held = [(name, thaw(part, shared, shuffle)) for name, part in attributes]
-    if lacks_order and shuffle is not None:
-        parts, on_read = shuffle.arranged(frozen, parts)
-        kind, held = WATCHED[kind], [*held, ("on_read", on_read)]
-    one = _new_object(kind, parts, thaw(made_with, shared, shuffle))
-    for name, part in held:
-        object.__setattr__(one, name, part)
-    return one
+def is_record(value: object) -> bool:
+    """Return whether a value is an object that consists of its fields, such as a dataclass."""
+    return _class(type(value)).freezer in (
+        _freeze_ordinary,
+        _freeze_record,
+        _freeze_constant_record,
+    )
 
 
-def _new_object(kind: type, parts: list[object], made_with: object) -> object:
-    """Create an instance of ``kind`` without setting its attributes.
-
-    ``parts`` holds the elements if the instance is a container.  For ``made_with``, see
-    :class:`Frozen`.
-    """
-    one: object
-    if kind is FunctionType:
-        first = _functions[made_with]
-        defaults, keywords = cast("tuple[tuple[object, ...], dict[str, object]]", parts[0])
-        closure = tuple(map(CellType, parts[1:]))
-        made = FunctionType(first.__code__, first.__globals__, first.__name__, defaults, closure)
-        made.__kwdefaults__ = keywords
-        return made
-    if issubclass(kind, partial):
-        function, arguments, keywords = cast("_Partial", made_with)
-        return cast("_Call", kind)(function, *arguments, **keywords)
-    base = next((one for one in _BASES if issubclass(kind, one)), object)
-    new, begin = (cast("_Call", getattr(base, name)) for name in ("__new__", "__init__"))
-    given = () if made_with is None else (made_with,)
-    if base is array:
-        return new(kind, made_with, parts)
-    one = new(kind, *(given if base in _PRIMITIVES else ()))
-    if issubclass(kind, dict):
-        begin(one, *given)
-        put = cast("_Call", vars(base).get("__setitem__", dict.__setitem__))
-        for key, part in cast("list[tuple[object, object]]", parts):
-            put(one, key, part)
-    elif issubclass(kind, (*_SEQUENCES, set)):
-        begin(one, parts, *given)
-    return one
-
-
-def _sorted(values: Iterable[Hashable]) -> Sequence[Hashable]:
-    try:
-        return sorted(values)  # type: ignore[type-var]
-    except TypeError:
-        return sorted(values, key=repr)
+def has_fields(value: object) -> bool:
+    """Return whether the fields of a value are copied with it, as those of a subclass of list."""
+    freezer, can_change, _, _ = _class(type(value))
+    return is_record(value) or (can_change and freezer is not _refuse)

@@ -11,7 +11,7 @@ from typing import Generic, TypeVar
 
 from poqi_checker.actors.processes.freeze import StrictNumbering
 from poqi_checker.actors.processes.lint import check_names
-from poqi_checker.actors.processes.state import value_as_text
+from poqi_checker.actors.processes.text import value_as_text
 from poqi_checker.engine.transition_table import acyclic
 from poqi_checker.system import (
     Alike,

@@ -17,7 +17,8 @@ from typing import TypeVar
 from poqi_checker.actors.processes.errors import line_of_function, suggestion
 from poqi_checker.actors.processes.observation import AttributeTracker
 from poqi_checker.actors.processes.process import Packet, Process, timer_methods
-from poqi_checker.actors.processes.state import START, message_kind_as_text, value_as_text
+from poqi_checker.actors.processes.state import START, message_kind_as_text
+from poqi_checker.actors.processes.text import value_as_text
 from poqi_checker.system import Event, Message, ModelError, Shown, State, System
 from poqi_common.words import joined
 

@@ -13,8 +13,11 @@ from dataclasses import fields, is_dataclass
 from enum import Enum
 from typing import cast
 
-from poqi_checker.actors.processes.freeze import PLAIN, freeze, thaw
+from poqi_checker.actors.processes.freeze import freeze, is_record
+from poqi_checker.actors.processes.frozen import PLAIN, Frozen, Link, Outside, Recipe
 from poqi_checker.actors.processes.process import Process, Signed
+from poqi_checker.actors.processes.thaw import METHODS, thaw
+from poqi_traces.custom.fields import fields_of, without_addresses
 
 _COLLECTIONS = tuple, list, set, frozenset, deque
 
@@ -25,7 +28,16 @@ class UnreadableError(Exception):
 
 def literal(message: Hashable) -> str:
     """Return a frozen message as an expression; equal messages have equal expressions."""
-    return _written(thaw(message))
+    return _written(message if _stays_frozen(message) else thaw(message))
+
+
+def _stays_frozen(frozen: object) -> bool:
+    """Return whether only its frozen form can describe a value, as for a cycle or a method."""
+    if isinstance(frozen, Link | Outside | Recipe):
+        return True
+    if isinstance(frozen, Frozen) and frozen.kind in METHODS:
+        return True
+    return isinstance(frozen, tuple | frozenset) and any(map(_stays_frozen, frozen))
 
 
 def _written(value: object) -> str:
@@ -41,7 +53,7 @@ def _written(value: object) -> str:
         items = ", ".join(f"{_written(key)}: {_written(part)}" for key, part in value.items())
         return f"{{{items}}}" if kind is dict else f"{kind.__name__}({{{items}}})"
     if not isinstance(value, _COLLECTIONS):
-        return f"{kind.__name__}({repr(value)!r})"
+        return f"{kind.__name__}({without_addresses(repr(value))!r})"
     parts = [_written(part) for part in value]
     listed = ", ".join(sorted(parts) if isinstance(value, set | frozenset) else parts)
     if kind is tuple:
@@ -53,6 +65,8 @@ def _attributes(value: object) -> Mapping[str, object] | None:
     """Return the fields of a named tuple or of another record; None for any other value."""
     if isinstance(value, tuple) and hasattr(value, "_fields"):
         return dict(zip(value._fields, value, strict=True))
+    if is_record(value) and (type(value).__repr__ is object.__repr__ or _is_ordinary(type(value))):
+        return fields_of(value)
     if isinstance(value, (*_COLLECTIONS, dict, str, int, Enum)) or callable(value):
         return None
     if hasattr(value, "__dict__"):
@@ -60,6 +74,10 @@ def _attributes(value: object) -> Mapping[str, object] | None:
     if is_dataclass(value):
         return {it.name: getattr(value, it.name) for it in fields(value) if hasattr(value, it.name)}
     return None
+
+
+def _is_ordinary(kind: type) -> bool:
+    return kind.__eq__ is object.__eq__
 
 
 def _parts(value: object) -> Iterator[object]:
@@ -90,10 +108,12 @@ class Reader:
 
     def __init__(self, kinds: Iterable[type[Process]], messages: Iterable[Hashable]) -> None:
         """Take the classes from the files of the processes, and from some frozen ``messages``."""
-        parts = [part for message in messages for part in _parts(thaw(message))]
+        values = (one if _stays_frozen(one) else thaw(one) for one in messages)
+        parts = [part for value in values for part in _parts(value)]
         near = [one for kind in dict.fromkeys(kinds) for one in _classes_near(kind)]
         classes = [*_COLLECTIONS, Signed, *near, *map(type, parts)]
-        self._classes = {one.__name__: one for one in classes}
+        # Thawing a recipe calls a function, which a file must not bring about.
+        self._classes = {one.__name__: one for one in classes if one is not Recipe}
         self._examples = {type(part): part for part in parts}
         self._known = {_written(part): part for part in parts if type(part) not in PLAIN}
 
@@ -104,7 +124,7 @@ class Reader:
             UnreadableError: the text is damaged, or names a class that the protocol lacks.
         """
         try:
-            return freeze(self._value(ast.parse(text, mode="eval").body))
+            return freeze(thaw(freeze(self._value(ast.parse(text, mode="eval").body))))
         except Exception as error:  # A user's ``__hash__`` can raise anything.
             raise UnreadableError(text) from error
 

@@ -10,14 +10,9 @@ from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, S
 from contextlib import AbstractContextManager
 from typing import NamedTuple, TypeAlias, TypeVar
 
-from poqi_checker.actors.processes.freeze import (
-    PLAIN,
-    Strict,
-    freeze,
-    freeze_together,
-    thaw,
-    without_order,
-)
+from poqi_checker.actors.processes.attributes import frozen_attributes
+from poqi_checker.actors.processes.freeze import Strict, without_order
+from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.order import (
     Attribute,
     KeptOrders,
@@ -26,6 +21,7 @@ from poqi_checker.actors.processes.order import (
     shuffles,
 )
 from poqi_checker.actors.processes.process import Process, Turn
+from poqi_checker.actors.processes.thaw import OWNER_KEY, Memo, thaw
 from poqi_checker.actors.processes.unread import hooked
 from poqi_checker.system import LearnedError, ModelError
 
@@ -106,12 +102,18 @@ class AttributeTracker:
         self._looks = {kind: self._tracked_look(kind) for kind in kinds}
 
     def remember(
-        self, kind: type[Process], attributes: Mapping[str, object], before: Memory | None = None
+        self,
+        kind: type[Process],
+        attributes: Mapping[str, object],
+        before: Memory | None = None,
+        owner: Process | None = None,
+        process: int = 0,
     ) -> Memory:
         """Freeze the attributes of a process into a hashable :data:`Memory`.
 
         ``before`` is the memory of the process before the step.  As a shortcut, the method returns
-        ``before`` if the attributes are still the very objects that ``before`` holds.
+        ``before`` if the attributes are still the very objects that ``before`` holds.  ``owner`` is
+        the object that has the attributes, and ``process`` is its number.
 
         Raises:
             FirstReadError: an attribute is set for the first time, and a property tried to read it
@@ -133,8 +135,8 @@ class AttributeTracker:
             raise FirstReadError
         names.sort()
         ordered = self.ordered[kind]
-        values = freeze_together(
-            [attributes[name] for name in names], [name in ordered.kept for name in names]
+        values = frozen_attributes(
+            attributes, names, owner, process, [name in ordered.kept for name in names]
         )
         memory = tuple(zip(names, values, strict=True))
         for name, value in memory:
@@ -195,16 +197,6 @@ class AttributeTracker:
                 ordered.tried.add(name)
         if shuffle.suspects:
             raise OrderError
-
-    @staticmethod
-    def obstacle(attributes: Mapping[str, object]) -> str:
-        """Return the name of the first attribute that cannot be frozen, such as "self.lock"."""
-        for name, value in attributes.items():
-            try:
-                freeze(value if name != "_turn" else None)
-            except ModelError:
-                return f"self.{name}"
-        return "its attributes"
 
     def constant_attributes(self) -> Iterator[tuple[type[Process], str, object, Collection[str]]]:
         """Yield the attributes that properties read, but whose value never changes.
@@ -289,17 +281,14 @@ def process_with(
 ) -> Process:
     """Create a process object of the class ``kind`` with the attributes in ``memory``."""
     one = object.__new__(kind)
-    attributes: dict[str, object] = object.__getattribute__(one, "__dict__")
-    load(attributes, memory, turn.me, shuffle)
-    attributes["_turn"] = turn
+    load(one, memory, turn.me, shuffle)["_turn"] = turn
     return one
 
 
-def load(
-    attributes: dict[str, object], memory: Memory, process: int, shuffle: Shuffle | None
-) -> None:
-    """Put fresh copies of the values in ``memory`` among the ``attributes`` of a process."""
-    shared = dict[int, object]()
+def load(one: Process, memory: Memory, process: int, shuffle: Shuffle | None) -> dict[str, object]:
+    """Give a process fresh copies of the values in ``memory``, and return all its attributes."""
+    attributes: dict[str, object] = object.__getattribute__(one, "__dict__")
+    shared: Memo = {OWNER_KEY: one}
     for name, value in memory:
         if type(value) in PLAIN:
             attributes[name] = value
@@ -307,3 +296,4 @@ def load(
             if shuffle is not None:
                 shuffle.attribute = process, name
             attributes[name] = thaw(value, shared, shuffle)
+    return attributes

@@ -54,6 +54,10 @@ class ReversedSet(set[Element]):
         # A copy of a set can have another order than the set, if hashes collide.
         self._elements: list[Element] = list(elements) if type(elements) is set else []
 
+    def iterate_as(self, elements: Sequence[Element]) -> None:
+        """Iterate in the order of ``elements`` whenever the set has just these."""
+        self._elements = list(reversed(elements))
+
     def __iter__(self) -> Iterator[Element]:
         is_unchanged = len(self._elements) == len(self) and self.issuperset(self._elements)
         return reversed(self._elements if is_unchanged else list(super().__iter__()))

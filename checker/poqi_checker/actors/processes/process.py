@@ -3,7 +3,9 @@
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from typing import NamedTuple, TypeVar, cast
 
-from poqi_checker.actors.processes.freeze import freeze, thaw
+from poqi_checker.actors.processes.attributes import frozen_message
+from poqi_checker.actors.processes.freeze import freeze
+from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.system import ModelError
 
 Method = TypeVar("Method")
@@ -84,10 +86,17 @@ class Process:
     keeps: Collection[str] = ()
     """Names of the attributes that the process keeps on disk, so that they survive a restart."""
 
+    leaves_out: Collection[str] = ()
+    """Paths of the attributes that are not part of the state, such as ``"raft.transport.lock"``.
+
+    Such an object is not copied, so all runs share it.  No result may depend on what it holds.
+    """
+
     crashed: bool = False
     """True if the process has crashed permanently; properties can read this attribute."""
 
     _turn: Turn
+    _is_process = True
 
     def start(self) -> None:
         """Set the initial attributes, and optionally send messages."""
@@ -131,7 +140,7 @@ class Process:
                 "write self.send(to, message)"
             )
         turn = self._turn
-        packet = Packet(turn.me, tuple(sorted(recipients)), freeze(message))
+        packet = Packet(turn.me, tuple(sorted(recipients)), frozen_message(message))
         if turn.on_send is not None:
             turn.on_send(self)
         turn.sent.append(packet)
@@ -197,6 +206,8 @@ def initial_attributes(one: Process) -> dict[str, object]:
         name: value
         for kind in reversed(type(one).__mro__)
         for name, value in vars(kind).items()
-        if isinstance(value, list | set | dict) and name != "keeps" and not name.startswith("__")
+        if isinstance(value, list | set | dict)
+        and name not in ("keeps", "leaves_out")
+        and not name.startswith("__")
     }
     return of_class | vars(one)

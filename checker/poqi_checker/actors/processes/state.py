@@ -4,18 +4,18 @@ Printed runs name processes, messages and values with the functions ``..._as_tex
 """
 
 import re
-from collections import deque
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
-from dataclasses import is_dataclass
-from enum import Enum
+from collections.abc import Callable, Collection, Hashable, Sequence
 from typing import NamedTuple
 
 from poqi_checker.actors.processes.errors import suggestion
-from poqi_checker.actors.processes.freeze import Frozen, thaw
+from poqi_checker.actors.processes.frozen import Frozen, Outside, Shared
 from poqi_checker.actors.processes.observation import Memory, load
 from poqi_checker.actors.processes.order import Shuffle
 from poqi_checker.actors.processes.process import Packet, Process
+from poqi_checker.actors.processes.text import value_as_text
+from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.system import Alike, ModelError
+from poqi_traces.custom.fields import without_addresses
 
 START, RESTART, CRASH = "start", "restart", "crash"
 """Names of the built-in events: a process starts, restarts after a crash, or crashes for good."""
@@ -117,34 +117,6 @@ def event_as_text(event: ProcessEvent, name: Callable[[int], str]) -> str:
     return f"{verb} {message_as_text(event.packet.message)} from {name(event.packet.sender)}"
 
 
-def value_as_text(value: object) -> str:
-    """Format a value like ``repr``, but with sorted sets and the attributes of plain objects."""
-    kind = type(value)
-    if isinstance(value, Enum) and value.name:
-        return f"{kind.__name__}.{value.name}"
-    if isinstance(value, set | frozenset) and value:
-        return f"{{{', '.join(sorted(map(value_as_text, value)))}}}"
-    if isinstance(value, dict):
-        pairs = (f"{value_as_text(key)}: {value_as_text(it)}" for key, it in value.items())
-        return f"{{{', '.join(pairs)}}}"
-    if isinstance(value, list | deque):
-        return f"[{', '.join(map(value_as_text, value))}]"
-    if isinstance(value, tuple) and kind is tuple:
-        return f"({', '.join(map(value_as_text, value))}{',' if len(value) == 1 else ''})"
-    if isinstance(value, tuple) and kind.__repr__.__module__ == "collections":
-        return _object(kind, zip(getattr(value, "_fields", ()), value, strict=True))
-    has_own_words = kind.__repr__ is not object.__repr__
-    if is_dataclass(kind):
-        has_own_words = not hasattr(kind.__repr__, "__wrapped__")
-    if not has_own_words and hasattr(value, "__dict__"):
-        return _object(kind, vars(value).items())
-    return repr(value)
-
-
-def _object(kind: type, attributes: Iterable[tuple[str, object]]) -> str:
-    return f"{kind.__name__}({', '.join(f'{name}={value_as_text(it)}' for name, it in attributes)})"
-
-
 def message_as_text(message: Hashable) -> str:
     """Format a frozen message (see :func:`.freeze`) for printed runs."""
     value = thaw(message)
@@ -152,7 +124,8 @@ def message_as_text(message: Hashable) -> str:
         return " ".join(part if isinstance(part, str) else value_as_text(part) for part in value)
     if isinstance(value, str):
         return f'"{value}"'
-    return value_as_text(value) if type(value).__str__ is object.__str__ else str(value)
+    has_own_words = type(value).__str__ is not object.__str__
+    return without_addresses(str(value)) if has_own_words else value_as_text(value)
 
 
 def sent_as_text(packet: Packet, processes: Collection[int], name: Callable[[int], str]) -> str:
@@ -170,9 +143,14 @@ def message_kind_as_text(message: Hashable) -> str:
     - For a string, it is the string with numbers elided: "vote ..." for "vote 3".
     - For most other messages, it is the class name.
     """
-    kind = message.kind if isinstance(message, Frozen) else type(message)
+    whole = message.content if isinstance(message, Shared) else message
+    kind = whole.kind if isinstance(whole, Frozen) else type(whole)
+    if isinstance(whole, Outside):
+        return whole.name
     if type(message) is tuple and message:
         first = message[0]
+        if isinstance(first, Frozen | Shared):
+            return message_kind_as_text(first)
         return first if isinstance(first, str) else value_as_text(first)
     if issubclass(kind, str | int | dict | list | set):
         return re.sub(r"\d+", "...", message_as_text(message))
@@ -201,22 +179,6 @@ def timer_as_text(name: str) -> str:
     words = name.strip("_").split("_")
     is_phrase = words[0].endswith("s") and not words[0].endswith("ss")
     return " ".join(words) if is_phrase else f"runs {name}"
-
-
-def changes_as_text(name: str, before: object, after: object) -> Iterator[str]:
-    """Yield the new value of a changed attribute as text, such as "votes = {0}".
-
-    For a dictionary, yield a text for each changed key.
-    """
-    if isinstance(before, dict) and isinstance(after, dict) and before.keys() <= after.keys():
-        different = [key for key in after if key not in before or before[key] != after[key]]
-        if before and different:
-            for key in different:
-                yield from changes_as_text(
-                    f"{name}[{value_as_text(key)}]", before.get(key), after[key]
-                )
-            return
-    yield f"{name} = {value_as_text(after)}"
 
 
 def attributes_as_text(memory: Memory) -> str:
@@ -261,7 +223,7 @@ def restart_after(
 
     def restart(one: Process, shuffle: Shuffle | None) -> None:
         one.start()
-        load(vars(one), on_disk, one.me, shuffle)
+        load(one, on_disk, one.me, shuffle)
         one.restart()
 
     return restart

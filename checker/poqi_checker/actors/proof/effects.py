@@ -3,6 +3,7 @@
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import NamedTuple, TypeAlias, cast
 
+from poqi_checker.actors.processes.attributes import paths_left_out
 from poqi_checker.actors.processes.process import Process, Turn, initial_attributes
 from poqi_checker.actors.processes.state import START
 from poqi_checker.actors.processes.unread import EVERYTHING, Unread, UnreadError
@@ -64,8 +65,11 @@ class Effects:
 
         Raises:
             NotALogError: one of these has no suitable initial value.
+            NoProofError: the process leaves attributes out, or they share an object.
         """
         self.process, self._prototype = process, prototypes[process]
+        if paths_left_out(type(self._prototype)):
+            raise NoProofError
         self._kinds = [type(one) for one in prototypes]
         self.kind, self._within, self._values = self._kinds[process], within, tables.values
         self.unread, self.calls = Unread(self.kind), 0

@@ -17,9 +17,11 @@ from math import prod
 from types import CodeType, FrameType
 from typing import NamedTuple, TypeAlias, cast
 
-from poqi_checker.actors.processes.freeze import PLAIN, Strict, freeze, thaw
+from poqi_checker.actors.processes.freeze import Strict, freeze
+from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.order import ReversedSet
 from poqi_checker.actors.processes.process import Process
+from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.actors.proof.log_uses import ATTRIBUTE, LOG, LogQuery, Update, use_at
 from poqi_checker.actors.proof.values import Values
 from poqi_checker.budget import count_work

@@ -4,15 +4,11 @@ from collections.abc import Collection, Hashable
 
 from poqi_checker.actors.network.signatures import publications
 from poqi_checker.actors.network.terms import Form, Parts, Term, TermHead, Terms
-from poqi_checker.actors.processes.freeze import (
-    PLAIN,
-    Shared,
-    StrictNumbering,
-    freeze_together,
-    thaw,
-)
+from poqi_checker.actors.processes.freeze import StrictNumbering, UncopyableError, freeze_together
+from poqi_checker.actors.processes.frozen import has_shared
 from poqi_checker.actors.processes.order import Shuffle
 from poqi_checker.actors.processes.process import Packet
+from poqi_checker.actors.processes.thaw import thaw
 from poqi_core.interning import Numbering
 
 
@@ -50,15 +46,20 @@ class Values:
         """Return the numbers of the attributes of a process.
 
         Raises:
-            NoProofError: they share an object, so that they do not change independently.
+            NoProofError: they share an object, so that they do not change independently; or
+                one refers to the process, or cannot be copied.
         """
         by_id = self._by_id
         new = [one for one in objects if id(one) not in by_id]
         numbers = dict[int, int]()
-        for one, frozen in zip(new, freeze_together(new), strict=True) if new else ():
+        try:
+            copies = freeze_together(new) if new else []
+        except UncopyableError:
+            raise NoProofError from None
+        for one, frozen in zip(new, copies, strict=True):
             number = numbers[id(one)] = self.number(frozen)
             if number not in self._is_constant:
-                if _has_shared(frozen):
+                if has_shared(frozen):
                     raise NoProofError
                 self._is_constant[number] = thaw(frozen) is frozen
             if self._is_constant[number]:
@@ -119,9 +120,3 @@ def size_of_quorum(term: Term) -> int:
         and len({part.signers for part in term.parts}) == len(term.parts)
     )
     return len(term.parts) if is_quorum else 0
-
-
-def _has_shared(frozen: object) -> bool:
-    if type(frozen) in PLAIN or not isinstance(frozen, tuple | frozenset):
-        return False
-    return isinstance(frozen, Shared) or any(map(_has_shared, frozen))

@@ -11,10 +11,11 @@ from collections.abc import Callable, Hashable, Sequence
 from typing import NamedTuple, Protocol, TypeAlias, TypeVar, cast
 
 from poqi_checker.actors.processes.errors import error_as_text
-from poqi_checker.actors.processes.freeze import Strict, freeze_together, thaw, without_order
+from poqi_checker.actors.processes.freeze import Strict, freeze_together, without_order
 from poqi_checker.actors.processes.lint import none_is_consent
 from poqi_checker.actors.processes.order import Shuffle, order_error
 from poqi_checker.actors.processes.process import Process
+from poqi_checker.actors.processes.thaw import OWNER_KEY, Memo, thaw
 from poqi_checker.budget import ExhaustedError
 from poqi_checker.system import ModelError, truth_value
 from poqi_checker.verdict import Verdict
@@ -85,13 +86,13 @@ class HistoryRule(ABC):
 def attributes_of(one: object) -> Attributes:
     """Return the attributes of an object as ``(name, frozen value)`` pairs."""
     held = vars(one)
-    return tuple(zip(held, freeze_together(list(held.values())), strict=True))
+    return tuple(zip(held, freeze_together(list(held.values()), (), one), strict=True))
 
 
 def object_with(kind: type, attributes: Attributes, shuffle: Shuffle | None = None) -> object:
     """Create an object of the class ``kind`` with ``attributes``, without calling ``__init__``."""
     one: object = object.__new__(kind)
-    shared = dict[int, object]()
+    shared: Memo = {OWNER_KEY: one}
     vars(one).update((name, thaw(value, shared, shuffle)) for name, value in attributes)
     return one
 

@@ -9,10 +9,11 @@ C. Gong ("Testing and verifying concurrent objects", 1993), applied one return a
 from collections.abc import Hashable, Iterator
 from typing import NamedTuple, cast
 
-from poqi_checker.actors.processes.freeze import freeze, same_types, thaw, without_order
+from poqi_checker.actors.processes.freeze import freeze, same_types, without_order
 from poqi_checker.actors.processes.lint import NOTHING_RETURNS
 from poqi_checker.actors.processes.order import Shuffle
-from poqi_checker.actors.processes.state import value_as_text
+from poqi_checker.actors.processes.text import value_as_text
+from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.actors.properties.history import (
     Attributes,
     Doubt,

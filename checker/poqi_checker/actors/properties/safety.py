@@ -8,7 +8,8 @@ from dataclasses import dataclass, field
 from typing import Generic, NamedTuple, TypeAlias, TypeVar, cast
 
 from poqi_checker.actors.processes.errors import NO_ERROR, error_as_text
-from poqi_checker.actors.processes.freeze import PLAIN, StrictNumbering
+from poqi_checker.actors.processes.freeze import StrictNumbering
+from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.observation import AttributeTracker, Memory, Seen
 from poqi_checker.actors.processes.order import Shuffle
 from poqi_checker.actors.processes.process import Process

@@ -244,12 +244,14 @@ class SearchScope(NamedTuple):
     network: str
     bounds: str
     at_random: str
+    left_out: str
 
     @property
     def sentence(self) -> str:
         """All parts in one sentence."""
         at_random = self.at_random and f"only random runs tried {self.at_random}"
-        parts = self.liars, self.crashes, self.network, self.bounds, at_random
+        left_out = self.left_out and f"states leave out {self.left_out}"
+        parts = self.liars, self.crashes, self.network, self.bounds, left_out, at_random
         return "; ".join([f"every run of {self.processes}", *filter(None, parts)])
 
     @property
@@ -260,6 +262,7 @@ class SearchScope(NamedTuple):
             ("network", self.network),
             ("faults", "; ".join(filter(None, (self.liars, self.crashes))) or "none"),
             ("bounds", self.bounds and "runs that satisfy within"),
+            *([("left out", self.left_out)] if self.left_out else []),
             ("random only", self.at_random),
         )
 
@@ -275,12 +278,13 @@ def scope_of_search(
     lies: SearchedLies,
     mid_step: bool = False,
     honest: Sequence[str] = (),
+    left_out: Sequence[str] = (),
 ) -> SearchScope:
     """Say which runs were searched.
 
     ``crashes`` and ``liars`` are the maximum numbers of crashing and lying processes.
     ``mid_step`` says whether a crash can interrupt a step.  ``honest`` names the classes whose
-    processes never lie.
+    processes never lie, and ``left_out`` the attributes that are not part of the states.
     """
     who = f", but no {' or '.join(honest)}," if honest else ""
     lying = f"up to {liars} of them{who} {'lies' if liars == 1 else 'lie'}, {lies.searched}"
@@ -299,4 +303,5 @@ def scope_of_search(
         network=str(network),
         bounds="within the bounds" if has_bounds else "",
         at_random=lies.left_to_random_runs if liars else "",
+        left_out=", ".join(left_out),
     )

@@ -3,6 +3,7 @@
 The steps can come from a search, from random choices, from a trace file or from a user.
 """
 
+import re
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from copy import copy
 from operator import eq
@@ -38,6 +39,8 @@ from poqi_traces.itf.codec import AnyValue, encode
 from poqi_traces.ongoing import OngoingRun, StepText
 
 Result = TypeVar("Result")
+
+_CHANGE, _CHANGE_OF_FIELD = re.compile(r"\w+[.[].* = |\w+ = |del "), re.compile(r"\w+\.")
 
 
 def repeat_while_learning(work: Callable[[], Result]) -> Result:
@@ -199,7 +202,10 @@ class SingleRun(
     def repeat(self, recorded: ToldStep) -> ProcessDelivery[Event]:
         """Take the step that best matches the text ``recorded``, and return it."""
         letters = _letters(recorded)
-        matches = [pair for pair in self.steps_at(recorded.process) if _letters(pair[1]) == letters]
+        steps = list(self.steps_at(recorded.process))
+        matches = [pair for pair in steps if _letters(pair[1]) == letters]
+        if not matches and isinstance(self._system, HandlerSystem):
+            matches = [pair for pair in steps if _fits_older(pair[1], recorded)]
         if not matches:
             raise DepartureError(self.length + 1, f"{recorded.process} does something else")
         delivery, _ = max(matches, key=lambda pair: sum(map(eq, pair[1], recorded)))
@@ -491,6 +497,20 @@ def _letters(step: ToldStep) -> list[str]:
     # "runs time_out".
     event = step.event.removeprefix("runs ").replace("_", " ").strip()
     return sorted(repr(encode(ToldStep, step._replace(event=event, again=(), message=""))))
+
+
+def _fits_older(step: ToldStep, recorded: ToldStep) -> bool:
+    """Return whether ``recorded`` is ``step`` as an older file has it, with changed objects whole.
+
+    Such a change names an attribute, or a key in it.  Its value is also in the text of the state.
+    """
+
+    def without_values(one: ToldStep) -> ToldStep:
+        return one._replace(changes=tuple(it for it in one.changes if not _CHANGE.match(it)))
+
+    has_fields = any(_CHANGE_OF_FIELD.match(change) for change in recorded.changes)
+    is_whole = _letters(without_values(step)) == _letters(without_values(recorded))
+    return is_whole and not has_fields
 
 
 @bounded_by(None)  # A violation that was found must not be lost to a limit.

@@ -7,7 +7,8 @@ from functools import cache
 from hashlib import blake2b
 from types import CodeType, FunctionType
 
-from poqi_checker.actors.processes.freeze import PLAIN, Strict
+from poqi_checker.actors.processes.freeze import Strict
+from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.guard import GuardedObserver
 from poqi_checker.actors.processes.observation import Seen
 from poqi_checker.actors.processes.state import ProcessEvent

@@ -11,7 +11,7 @@ from types import CellType, CodeType, FunctionType, MethodType, ModuleType
 from typing import NamedTuple
 
 from poqi_checker.actors.processes.process import Process
-from poqi_checker.actors.processes.state import value_as_text
+from poqi_checker.actors.processes.text import value_in_full
 from poqi_checker.actors.saving.user_files import is_installed, is_of_poqi
 
 _MODULE = re.compile(r"^(<module '[\w.]+').*")
@@ -136,7 +136,7 @@ class _Walk:
             value, "__dict__"
         ):
             self._remaining += value, type(value)
-            yield name_of(value) if isinstance(value, type) else value_as_text(value)
+            yield name_of(value) if isinstance(value, type) else value_in_full(value)
             return
         elif id(value) in self._seen:
             yield f"object {self._seen[id(value)][0]}"

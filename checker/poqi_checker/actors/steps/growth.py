@@ -10,9 +10,9 @@ from random import Random
 from textwrap import shorten
 
 from poqi_checker.actors.network.byzantine import size_of
-from poqi_checker.actors.processes.freeze import thaw
 from poqi_checker.actors.processes.process import Packet
 from poqi_checker.actors.processes.state import ProcessState, message_as_text
+from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.actors.steps.step import HandlerSystem
 from poqi_checker.budget import check_budget
 from poqi_checker.system import LearnedError, ModelError, Outcome

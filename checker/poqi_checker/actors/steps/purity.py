@@ -10,9 +10,10 @@ from types import FunctionType
 
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.processes.errors import line_of_function
-from poqi_checker.actors.processes.freeze import Strict, freeze
+from poqi_checker.actors.processes.freeze import Strict, freeze, is_record
 from poqi_checker.actors.processes.process import Packet, Process
 from poqi_checker.system import ModelError
+from poqi_traces.custom.fields import fields_of
 
 
 def comparable_messages(sends: Sequence[Packet], network: NetworkKind) -> Hashable:
@@ -87,9 +88,11 @@ def global_values(kinds: Collection[type[Process]]) -> dict[str, Hashable]:
             found[name] = value
     values = dict[str, Hashable]()
     for name, value in found.items():
-        if isinstance(value, int | float | str | list | dict | set):
-            with suppress(ModelError):
+        with suppress(ModelError):
+            if isinstance(value, int | float | str | list | dict | set):
                 values[name] = freeze(value)
+            elif is_record(value):
+                values[name] = freeze(fields_of(value))
     return values
 
 

@@ -8,8 +8,10 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_checker.actors.network.delivery import MessageListener, MessageNetwork
 from poqi_checker.actors.network.signatures import Publication
+from poqi_checker.actors.processes.attributes import frozen_attributes
 from poqi_checker.actors.processes.errors import error_as_text, line_of_error
-from poqi_checker.actors.processes.freeze import Strict, freeze_together, same_types, thaw
+from poqi_checker.actors.processes.freeze import Strict, same_types
+from poqi_checker.actors.processes.frozen import is_left_out
 from poqi_checker.actors.processes.lint import (
     constant_attributes,
     container_choices,
@@ -37,7 +39,6 @@ from poqi_checker.actors.processes.state import (
     ProcessEvent,
     ProcessState,
     attributes_as_text,
-    changes_as_text,
     counted_event_as_text,
     crash,
     event_as_text,
@@ -49,6 +50,8 @@ from poqi_checker.actors.processes.state import (
     sent_as_text,
     timer_as_text,
 )
+from poqi_checker.actors.processes.text import changes_as_text, option_as_text
+from poqi_checker.actors.processes.thaw import Memo, thaw
 from poqi_checker.actors.steps.interruption import MomentOfSend, interruptions
 from poqi_checker.actors.steps.purity import (
     clocks_and_random_numbers,
@@ -234,10 +237,11 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
 
     def _before_start(self, process: int) -> Memory:
         """Return the attributes that ``start`` finds, with the true order of their dictionaries."""
-        attributes = initial_attributes(self._prototypes[process])
+        prototype = self._prototypes[process]
+        attributes = initial_attributes(prototype)
         names = sorted(attributes)
-        values = freeze_together([attributes[name] for name in names])
-        self._tracker.remember(self._kinds[process], attributes)
+        values = frozen_attributes(attributes, names, prototype, process)
+        self._tracker.remember(self._kinds[process], attributes, None, prototype, process)
         return tuple(zip(names, values, strict=True))
 
     def events(self, process: int, sent: Collection[Packet]) -> Iterable[ProcessEvent]:
@@ -471,7 +475,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
                 turn.on_send = partial(self._note_moment, moments)
             try:
                 method(one, shuffle)
-                after = self._tracker.remember(kind, vars(one), memory)
+                after = self._tracker.remember(kind, vars(one), memory, one, process)
             except (Exception, SystemExit) as error:
                 after = self._after_error(one, memory, doing, error)
                 turn.sent.clear()
@@ -487,7 +491,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
                 if several == 1 and isinstance(option, list | tuple | set | range | dict):
                     name = "receive" if isinstance(doing, Packet) else doing.replace(" ", "_")
                     self._container_choices.setdefault((kind, name), option)
-            choices = tuple(map(str, turn.options)) if shuffle is None else ()
+            choices = tuple(map(option_as_text, turn.options)) if shuffle is None else ()
             sends = self.network.with_publications(turn.sent)
             results.append(
                 _MethodResult(ProcessState(after), sends, choices, records, tuple(moments))
@@ -507,8 +511,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         """
         name = self.name(one.me)
         if isinstance(error, ModelError):
-            where = line_of_error(error) or f" ({self._tracker.obstacle(vars(one))})"
-            words = f"a mistake: {error}{where}"
+            words = f"a mistake: {error}{line_of_error(error)}"
         else:
             words = error_as_text(error)
         if doing == STARTS:
@@ -524,7 +527,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         return ((FAILURE, words), *memory)
 
     def _note_moment(self, moments: list[MomentOfSend], one: Process) -> None:
-        memory = self._tracker.remember(type(one), vars(one))
+        memory = self._tracker.remember(type(one), vars(one), None, one, one.me)
         records = len(one._turn.recorded) if self._records else 0
         moments.append(MomentOfSend(memory, len(one._turn.chosen), records))
 
@@ -653,18 +656,19 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
     def tell_changes(
         self, process: int, before: ProcessState, after: ProcessState
     ) -> Sequence[str]:
-        """Return a text for each attribute that a step has changed."""
+        """Return a text for each attribute, or part of one, that a step has changed."""
         if has_failed(after.memory):
             return [f"ends in {after.memory[0][1]}"]
-        known = dict(before.memory)
-        return [
-            change
+        known, old, new = dict(before.memory), Memo(), Memo()
+        changed = {
+            name: thaw(value, new)
             for name, value in self._ordered(process, after)
             if name not in known or known[name] != value or not same_types(known[name], value)
-            for change in changes_as_text(name, thaw(known.get(name)), thaw(value))
-        ]
+        }
+        earlier = {name: thaw(known[name], old) for name in changed if name in known}
+        return changes_as_text(earlier, changed)
 
     def _ordered(self, process: int, state: ProcessState) -> Memory:
-        memory = dict(state.memory)
+        memory = {name: value for name, value in state.memory if not is_left_out(value)}
         order = self._tracker.order[self._kinds[process]]
         return tuple((name, memory[name]) for name in order if name in memory)
