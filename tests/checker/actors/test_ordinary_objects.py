@@ -97,6 +97,38 @@ def test_objects_with_equal_fields_stay_several_objects() -> None:
     assert (len(three), len(two), len(three - {first, second})) == (3, 2, 1)
 
 
+def test_the_order_of_dictionaries_is_dropped_in_any_graph() -> None:
+    def reversed_dictionaries(value, met):
+        if not isinstance(value, int | str | None) and id(value) not in met:
+            met.add(id(value))
+            for key in reversed([*value]) if isinstance(value, dict) else ():
+                value[key] = value.pop(key)
+            parts = [value.__self__] if callable(value) else value
+            parts = vars(value).values() if isinstance(value, Thing) else parts
+            for part in [*parts, *(value.values() if isinstance(value, dict) else ())]:
+                reversed_dictionaries(part, met)
+
+    for seed in range(100):
+        roots, memo = random_graph(seed), {}
+        frozen = freeze_together(roots, [False] * 3)
+        reversed_dictionaries(roots, set())
+        for others in roots, [thaw(one, memo) for one in frozen]:
+            assert freeze_together(others, [False] * 3) == frozen, seed
+
+
+def test_a_dictionary_that_is_filled_from_a_set_is_no_mistake_until_its_order_is_read() -> None:
+    def start(self):
+        self.core = Thing(peers={"a", "b", "c"}, next={})
+        self.core.call = self.core.method
+
+    def step(self):
+        self.core.next = dict.fromkeys(self.core.peers, self.core)
+
+    assert protocol_with(start, step, lambda one: len(one.core.next) > 3).check().complete
+    with pytest.raises(ModelError, match="order of a set"):
+        protocol_with(start, step, lambda one: [*one.core.next][:1] == ["a"]).check()
+
+
 def protocol_with(start, step, is_bad, **members) -> Protocol:
     """Return a process that takes ``step`` twice."""
 

@@ -136,9 +136,23 @@ class Locked(Box):
             return super().add(number)
 
 
+class Table:
+    """Has a dictionary in a cycle, whose order a state may drop."""
+
+    def __init__(self):
+        self.table = {}
+
+    def add(self, number):
+        self.table[number] = Token(self)
+        return self
+
+    def numbers(self):
+        return list(self.table)
+
+
 BOXES = {
-    kind.__name__: Container(kind, kind.add, kind.numbers, kind is Tokens)
-    for kind in (Box, Slotted, Ring, Tokens, Wired, Calling, Locked)
+    kind.__name__: Container(kind, kind.add, kind.numbers, kind in (Tokens, Table))
+    for kind in (Box, Slotted, Ring, Tokens, Wired, Calling, Locked, Table)
 }
 
 

@@ -26,6 +26,7 @@ from poqi_checker.actors.processes.constants import constant_for, contents
 from poqi_checker.actors.processes.frozen import (
     OWNER,
     PLAIN,
+    AnyOrder,
     Frozen,
     Link,
     Outside,
@@ -170,15 +171,16 @@ class _Freezing:
 
     Attributes:
         in_order: whether dictionaries keep the order of their keys.
+        reads_order: whether keeping that order counts as reading it (:class:`.Shuffle`).
         met: the mutable objects by ``id``.
         shared: the ``id`` of each that was met again.
-        sets: the ``id`` of each set that has such objects in it.
+        sets: the ``id`` of each set, or dictionary without an order, that has such objects in it.
         refused: the objects that cannot be copied.
         constants: the references to constants (:mod:`.constants`).
     """
 
     # Most passes leave these as they are, and creating them each time would be slow.
-    in_order = True
+    in_order = reads_order = True
     shared: frozenset[int] = frozenset()
     sets: frozenset[int] = frozenset()
     refused: tuple[object, ...] = ()
@@ -218,8 +220,18 @@ class _Freezing:
             self.sets |= {id(value)}
         return parts
 
+    def items(self, value: dict[Hashable, object]) -> list[Hashable]:
+        """Return the copies of the items of a dictionary whose order is dropped."""
+        met, shared = len(self.met), self.shared
+        parts: list[Hashable] = [
+            (self.freeze(key), self.freeze(it)) for key, it in dict.items(value)
+        ]
+        if len(self.met) > met or self.shared is not shared:
+            self.sets |= {id(value)}
+        return parts
+
     def content(self, parts: list[Hashable]) -> tuple[Hashable, ...] | frozenset[Hashable]:
-        """Return the :meth:`elements` of a set as :attr:`.Frozen.content`."""
+        """Return :meth:`elements` or :meth:`items` as :attr:`.Frozen.content`."""
         content = frozenset(parts)
         return content if len(content) == len(parts) else tuple(sorted(parts, key=sorting_text))
 
@@ -237,9 +249,9 @@ class _Sketching(_Freezing):
     It stops at the objects that have a rank already, and at the objects in further sets.
     """
 
-    def __init__(self, owner: object, ranks: Mapping[int, int]) -> None:
-        super().__init__(owner)
-        self._ranks = ranks
+    def __init__(self, ranking: _Freezing, ranks: Mapping[int, int]) -> None:
+        super().__init__(ranking.owner)
+        self.in_order, self._ranks = ranking.in_order, ranks
 
     def mutable(self, value: object, freezer: _Freezer) -> Hashable:
         if id(value) in self._ranks or id(value) in self.met:
@@ -248,6 +260,9 @@ class _Sketching(_Freezing):
 
     def elements(self, value: Collection[object]) -> list[Hashable]:
         return [it if type(it) in PLAIN else Link(self._ranks.get(id(it), -1)) for it in value]
+
+    def items(self, value: dict[Hashable, object]) -> list[Hashable]:
+        return [tuple(self.elements(item)) for item in dict.items(value)]
 
 
 class _Ranking(_Freezing):
@@ -258,30 +273,36 @@ class _Ranking(_Freezing):
 
     def __init__(self, first: _Freezing) -> None:
         super().__init__(first.owner)
-        self._first, self._waiting = first, list[Collection[object]]()
+        self.in_order, self._first = first.in_order, first
+        self._waiting: list[tuple[int, Collection[object]]] = []
 
     def elements(self, value: Collection[object]) -> list[Hashable]:
         if id(value) in self._first.sets:
-            self._waiting.append(value)
+            self._waiting.append((id(value), value))
+        return []
+
+    def items(self, value: dict[Hashable, object]) -> list[Hashable]:
+        if id(value) in self._first.sets:
+            self._waiting.append((id(value), list(dict.items(value))))
         return []
 
     def orders(self, values: Iterable[object]) -> dict[int, list[object]]:
         """Map the ``id`` of each such set among ``values`` to its sorted elements."""
         self.freeze_all(values)
         orders = dict[int, list[object]]()
-        for elements in self._waiting:  # This list grows while the loop runs.
-            if id(elements) not in orders:
+        for holder, elements in self._waiting:  # This list grows while the loop runs.
+            if holder not in orders:
                 ranks = {key: rank for rank, key in enumerate(self.met)}
-                members = [set(map(id, one)) for one in self._waiting]
+                members = [set(map(id, one)) for _, one in self._waiting]
                 key = partial(self._key, ranks=ranks, members=members)
-                orders[id(elements)] = sorted(elements, key=key)
-                self.freeze_all(orders[id(elements)])
+                orders[holder] = sorted(elements, key=key)
+                self.freeze_all(orders[holder])
         return orders
 
     def _key(
         self, element: object, ranks: Mapping[int, int], members: Iterable[Collection[int]]
     ) -> tuple[str, list[bool], bool]:
-        sketch = sorting_text(_Sketching(self.owner, ranks).freeze(element))
+        sketch = sorting_text(_Sketching(self, ranks).freeze(element))
         return sketch, [id(element) in one for one in members], id(element) in self._first.shared
 
 
@@ -294,7 +315,7 @@ class _Sharing(_Freezing):
 
     def __init__(self, first: _Freezing, orders: Mapping[int, Sequence[object]]) -> None:
         super().__init__(first.owner)
-        self.shared, self._orders = first.shared, orders
+        self.in_order, self.shared, self._orders = first.in_order, first.shared, orders
         self._numbers: dict[int, int] = {}
         self._open: dict[int, int] = {}
         """The ``id`` of each open object -> how many were open before it."""
@@ -320,6 +341,9 @@ class _Sharing(_Freezing):
     def elements(self, value: Collection[object]) -> list[Hashable]:
         return self.freeze_all(self._orders.get(id(value), value))
 
+    def items(self, value: dict[Hashable, object]) -> list[Hashable]:
+        return self.freeze_all(self._orders.get(id(value), dict.items(value)))
+
     def content(self, parts: list[Hashable]) -> tuple[Hashable, ...] | frozenset[Hashable]:
         # One element of a cycle may link to the one before it.
         return tuple(parts) if self._open and any(map(is_open, parts)) else super().content(parts)
@@ -331,8 +355,8 @@ def freeze_together(
     """Return immutable copies of several values, preserving aliasing among them.
 
     :func:`.thaw` converts the copies back.  Dictionaries keep the order of their keys, except in
-    those values for which ``in_order`` has False.  If objects are shared, all keep it.  ``owner``
-    is the process whose attributes the values are; they may refer to it.
+    those values for which ``in_order`` has False.  If objects are shared, all keep it if any does.
+    ``owner`` is the process whose attributes the values are; they may refer to it.
 
     Raises:
         UncopyableError: an object cannot be copied.
@@ -347,6 +371,7 @@ def freeze_together(
         if first.constants:
             _check_constants(first.constants)
         if first.shared:
+            first.in_order = not in_order or any(in_order)
             orders = _Ranking(first).orders(values) if first.sets else {}
             return _Sharing(first, orders).freeze_all(values)
     except RecursionError:
@@ -379,6 +404,7 @@ class Outline(NamedTuple):
 def outline(values: Iterable[object], owner: object) -> Outline:
     """Return the outline of some attributes of the process ``owner``."""
     first = _Freezing(owner)
+    first.reads_order = False
     frozen = first.freeze_all(values)
     if first.constants:
         _check_constants(first.constants)
@@ -516,15 +542,16 @@ def _freeze_set(value: set[Hashable], freezing: _Freezing) -> Hashable:
 
 def _freeze_dict(value: dict[Hashable, object], freezing: _Freezing) -> Hashable:
     kind = STANDS_FOR.get(type(value), type(value))
-    has_order = freezing.in_order or kind not in WATCHED
-    # ``dict.items`` does not count as reading the order of a dictionary from a ``Shuffle``.
-    pairs = value.items() if has_order else dict.items(value)
-    frozen = [(freezing.freeze(key), freezing.freeze(part)) for key, part in pairs]
+    content: tuple[Hashable, ...] | frozenset[Hashable]
+    if freezing.in_order or kind not in WATCHED or len(value) < 2:
+        # ``dict.items`` does not count as reading the order of a dictionary from a ``Shuffle``.
+        is_read = kind not in WATCHED or (freezing.in_order and freezing.reads_order)
+        pairs = value.items() if is_read else dict.items(value)
+        content = tuple([(freezing.freeze(key), freezing.freeze(part)) for key, part in pairs])
+    else:
+        content = freezing.content(freezing.items(value))
+        content = AnyOrder(content) if isinstance(content, tuple) else content
     factory = freezing.freeze(getattr(value, "default_factory", None))
-    content: tuple[Hashable, ...] | frozenset[Hashable] = tuple(frozen)
-    # Two keys with equal fields can be two objects.
-    if not has_order and len(frozen) > 1 and len(unordered := frozenset(frozen)) == len(frozen):
-        content = unordered
     return Frozen(kind, content, factory, _added(value, freezing))
 
 

@@ -31,6 +31,12 @@ class Frozen(NamedTuple):
     attributes: tuple[tuple[str, Hashable], ...] = ()
 
 
+class AnyOrder(tuple[Hashable, ...]):
+    """The items of a dictionary whose order is dropped, where a frozenset cannot hold them."""
+
+    __slots__ = ()
+
+
 class Shared(NamedTuple):
     """A frozen copy of an object with several references, such as an entry in two lists.
 

@@ -185,7 +185,7 @@ def _thawed(
         return _built_at_once(frozen, shared, shuffle)
     if base is set:
         return _thawed_set(frozen, shared, shuffle, number)
-    lacks_order = kind in WATCHED and isinstance(content, frozenset)
+    lacks_order = kind in WATCHED and type(content) is not tuple
     is_watched = lacks_order and shuffle is not None
     argument = (
         None if made_with is None or base is defaultdict else thaw(made_with, shared, shuffle)
@@ -198,7 +198,9 @@ def _thawed(
         shared[number] = one
     if content:
         # Sort dictionaries frozen without their order, so that equal ones thaw identically.
-        parts = _all_thawed(_sorted(content) if lacks_order else content, shared, shuffle)
+        parts = _all_thawed(
+            _sorted(content) if isinstance(content, frozenset) else content, shared, shuffle
+        )
         if is_watched and shuffle is not None:
             parts, on_read = shuffle.arranged(frozen, parts)
             object.__setattr__(one, "on_read", on_read)
