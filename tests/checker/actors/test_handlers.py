@@ -271,7 +271,7 @@ class Broken(Process):
 
 class Strange(Process):
     def start(self):
-        self.thing = object()
+        self.thing = (one for one in ())
 
 
 class Lost(Process):
@@ -299,7 +299,7 @@ MOODS = count(1)
 @pytest.mark.parametrize(
     ("kind", "message"),
     [
-        (Strange, "make object a dataclass or a NamedTuple"),
+        (Strange, r"thing \(of the class generator\), which cannot be copied"),
         (Lost, "'hello' is sent to 7, but no process has that number"),
         (Misled, r"'hello' is sent to a class; write self.every\(Lost\)"),
         (Moody, r"moody 0 wakes, and this step is not deterministic: first mood = \d"),

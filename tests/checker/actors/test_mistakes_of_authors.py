@@ -271,6 +271,7 @@ class Thing:
 class Holding(Process):
     def start(self):
         self.number, self.thing = 1, Thing()
+        self.thing.lock = Lock()
 
 
 class Aimless(Process):
@@ -299,7 +300,7 @@ NUMBERS = itertools.count()
     [
         (Starting, "starts, and this step is not deterministic: first timeout = ., then timeout"),
         (Picking, "picks, and this step is not deterministic: .*the order of a set"),
-        (Holding, r"make Thing a dataclass or a NamedTuple.* \(self.thing\)"),
+        (Holding, r"add \('thing.lock',\) to leaves_out"),
     ],
 )
 def test_a_process_that_does_not_always_do_the_same_is_refused(
