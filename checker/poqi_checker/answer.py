@@ -4,9 +4,12 @@ A *question* says how many nodes there are, how many of them are faulty, which p
 and how far to search.  The functions in ``poqi_protocol/planner/`` do the work.
 """
 
+import time
 from collections.abc import Callable
+from dataclasses import replace
 
 from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.declared_parts import UndeclaredPartError
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.shortest import in_readable_order, with_shorter_runs
 from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult
@@ -26,7 +29,11 @@ def answer(
     With ``limits`` None, the search is unlimited.  ``report`` is called periodically with the
     progress.
     """
-    limits = limits or Limits()
-    found = InstanceSweep(question, tuple(question.instances()), limits, report).answer()
-    found = with_shorter_runs(question, found, limits, report)
+    limits, started = limits or Limits(), time.monotonic()
+    try:
+        found = InstanceSweep(question, tuple(question.instances()), limits, report).answer()
+        found = with_shorter_runs(question, found, limits, report)
+    except UndeclaredPartError as error:
+        declared = tuple(map(error.declared_in, question.properties))
+        return answer(replace(question, properties=declared), limits.since(started), report)
     return in_readable_order(question, found)

@@ -24,6 +24,7 @@ from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.assumptions.conformance import keeps_to_proof
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
 from poqi_checker.poqi_protocol.byzantine import EvidenceAdversary
+from poqi_checker.poqi_protocol.declared_parts import guarded
 from poqi_checker.poqi_protocol.planner.verdicts import Finding, SearchResult, Status
 from poqi_checker.question import Question
 from poqi_core.history import Facet, Record, extend_record
@@ -221,7 +222,7 @@ def _holding_for_all_evidence(
     """Return the ``properties`` that hold whatever evidence the honest nodes agree on."""
     # Any two honest nodes can settle on evidence.
     occurring = {one.name for one in properties if one.of_evidence and len(instance.honest) > 1}
-    left = {entry.name: entry for entry in properties if not entry.of_evidence}
+    left = {entry.name: guarded(entry) for entry in properties if not entry.of_evidence}
     facets = reduce(or_, (entry.facets for entry in left.values()), Facet(0))
     adversary = EvidenceAdversary(instance)
     start = initial(instance.config, instance.honest[0], instance.start_view)

@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.simulation.run import random_run
 from poqi_checker.question import Question
@@ -155,3 +156,48 @@ def test_a_random_run_shows_a_property_all_nodes() -> None:
     patterns = parse_patterns("AAAA")
     question = Question(4, 1, predictions=patterns, properties=(all_decide,), drawn=True)
     assert random_run(question, 0, 0).violated == {"mine"}
+
+
+def somebody_rejects(read):
+    return lambda records, _: any(
+        left.label is None for record in records.values() for left in read(record)
+    )
+
+
+def despite_errors(record: Record):
+    try:
+        return record.outcomes
+    except Exception:
+        return ()
+
+
+@pytest.mark.parametrize(
+    "read", [lambda record: record.outcomes, lambda record: record[2], despite_errors]
+)
+@pytest.mark.parametrize(
+    "options",
+    [{"engine": "full"}, {"network": "rounds"}, {"predictions": parse_patterns("AB?,AB?")}],
+)
+@pytest.mark.parametrize("pairwise", [False, True])
+def test_an_undeclared_part_of_a_record_is_read_all_the_same(read, options, pairwise) -> None:
+    options = {"predictions": parse_patterns("AB?"), "adversary_labels": 1, **options}
+    entry = never(somebody_rejects(read), Facet.HISTORY, pairwise=pairwise)
+    samples = len(options["predictions"])
+    assert (
+        verdict(Question(3, 1, properties=(entry,), views=1, samples=samples, **options))
+        == "violated"
+    )
+
+
+@pytest.mark.parametrize("workers", [1, pytest.param(2, marks=pytest.mark.slow)])
+def test_a_true_property_of_undeclared_rewards_holds(workers: int) -> None:
+    unpaid = never(
+        lambda records, _: any(one.history and not one.rewards for one in records.values())
+    )
+    question = Question(2, 0, byzantine=(), views=1, properties=(unpaid,))
+    assert answer(question, Limits(workers=workers)).verdict.value == "holds"
+
+
+def test_the_outcomes_of_evidence_show_undeclared_rewards() -> None:
+    paid = never(lambda records, _: any(one.rewards for one in records.values()), pairwise=True)
+    assert verdict(Question(2, 0, HARDENED, byzantine=(), properties=(paid,))) == "violated"

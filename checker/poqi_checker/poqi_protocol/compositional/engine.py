@@ -18,6 +18,7 @@ from poqi_checker.poqi_protocol.compositional.search import (
     OneSampleSearch,
 )
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
+from poqi_checker.poqi_protocol.declared_parts import guarded
 from poqi_checker.poqi_protocol.planner.counterexamples import violates
 from poqi_checker.poqi_protocol.planner.verdicts import Finding, SearchResult, Status
 from poqi_core.config import Config
@@ -250,7 +251,7 @@ class ComposedEngine:
         budget: Budget,
         must_end: Callable[[int], bool],
     ) -> None:
-        spent = 0
+        spent, checks = 0, {entry.name: guarded(entry) for entry in properties}
         for search in views.searches(1 if all(entry.of_one_node for entry in properties) else 2):
             seen: set[tuple[int, ...]] = set()
             for situations in search.reached():
@@ -266,10 +267,11 @@ class ComposedEngine:
                 two = {node: by_node[node] for node in search.watched}
                 predicted = instance.predicted_by_honest
                 for entry in found.still_searched(properties):
-                    if entry.name not in found.could_fail and entry.occurs(two):
+                    check = checks[entry.name]
+                    if entry.name not in found.could_fail and check.occurs(two):
                         found.could_fail.add(entry.name)
                     # Confirm on all nodes: a third node's conflict sample can excuse the violation.
-                    if entry.violation(two, predicted) and entry.violation(by_node, predicted):
+                    if check.violation(two, predicted) and check.violation(by_node, predicted):
                         run = ExpandedRun(instance, search.stages(situations)).run
                         found.note(entry, shorten(run, entry))
                 if not any(found.still_searched(properties)):
@@ -287,8 +289,9 @@ class ComposedEngine:
         known = self._judged.get(key)
         if known is None:
             records = dict(enumerate(self._records_of(instance, search, pair)))
-            violation = entry.violation(records, instance.predicted_by_honest)
-            known = self._judged[key] = Judged(violation is not None, entry.occurs(records))
+            check = guarded(entry)
+            violation = check.violation(records, instance.predicted_by_honest)
+            known = self._judged[key] = Judged(violation is not None, check.occurs(records))
         return known
 
     def _records_of(

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple, Protocol
 
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.declared_parts import guarded
 from poqi_checker.system import Observer, Seen
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.messages.message_types import Message
@@ -77,7 +78,7 @@ class RecordObserver:
     def __init__(self, instance: Instance, properties: Sequence[Property]) -> None:
         self._honest = instance.honest
         self._predicted = instance.predicted_by_honest
-        self._properties = tuple(properties)
+        self._properties = tuple(map(guarded, properties))
         self.could_fail: set[str] = set()
         """The names of the properties that are not vacuous, because some run has exercised them."""
         self._facets = Facet(0)
