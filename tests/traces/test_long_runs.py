@@ -12,6 +12,7 @@ from trace_runs import at_random, by_name
 
 import poqi
 import poqi_traces
+from poqi.main import main
 from poqi_core import PAPER, Config, initial, step
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Commit, Prepare, PrePrepare, ViewChange
@@ -110,3 +111,28 @@ def test_a_trace_is_read_from_a_path_given_as_text(tmp_path: Path) -> None:
     file = tmp_path / "out.itf.json"
     file.write_text(poqi_traces.write(by_name()["forged final"].trace()), encoding="utf-8")
     assert poqi_traces.read(str(file)) == poqi_traces.read(file)
+
+
+def test_a_conflict_that_nodes_decide_differently_is_explained() -> None:
+    story = " ".join(poqi_traces.show(seven_nodes()).split())
+    assert "node 0 had proposed C to node 2 and D to node 3." in story
+    assert "Messages name no sample" not in story
+
+
+@pytest.mark.slow
+def test_a_commit_that_counts_for_another_sample_is_named_with_its_quorum(tmp_path: Path) -> None:
+    file = tmp_path / "out.itf.json"
+    question = "-n 7 -f 2 --network rounds --predictions AB?B?AB,AB?B?AA --property agreement"
+    assert main(["check", *question.split(), "--first", "--trace", str(file)]) == 1
+    trace = poqi_traces.read(file)
+    why = "so node 0 counted the commit of node 6 for sample 1 towards sample 0."
+    story = " ".join(poqi_traces.show(trace).split())
+    assert why in story
+    assert "node 0 decided A for sample 0 on the commits of nodes 0, 2, 4, 5 and 6." in story
+    words = [text.strip() for text in ElementTree.fromstring(poqi_traces.svg(trace)).itertext()]
+    assert why in " ".join(filter(None, words))
+    assert {"commits of 0 2 4 5 6", "commits of 1 2 3 4 6"} <= {*words}
+    # Each quorum has three honest nodes and both liars, and one of the commits is for sample 1.
+    counts = "sent commit A", "sent commit B", "commit", "counted for sample 0"
+    assert [words.count(one) for one in counts] == [3, 3, 4, 1]
+    assert "counted for sample 1" not in words

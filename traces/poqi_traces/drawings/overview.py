@@ -1,14 +1,22 @@
 """A long counterexample as a slide: a table with a row for each node and a column for each view.
 
 An arrow for each of a hundred messages would be too small to read.  So a liar's cell names the
-kinds of messages that it sent.  An honest node's cell has the proposal that it got, and its result.
+kinds of messages that it sent.  An honest node's cell has the proposal that it got, its commit, and
+its result with the quorum behind it.
 """
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from poqi_common.words import counted
-from poqi_core.messages.message_types import Message, PrePrepare, Proposal, Relay, SignedPrediction
+from poqi_core.messages.message_types import (
+    Commit,
+    Message,
+    PrePrepare,
+    Proposal,
+    Relay,
+    SignedPrediction,
+)
 from poqi_core.node.step_outputs import Conflicted, Decided, Output, Rejected
 from poqi_traces.drawings.diagram import svg_line, svg_text
 from poqi_traces.drawings.frame import CHARACTER, FOOT, INKS, MARGIN, NAMES, Frame, tag
@@ -23,6 +31,8 @@ _HEAD = 66
 """The height of the columns' headings, in pixels."""
 _MOST_KINDS = 3
 """The number of lines in a liar's cell; further kinds of messages are only counted."""
+_MOST_SENDERS = 9
+"""The size up to which a quorum is listed node by node."""
 
 
 class _Entry(NamedTuple):
@@ -44,7 +54,7 @@ class Overview:
         entries = [entry for row in self._cells for cell in row for entry in cell]
         contents = sorted({entry.says for entry in entries if entry.says})
         self._inks = {says: f"ink{place % INKS}" for place, says in enumerate(contents)}
-        heights = [max(2, *map(len, row)) * _LINE + 8 for row in self._cells]
+        heights = [max(2, *map(len, row)) * _LINE + 6 for row in self._cells]
         widths = [self._width_of(column) for column in range(len(story))]
         self._frame = Frame(trace, sentences, sum(widths), _HEAD + sum(heights))
         self._lefts = _edges(MARGIN + NAMES, widths, self._frame.width - MARGIN)
@@ -53,16 +63,23 @@ class Overview:
     def _cell(self, episode: Episode, node: int) -> list[_Entry]:
         kinds = [name_in_words(type(message)) for liar, _, message in episode.lies if liar == node]
         if kinds := list(dict.fromkeys(kinds)):
-            if len(kinds) > _MOST_KINDS:
-                kinds[_MOST_KINDS - 1 :] = [f"{len(kinds) - _MOST_KINDS + 1} more kinds"]
-            return [_Entry("lie", kind) for kind in kinds]
+            return [_Entry("lie", line) for line in _in_few_lines(kinds)]
         entries = [_Entry("label", f"got {says}", says) for says in _proposals(episode, node)]
         results = episode.results.get(node, [])
         if self._trace.run.config.uses_evidence:
             results = [output for output in results if not isinstance(output, Rejected)]
-        entries += map(self._result, results)
-        if not episode.results and node in episode.last_sent:
+        if node in episode.commits:
+            commit, says = message_label(episode.commits[node])
+            entries.append(_Entry("label", f"sent {commit}", says))
+        elif not episode.results and node in episode.last_sent:
             entries.append(_Entry("", f"last sent {message_label(episode.last_sent[node])[0]}"))
+        if node in episode.counted_for:
+            entries.append(_Entry("name", f"counted for sample {episode.counted_for[node]}"))
+        entries += map(self._result, results)
+        if quorum := episode.quorums.get(node):
+            listed = f"commits of {' '.join(map(str, quorum))}"
+            few = len(quorum) <= _MOST_SENDERS
+            entries.append(_Entry("note", listed if few else f"on {len(quorum)} commits"))
         if node in episode.crashed:
             entries.append(_Entry("lie", "crashes"))
         return entries
@@ -86,7 +103,7 @@ class Overview:
         """Return the slide as an SVG document."""
         legend = (
             "A liar's row has the kinds of messages that it sent. An honest node's row has the "
-            "proposal that it got, and what it concluded."
+            "proposal that it got, its commit, and its result."
         )
         shapes = [*self._columns(), *self._rows()]
         shapes.append(svg_text("note", MARGIN, self._frame.height - FOOT + 20, legend))
@@ -124,6 +141,16 @@ class Overview:
             text = svg_text("name", left + 8, y + 6, entry.words)
             return f'<g class="label {self._inks[entry.says]}">{text}</g>\n'
         return svg_text(entry.style, left + 8, y + 6, entry.words)
+
+
+def _in_few_lines(kinds: Sequence[str]) -> Sequence[str]:
+    """Shorten the kinds of messages of a liar; a commit stays, as it is part of a quorum."""
+    if len(kinds) <= _MOST_KINDS:
+        return kinds
+    commit = [kind for kind in kinds if kind == name_in_words(Commit)]
+    others = [kind for kind in kinds if kind not in commit]
+    named = _MOST_KINDS - 1 - len(commit)
+    return [*others[:named], f"{len(others) - named} more kinds", *commit]
 
 
 def _proposals(episode: Episode, node: int) -> list[str]:

@@ -14,6 +14,7 @@ from poqi_core.history import Record
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.drawings.diagram import HEAD, Drawing, SequenceDiagram, as_html, asset
 from poqi_traces.itf.legacy_steps import recorded_steps
+from poqi_traces.text.explanation import explanation
 from poqi_traces.text.run import COMMAND, headline, meaning, opening, run_settings
 from poqi_traces.text.steps import Step, learned_in_view, summary
 from poqi_traces.text.words import meanings
@@ -43,7 +44,8 @@ def html(trace: Trace, *, everything: bool = False) -> str:
     drawn = Drawing(trace, executed.steps, everything=everything)
     promised = "" if trace.breach is None else f"Promised: {meaning(trace)}."
     outcome, views = opening(trace, executed.steps, drawn.steps)
-    sentences = [*filter(None, (outcome, *views, promised, executed.caveat))]
+    why = explanation(trace, executed.steps, drawn.steps)
+    sentences = [*filter(None, (outcome, why, *views, promised, executed.caveat))]
     above = [
         *(f"<p>{as_html(sentence)}</p>" for sentence in sentences),
         *_explained(" ".join(sentences)),

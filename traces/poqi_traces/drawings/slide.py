@@ -18,6 +18,7 @@ from poqi_traces.drawings.frame import CHARACTER, FOOT, INKS, MARGIN, NAMES, Fra
 from poqi_traces.drawings.overview import Overview
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.text.episodes import episodes, message_label
+from poqi_traces.text.explanation import explanation
 from poqi_traces.text.run import headline, short_summary, violation_summary
 from poqi_traces.text.steps import describe_steps
 from poqi_traces.text.words import letter
@@ -70,7 +71,8 @@ def svg(trace: Trace, *, everything: bool = False) -> str:
     executed = recorded_steps(trace)
     trace = executed.trace
     steps = describe_steps(trace, executed.steps)
-    sentences = violation_summary(trace, steps), executed.caveat
+    why = explanation(trace, executed.steps, steps)
+    sentences = violation_summary(trace, steps), why, executed.caveat
     if everything:
         drawn = Drawing(trace, executed.steps, everything=True)
         return svg_document(drawn, headline(trace), sentences)
@@ -79,7 +81,7 @@ def svg(trace: Trace, *, everything: bool = False) -> str:
     story = episodes(trace, executed.steps, steps)
     if slide.frame.zoom <= _MOST_ZOOM or not story:
         return slide.document()
-    return Overview(trace, story, (short_summary(trace), executed.caveat)).document()
+    return Overview(trace, story, (short_summary(trace), why, executed.caveat)).document()
 
 
 def _marks(trace: Trace, steps: Sequence[ExecutedStep], needed: Sequence[int]) -> dict[int, _Mark]:

@@ -11,7 +11,7 @@ from typing import TypeVar
 from poqi_common.words import joined
 from poqi_core.config import Config
 from poqi_core.messages.events import Crash, Received
-from poqi_core.messages.message_types import BallotChange, Message, ViewChange
+from poqi_core.messages.message_types import BallotChange, Commit, Message, ViewChange
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import (
     Conflicted,
@@ -23,6 +23,7 @@ from poqi_core.node.step_outputs import (
     Undecided,
 )
 from poqi_core.runs.possible_events import ExecutedStep
+from poqi_traces.text.explanation import miscounts, quorum_of
 from poqi_traces.text.steps import Step, message_in_short, name_in_words
 from poqi_traces.text.words import letter, node_names
 from poqi_traces.trace import Trace
@@ -49,6 +50,9 @@ class Episode:
         results: node -> what it concluded, such as a decision or a rejection.
         last_sent: node -> the last message that it sent.
         crashed: the nodes that crashed.
+        commits: node -> the commit that it sent, in the published protocol.
+        quorums: node -> the nodes on whose commits it decided.
+        counted_for: node -> another sample, towards which a peer counted its commit.
     """
 
     sample: int
@@ -60,6 +64,9 @@ class Episode:
     results: dict[int, list[Output]] = field(default_factory=dict)
     last_sent: dict[int, Message] = field(default_factory=dict)
     crashed: list[int] = field(default_factory=list)
+    commits: dict[int, Commit] = field(default_factory=dict)
+    quorums: dict[int, tuple[int, ...]] = field(default_factory=dict)
+    counted_for: dict[int, int] = field(default_factory=dict)
 
 
 def episodes(
@@ -71,7 +78,11 @@ def episodes(
     for step, taken in zip(steps, executed, strict=True):
         if step.needed:
             number, empty = _episode_of(config, taken.before)
-            _add(found.setdefault((empty.sample, number), empty), step, taken, config.nodes)
+            _add(found.setdefault((empty.sample, number), empty), step, taken, config)
+    for miscount in miscounts(trace, executed, steps):
+        if isinstance(miscount.message, Commit):
+            if episode := found.get((miscount.sent_for, miscount.message.view)):
+                episode.counted_for[miscount.sender] = miscount.counted_for
     return [found[key] for key in sorted(found)]
 
 
@@ -86,8 +97,10 @@ def _episode_of(config: Config, state: NodeState) -> tuple[int, Episode]:
     return state.view, Episode(state.sample, f"view {state.view}", "primary", primary)
 
 
-def _add(episode: Episode, step: Step, taken: ExecutedStep, nodes: int) -> None:
-    node, event = taken.delivery.node % nodes, taken.delivery.event
+def _add(episode: Episode, step: Step, taken: ExecutedStep, config: Config) -> None:
+    node, event = taken.delivery.node % config.nodes, taken.delivery.event
+    if (quorum := quorum_of(config, taken)) is not None:
+        episode.quorums[node] = quorum.senders
     if isinstance(event, Received):
         episode.received.setdefault(node, []).append(event.message)
         if step.byzantine is not None:
@@ -99,6 +112,8 @@ def _add(episode: Episode, step: Step, taken: ExecutedStep, nodes: int) -> None:
             episode.results.setdefault(node, []).append(output)
         elif isinstance(output, Send):
             episode.last_sent[node] = output.message
+            if isinstance(output.message, Commit):
+                episode.commits[node] = output.message
 
 
 def message_label(message: Message) -> tuple[str, str]:
@@ -150,9 +165,13 @@ def _results(episode: Episode, config: Config, *, has_samples: bool) -> Iterator
         # The repaired protocols only compute their views from the evidence.
         shown = [one for one in outputs if not (config.uses_evidence and isinstance(one, Rejected))]
         did[node] = joined([_result(one, has_samples=has_samples) for one in shown])
+        if node in episode.quorums:
+            did[node] += f" on the commits of {node_names(episode.quorums[node])}"
     if not did:  # The view did not end, so the reader wants to know how far it got.
         for node, message in sorted(episode.last_sent.items()):
             did[node] = f"last sent {message_label(message)[0]}"
+            if node in episode.counted_for:
+                did[node] += f" (counted towards sample {episode.counted_for[node]})"
     for what, nodes in _keys_by_value(did).items():
         yield f"{node_names(nodes)} {what}"
 

@@ -21,6 +21,7 @@ from poqi_core.runs.run import Run
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.itf.migrations import NOT_READINGS
 from poqi_traces.text.episodes import episodes, sentences
+from poqi_traces.text.explanation import explanation
 from poqi_traces.text.steps import (
     Step,
     describe_steps,
@@ -259,8 +260,10 @@ def show(trace: Trace, *, everything: bool = False, style: Style = PLAIN) -> str
     trace = executed.trace
     steps = describe_steps(trace, executed.steps)
     shown = [step for step in steps if step.needed or everything]
+    outcome, views = opening(trace, executed.steps, steps)
+    why = explanation(trace, executed.steps, steps)
     blocks = [
-        list(_header(trace, *opening(trace, executed.steps, steps), executed.caveat, style)),
+        list(_header(trace, outcome, why, views, executed.caveat, style)),
         list(_steps(shown, len(steps), trace.run, style)),
         list(_omitted(len(steps) - len(shown))),
         list(_ending(trace, style)),
@@ -272,10 +275,11 @@ def show(trace: Trace, *, everything: bool = False, style: Style = PLAIN) -> str
 
 
 def _header(
-    trace: Trace, outcome: str, views: Sequence[str], caveat: str, style: Style
+    trace: Trace, outcome: str, why: str, views: Sequence[str], caveat: str, style: Style
 ) -> Iterator[str]:
     yield style.painted(style.fact, headline(trace))
     yield from style.wrapped("", "", outcome)
+    yield from style.wrapped("", "", why)
     for sentence in views:
         yield from style.wrapped("- ", "  ", sentence)
     yield from style.wrapped("", "", caveat)

@@ -1,0 +1,173 @@
+"""Why a counterexample of the published protocol works, as far as its steps show it.
+
+Each of these reasons gets a sentence:
+
+- two quorums share no honest node;
+- one node rejects a view in which another decides;
+- two nodes decide a conflict sample differently, each by itself;
+- a message for one sample counts towards another.
+"""
+
+from collections.abc import Iterator, Sequence
+from itertools import combinations
+from operator import itemgetter
+from typing import NamedTuple
+
+from poqi_core.bit_masks import nodes_of
+from poqi_core.config import Config
+from poqi_core.messages.events import Received, Sample
+from poqi_core.messages.message_types import Commit, Message
+from poqi_core.messages.prediction import label_of
+from poqi_core.node.counted_messages import senders
+from poqi_core.node.step_outputs import Decided, DecisionRule, Rejected, Send
+from poqi_core.runs.possible_events import ExecutedStep
+from poqi_traces.causes import causes
+from poqi_traces.text.steps import Step, name_in_words
+from poqi_traces.text.words import letter, node_names
+from poqi_traces.trace import Trace
+
+
+class Quorum(NamedTuple):
+    """The nodes on whose commits ``node`` has decided."""
+
+    node: int
+    decision: Decided
+    senders: tuple[int, ...]
+
+
+class Miscount(NamedTuple):
+    """A message that was sent for the sample ``sent_for``, and took effect for ``counted_for``."""
+
+    sender: int
+    receiver: int
+    message: Message
+    sent_for: int
+    counted_for: int
+
+
+def quorum_of(config: Config, step: ExecutedStep) -> Quorum | None:
+    """Return the commits on which a node decides in ``step``; None if it decides on none."""
+    node, event = step.delivery.node % config.nodes, step.delivery.event
+    for output in () if config.uses_evidence else step.outputs:
+        if isinstance(output, Decided) and output.rule is DecisionRule.CONSENSUS:
+            last = [(node, one.message) for one in step.outputs if isinstance(one, Send)]
+            last += [(event.sender, event.message)] if isinstance(event, Received) else []
+            mask = senders(step.before.log.commits, output.label, output.label)
+            for sender, message in last:
+                if isinstance(message, Commit) and label_of(message.final) == output.label:
+                    mask |= 1 << sender % config.nodes
+            # With ``decide=obey`` a validator follows the primary, and counts no commits.
+            if mask.bit_count() >= config.quorum:
+                return Quorum(node, output, nodes_of(mask))
+    return None
+
+
+def miscounts(
+    trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step]
+) -> list[Miscount]:
+    """Return the messages behind the violation that counted towards another sample."""
+    config, found = trace.run.config, []
+    if config.uses_evidence or len(trace.run.predicted) == 1:
+        return []
+    for step, taken, cause in zip(
+        steps, executed, causes(executed, trace.run.network), strict=True
+    ):
+        event = taken.delivery.event
+        if not (step.needed and isinstance(event, Received)) or cause.sending is None:
+            continue
+        sending = executed[cause.sending]
+        begun = sending.delivery.event
+        sent_for = begun.index if isinstance(begun, Sample) else sending.before.sample
+        if sent_for != taken.before.sample and taken.after != taken.before:
+            sender, receiver = event.sender % config.nodes, step.node % config.nodes
+            found.append(Miscount(sender, receiver, event.message, sent_for, taken.before.sample))
+    return found
+
+
+def explanation(trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step]) -> str:
+    """Say why the violation is possible; the result is empty if none of the reasons applies."""
+    if trace.breach is None:
+        return ""
+    needed = [taken for step, taken in zip(steps, executed, strict=True) if step.needed]
+    involved = trace.breach.nodes
+    own = [taken for taken in needed if taken.delivery.node in involved]
+    reasons = [
+        next(_quorums_apart(trace, own), ""),
+        next(_rejections_of_decisions(trace, own), ""),
+        next(_conflicts_apart(own), ""),
+        _samples_mixed(miscounts(trace, executed, steps)),
+    ]
+    return " ".join(filter(None, reasons))
+
+
+def _quorums(trace: Trace, steps: Sequence[ExecutedStep]) -> list[Quorum]:
+    return [quorum for step in steps if (quorum := quorum_of(trace.run.config, step))]
+
+
+def _quorums_apart(trace: Trace, steps: Sequence[ExecutedStep]) -> Iterator[str]:
+    for one, other in combinations(_quorums(trace, steps), 2):
+        first, second = one.decision, other.decision
+        shared = {*one.senders} & {*other.senders} & {*trace.run.honest}
+        if first.view == second.view and first.label != second.label and not shared:
+            both = (
+                f"for {letter(each.decision.label)} ({node_names(each.senders)})"
+                for each in sorted((one, other))
+            )
+            yield f"The quorums of commits {' and '.join(both)} share no honest node."
+
+
+def _rejections_of_decisions(trace: Trace, steps: Sequence[ExecutedStep]) -> Iterator[str]:
+    for node, decision, _ in _quorums(trace, steps):
+        for step in steps:
+            if Rejected(decision.sample, decision.view) in step.outputs:
+                yield (
+                    f"Node {node} decided in view {decision.view}, but node {step.delivery.node} "
+                    "rejected that view without deciding."
+                )
+
+
+def _conflicts_apart(steps: Sequence[ExecutedStep]) -> Iterator[str]:
+    resolved = [
+        (step.delivery.node, output.label, conflict)
+        for step in steps
+        for conflict in step.before.conflicts
+        for output in step.outputs
+        if isinstance(output, Decided) and output.sample == conflict.sample
+    ]
+    for (one, label, mine), (other, differing, theirs) in combinations(
+        sorted(resolved, key=itemgetter(0)), 2
+    ):
+        if mine.sample == theirs.sample and label != differing:
+            heard = (
+                f": node {primary} had proposed {letter(first)} to node {one} and "
+                f"{letter(second)} to node {other}"
+                for primary, (first, second) in enumerate(
+                    zip(mine.labels, theirs.labels, strict=True)
+                )
+                if first is not None and second is not None and first != second
+            )
+            yield (
+                f"Each node decides the conflict sample {mine.sample} alone, from its own table of "
+                f"rewards and the proposals that it has heard{next(heard, '')}."
+            )
+
+
+def _samples_mixed(found: Sequence[Miscount]) -> str:
+    """Describe the last of the miscounted messages, a commit if there is one, and those like it."""
+    if not found:
+        return ""
+    last = max(reversed(found), key=lambda one: isinstance(one.message, Commit))
+    form, samples = type(last.message), (last.sent_for, last.counted_for)
+    alike = sorted(
+        {
+            one.sender
+            for one in found
+            if (one.receiver, type(one.message), one.sent_for, one.counted_for)
+            == (last.receiver, form, *samples)
+        }
+    )
+    kind = name_in_words(form) + ("s" if len(alike) > 1 else "")
+    return (
+        f"Messages name no sample, so node {last.receiver} counted the {kind} of "
+        f"{node_names(alike)} for sample {last.sent_for} towards sample {last.counted_for}."
+    )
