@@ -92,3 +92,54 @@ def test_a_changed_checker_tries_the_core_again(monkeypatch: pytest.MonkeyPatch)
         Path, "read_bytes", lambda file: b"" if file.stem == "byzantine" else read(file)
     )
     assert sampling._digest() != before
+
+
+DECIDED = (
+    "Decided(node.state.sample, prepared.final_label, node.state.view, DecisionRule.CONSENSUS)"
+)
+COMMITS = "    node.applies(Clause.COMMIT)\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("edit", "question", "premise"),
+    [
+        (
+            ("def _commit(", COMMITS, f"{COMMITS}    node.emit({DECIDED})\n"),
+            "--predictions AAA,AAA --property integrity",
+            "so all nodes were explored at once",
+        ),
+        (
+            ("def _commit(", COMMITS, f"{COMMITS}    _resolve_conflicts(node)\n"),
+            "--predictions ABC,AAA --reading conflict_after=1 --property agreement",
+            "a node decides or rejects without leaving its view",
+        ),
+        (
+            ("def reward_primary", "not node.state.decided", "not node.is_primary"),
+            "--predictions AAA --property reward-consistency",
+            "nodes that leave a view in the same way record different results",
+        ),
+        (
+            ("def _decide(", "state.sample + 1, state.view + 1", "state.sample, state.view + 1"),
+            "--predictions AAA,AAA --property integrity",
+            "so all nodes were explored at once",
+        ),
+        (
+            (
+                "def _count_commit",
+                "senders(commits, label, label).bit_count()",
+                "sum(tally.senders.bit_count() for tally in commits)",
+            ),
+            "--predictions AA? --views 1 --property decided-validity",
+            "so all nodes were explored at once",
+        ),
+    ],
+    ids=["decides twice", "resolves early", "unpaid primary", "same sample", "mixed commits"],
+)
+def test_a_broken_premise_of_the_views_leaves_the_answer_to_a_plain_search(
+    edit: tuple[str, str, str], question: str, premise: str, tmp_path: Path
+) -> None:
+    copy_with(tmp_path, "protocols/published.py", edit)
+    found = answered(tmp_path, f"-n 3 -f 1 {question} --workers 1")
+    assert found["results"][0]["verdict"] == "violated"
+    assert any(premise in note for note in found["notes"])

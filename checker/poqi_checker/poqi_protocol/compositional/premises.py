@@ -129,6 +129,11 @@ class _Check:
     def every_kind_of_view(self) -> None:
         """Lead one node through all its views, and check the first view of each kind in full."""
         config = self._config
+        views = range(MOST_SAMPLES * max(config.nodes, config.conflict_after))
+        _require(
+            all(config.primary(view) == view % config.nodes for view in views),
+            "the nodes are not primary in the order of their numbers",
+        )
         queue = [initial(config, node) for node in range(config.nodes)]
         # One primary and one validator are enough to try the other labels, and waiting messages.
         for start in queue[0], queue[-1]:
@@ -148,9 +153,12 @@ class _Check:
                     samples.add(sample)
                     self._other_views(inside.values())
             for after in self._successors(start, label):
-                if not finished(config, after) and _place(config, after) not in places:
+                if _place(config, after) not in places:
                     places.add(_place(config, after))
-                    queue.append(after)
+                    if finished(config, after):
+                        self._finished(after)
+                    else:
+                        queue.append(after)
 
     def _is_primary(self, state: NodeState) -> bool:
         return self._config.primary(state.view) == state.node
@@ -196,6 +204,7 @@ class _Check:
         inside, queue = {first: start}, [first]
         paths: dict[int, tuple[ViewEvent, ...]] = {first: ()}
         ends: dict[Leave, tuple[NodeState, Record]] = {}
+        checked: dict[Leave, _Walked] = {}
         for here in queue:
             for edge in role.edges[here]:
                 path = (*paths[here], *edge.events)
@@ -208,6 +217,9 @@ class _Check:
                     "what a node sends depends on its number, its view, its label or its past",
                 )
                 if edge.leave is not None:
+                    if checked.get(edge.leave) == walked:
+                        continue
+                    checked[edge.leave] = walked
                     end = self._end(start, label, edge.leave, walked)
                     _require(
                         ends.setdefault(edge.leave, end) == end,
@@ -328,6 +340,10 @@ class _Check:
                     self._walk(state, [*events, *firsts]) == (state, ()),
                     "a message or a timer has an effect in another view",
                 )
+
+    def _finished(self, state: NodeState) -> None:
+        events = [burst[0] for burst in self._bursts(state, state.view)]
+        _require(self._walk(state, events) == (state, ()), "a node goes on after its last sample")
 
     def _counted(self, state: NodeState, events: Sequence[Event]) -> _Counted:
         """Deliver ``events`` as long as the node only counts or ignores them."""

@@ -1,0 +1,25 @@
+"""The shipped rules meet the premises of the ``composed`` engine, under any supported readings.
+
+``tests/test_edited_rules.py`` has edits that break them.
+"""
+
+from random import Random
+
+import pytest
+from random_questions_for_views import VARIED, random_values
+
+from poqi_checker.poqi_protocol.compositional.premises import broken_premise
+from poqi_core.config import Config
+from poqi_core.readings import PAPER, with_changes
+
+
+@pytest.mark.parametrize(
+    ("seeds", "most_nodes"), [(range(4), 3), pytest.param(range(4, 64), 6, marks=pytest.mark.long)]
+)
+def test_no_reading_breaks_a_premise(seeds: range, most_nodes: int) -> None:
+    for random in map(Random, seeds):
+        changes = random_values(random, random.sample(VARIED, random.randrange(len(VARIED))))
+        nodes = random.randint(2, most_nodes)
+        readings = with_changes(PAPER, changes)
+        config = Config(nodes, random.randrange(1, nodes), readings, samples=random.randint(1, 3))
+        assert broken_premise(config) is None, config
