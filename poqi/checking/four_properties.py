@@ -4,7 +4,8 @@ import argparse
 import json
 import shlex
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from typing import NamedTuple
 
 import poqi_traces
@@ -13,18 +14,18 @@ from poqi.checking.scope import REDUCTIONS, proved_part, scope_of, searched
 from poqi.checking.scope_table import scope_table
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
+from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult, QuestionResult
-from poqi_checker.progress import SearchProgress
-from poqi_checker.question import Question
+from poqi_checker.progress import Progress, SearchProgress
+from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
 from poqi_checker.verdict import Verdict
-from poqi_common.errors import Exit
+from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import ctrl_c_ends_searches
 from poqi_common.terminal import fitted, table
 from poqi_common.words import counted
 from poqi_core.properties import OF_THE_PAPER
 from poqi_core.version import format_fields
-from poqi_traces.text.run import with_letters
-from poqi_traces.text.words import node_names
+from poqi_traces.text.run import short_summary
 
 OPTIONS = ("paper", "nodes", "faulty", "json", "max_seconds", "max_memory", "workers")
 """The options of ``poqi compare`` that can go with ``--paper``."""
@@ -57,13 +58,15 @@ class _Column(NamedTuple):
 
 def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
     """Run ``poqi compare --paper``.  A violation is an answer here, so it exits with status 0."""
-    started = time.monotonic()
+    started, limits = time.monotonic(), replace(limits, shortest_work=0)
+    questions = {profile: _question(arguments, profile) for profile in _PROFILES.values()}
     answered = {}
     with ctrl_c_ends_searches(), SearchProgress() as progress:
         # The repaired protocol is quick, and leaves the other one most of a time limit.
         for profile in reversed(_PROFILES.values()):
-            question = _question(arguments, profile)
+            question = questions[profile]
             found = answer(question, limits.since(started), progress.report)
+            found = _with_runs_of_commands(question, found, limits.since(started), progress.report)
             answered[profile] = _Column(profile, question, found)
     columns = {heading: answered[profile] for heading, profile in _PROFILES.items()}
     if arguments.json:
@@ -84,7 +87,39 @@ def _question(arguments: argparse.Namespace, profile: str) -> Question:
         "samples": _SAMPLES,
         "property": OF_THE_PAPER,
     }
-    return question_of(argparse.Namespace(**options))
+    try:
+        return question_of(argparse.Namespace(**options))
+    except CommandError as error:
+        if not isinstance(error.__cause__, TooManyInstancesError):
+            raise
+    nodes = options["nodes"]
+    pattern = "?" * faults + ("AB" * nodes)[: nodes - faults]
+    common = f"-n {nodes} -f {faults} --network rounds"
+    raise CommandError(
+        f"there are more than {MOST_INSTANCES:,} combinations of predictions and faulty nodes.  "
+        "Check one of them, or draw them at random; add --profile synchronous for the repair:\n"
+        f"  poqi check {common} --predictions '{pattern},{pattern}'\n"
+        f"  poqi simulate {common} --samples {_SAMPLES}"
+    )
+
+
+def _with_runs_of_commands(
+    question: Question, found: QuestionResult, limits: Limits, report: Callable[[Progress], None]
+) -> QuestionResult:
+    """Return ``found`` with the runs that the printed commands show.
+
+    A command checks one property in one instance, and so may find another run.  If a limit ends
+    that search, the result has no run.
+    """
+    started, results = time.monotonic(), []
+    for entry, result in zip(question.properties, found.results, strict=True):
+        if result.predictions is not None:
+            predictions = parse_patterns(",".join(result.predictions))
+            asked = replace(question, predictions=predictions, properties=(entry,))
+            (shown,) = answer(asked, limits.since(started), report).results
+            result = replace(result, run=shown.run)
+        results.append(result)
+    return replace(found, results=tuple(results))
 
 
 def _as_text(columns: Mapping[str, _Column]) -> Iterator[str]:
@@ -100,7 +135,7 @@ def _as_text(columns: Mapping[str, _Column]) -> Iterator[str]:
     yield from ("", *table(rows).splitlines(), "")
     for heading, column in columns.items():
         for result in column.answer.results:
-            if result.run is not None:
+            if result.predictions is not None:
                 where = "" if heading == "published" else f" ({heading})"
                 yield f"{result.name.replace('-', ' ')}{where}: {_violation(result)}."
                 yield f"  {_command(column, result)}"
@@ -113,12 +148,10 @@ def _verdict(result: PropertyResult) -> str:
 
 def _violation(result: PropertyResult) -> str:
     """Say in one sentence who lies in the violating run, and what goes wrong."""
-    assert result.run is not None
-    conjunct = with_letters(poqi_traces.record(result.run, result.name).violation.conjunct)
-    liars = result.byzantine or ()
-    if not liars:
-        return f"no node lied, yet {conjunct}"
-    return f"{node_names(liars)} lied, so {conjunct}"
+    if result.run is None:
+        return "a run violates it"
+    sentence = short_summary(poqi_traces.record(result.run, result.name))
+    return sentence[0].lower() + sentence[1:].removesuffix(".")
 
 
 def _command(column: _Column, result: PropertyResult) -> str | None:
@@ -129,7 +162,7 @@ def _command(column: _Column, result: PropertyResult) -> str | None:
     words = ["poqi", "check", "-n", str(question.nodes), "-f", str(question.faults)]
     words += ["--profile", column.profile] if column.profile != "paper" else []
     words += ["--network", "rounds", "--predictions", ",".join(result.predictions)]
-    return shlex.join([*words, "--property", result.name])
+    return shlex.join([*words, "--property", result.name, "--first"])
 
 
 def _scope(columns: Mapping[str, _Column]) -> str:
@@ -160,7 +193,7 @@ def _as_json(columns: Mapping[str, _Column]) -> dict[str, object]:
             result.name: {
                 "verdict": result.verdict.value,
                 "vacuous": result.vacuous,
-                "reason": result.reason if result.run is None else _violation(result),
+                "reason": result.reason if result.predictions is None else _violation(result),
                 "command": _command(column, result),
             }
             for result in column.answer.results

@@ -144,7 +144,7 @@ def question_of(arguments: argparse.Namespace) -> Question:
             partition=_partition(arguments.partition),
         )
     except (QuestionError, ConfigError) as error:
-        raise CommandError(str(error)) from None
+        raise CommandError(str(error)) from error
 
 
 def _partition(text: str | None) -> Partition | None:

@@ -50,7 +50,9 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--stolen", metavar="NODES", help=argparse.SUPPRESS)
     search = parser.add_argument_group("search")
     search.add_argument(
-        "--first", action="store_true", help="stop at the first violation (only for FILE.py)"
+        "--first",
+        action="store_true",
+        help="stop at the first violation (for PoQI: of each property)",
     )
     search.add_argument("--max-seconds", type=seconds, metavar="S", help="stop after S seconds")
     search.add_argument(
@@ -104,8 +106,6 @@ def _search(arguments: argparse.Namespace) -> CheckReport:
         refuse_others(arguments, configure, CHECK_OPTIONS)
         return check_protocol(arguments)
     require_nodes(arguments, "check")
-    if arguments.first:
-        raise CommandError("--first applies only to a custom protocol: poqi check FILE.py --first")
     if arguments.save is not None:
         raise CommandError(
             "--save applies only to a custom protocol: poqi check FILE.py --save FOLDER"
@@ -151,7 +151,7 @@ def limits_of(arguments: argparse.Namespace, *, shows_runs: bool) -> Limits:
         states=arguments.max_states,
         mebibytes=affordable_mebibytes() if memory is None else memory,
         workers=cores() if workers is None else workers,
-        shortest_work=work_for_shortest(arguments.nodes or FEW_NODES),
+        shortest_work=0 if arguments.first else work_for_shortest(arguments.nodes or FEW_NODES),
         shows_runs=shows_runs,
     )
 

@@ -179,3 +179,13 @@ def test_a_budget_of_time_ends_every_search(question: Question) -> None:
     assert found.exhausted.value == "time"
     assert found.finished == 0
     assert found.seconds < 10
+
+
+@pytest.mark.slow
+def test_the_search_for_a_shorter_stuck_run_ends_with_its_allowance() -> None:
+    """Each instance costs work, even if it is settled without a state."""
+    entry = property_named("termination")
+    question = Question(4, 1, replace(PAPER, timeout="vote"), labels=3, properties=(entry,))
+    short, long = (answer(question, Limits(shortest_work=work)) for work in (20_000, 10**8))
+    assert (short.results[0].shortest, long.results[0].shortest) == (False, True)
+    assert short.states < long.states

@@ -96,3 +96,19 @@ def test_a_reading_is_compared_without_a_repository(tmp_path: Path) -> None:
     unknown = compare(tmp_path, "--unchanged", "HEAD")
     assert unknown.returncode == 2
     assert "neither a commit nor a folder" in unknown.stderr
+
+
+@pytest.mark.long
+def test_each_sentence_is_about_the_run_that_its_command_shows(tmp_path: Path) -> None:
+    def poqi(*words: str) -> str:
+        command = [sys.executable, "-m", "poqi", *words]
+        environment = {**os.environ, "COLUMNS": "1000"}
+        return subprocess.run(
+            command, cwd=tmp_path, env=environment, capture_output=True, text=True
+        ).stdout
+
+    properties = "--property", "agreement", "--property", "integrity"
+    question = "-n", "2", "-f", "0", "--samples", "2", "--reading", "quorum=majority"
+    *_, sentence, command = poqi("compare", *question, *properties).splitlines()
+    shown = " ".join(poqi(*command.split()[1:]).split())
+    assert f"but: {sentence.removeprefix('agreement: ')}" in shown

@@ -71,6 +71,7 @@ def test_the_suggested_commands_give_the_missing_verdicts(options, capsys) -> No
             "no node broadcasts",
         ),
         ("total-order", "-n 4 -f 1 --predictions AABC,AABC --views 1", "no two honest nodes"),
+        ("total-order", "-n 4 -f 1 --predictions ?AAB --views 1", "no more than agreement"),
         ("same-label", "-n 4 -f 1 --predictions ?AAB", "one sample"),
         (
             "integrity",
@@ -118,3 +119,21 @@ def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None
         )
         assert ran.returncode == 1
         assert ran.stdout.startswith(f"{name} is violated after")
+        _, conjunct = published[name]["reason"].split(", so ")
+        assert f"but: {conjunct}" in " ".join(ran.stdout.split())
+
+
+def test_side_by_side_too_many_nodes_get_commands_that_work(capsys, monkeypatch) -> None:
+    monkeypatch.setenv("COLUMNS", "1000")
+    assert main(["compare", "--paper", "-n", "10", "-f", "3"]) == 2
+    commands = capsys.readouterr().err.splitlines()[1:]
+    assert [command.split()[1] for command in commands] == ["check", "simulate"]
+    for command in commands:
+        words = [*shlex.split(command)[1:], "--profile", "synchronous", "--workers", "1"]
+        assert main([*words, "--max-seconds", "0.01"]) in (0, 3)
+
+
+def test_the_first_run_is_kept_on_request(capsys) -> None:
+    options = "-n 5 -f 1 --predictions ?AABB --views 1 --property total-order"
+    result = result_of("total-order", checked(f"{options} --first", capsys))
+    assert (result["verdict"], result["shortest"]) == ("violated", False)

@@ -8,6 +8,7 @@ It can find violations, but cannot show that a property holds, and its counterex
 the shortest.  What it tries, and in which order, depends only on the question.
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -109,11 +110,18 @@ class DirectedSearch:
         self.forget(entry.name)
 
     def _in_rounds(self) -> Iterator[None]:
-        """Play runs of random instances forever, yielding after each."""
+        """Play runs of random instances forever, yielding after each.
+
+        An instance has the same runs in every question.  So a violation is found again at once if
+        only its instance is checked.
+        """
+        visits = Counter[Instance]()
         while True:
             instance = self._random.choice(self._instances)
+            visits[instance] += 1
+            random = Random(f"{instance.predicted} {visits[instance]}")
             asked = [entry for entry in self._left if entry.premise(instance.predicted_by_honest)]
-            found = LaggingRun(instance, self._random).violation(asked) if asked else None
+            found = LaggingRun(instance, random).violation(asked) if asked else None
             if found is not None:
                 self._keep(found[0], instance, found[1])
             yield

@@ -39,7 +39,10 @@ class Effort:
         directed: Sequence[Property],
     ) -> None:
         """Begin a pass, in which the directed search looks for violations of ``directed``."""
-        is_limited = question.engine == "auto"
+        takes_first = limits.shortest_work == 0
+        is_limited = question.engine == "auto" or takes_first
+        # The exhaustive search begins alone only because its counterexamples are the shortest.
+        self._begins = 0 if takes_first else _BEGINS
         self._most_work = inf
         self._most_seconds = inf
         if is_limited and limits.shortest_work is not None:
@@ -76,11 +79,11 @@ class Effort:
     @property
     def wants_turns(self) -> bool:
         """True while a long search has to pause for the directed search."""
-        return self.directed.is_looking and self.work < _BEGINS + _EQUAL_SHARE
+        return self.directed.is_looking and self.work < self._begins + _EQUAL_SHARE
 
     def give_directed_its_turn(self, budget: Callable[[], Budget], work: int) -> None:
         """Resume the directed search; ``work`` is that of the instance that is being searched."""
-        passed = self.work + work - _BEGINS
+        passed = self.work + work - self._begins
         self.directed.go_on(min(passed, _EQUAL_SHARE + passed // 10), budget)
 
     def ends_search(self, names: Collection[str], work: int, *, is_attended: bool) -> bool:

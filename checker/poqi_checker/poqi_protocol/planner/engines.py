@@ -14,7 +14,6 @@ from contextlib import contextmanager
 from dataclasses import replace
 from enum import Enum
 from functools import partial
-from math import inf
 from typing import NamedTuple
 
 from poqi_checker.budget import Budget, Resource
@@ -41,6 +40,8 @@ _STATES_OF_A_GLANCE = 2_000
 """The states of the ``composed`` engine after which a glance at an instance ends."""
 _WORK_OF_A_COMPOSED_STATE = 50
 """The work that a state of the ``composed`` engine counts in a search for shorter runs."""
+_WORK_OF_TWO_NODES = 600
+"""The same for the runs that it plays to their end, for each pair of nodes."""
 
 
 class Thoroughness(Enum):
@@ -108,11 +109,13 @@ def answer_instance(asked: InstanceQuestion, evidence_engine: EvidenceEngine) ->
     if evidence_first_applies(question):
         search = partial(evidence_engine.answer, question, instance, left(), budget)
         take(_in_its_turn(asked, left(), search))
+    for entry in left():
+        most = asked.limits.get(entry.name)
+        if entry.when_stuck and most is not None and most <= _first_steps(asked):
+            findings[entry.name] = Status.HOLDS
     take(_by_views(asked, left()))
     for entry in left():
-        if entry.when_stuck and asked.limits.get(entry.name, inf) <= _first_steps(asked):
-            findings[entry.name] = Status.HOLDS
-        elif asked.thoroughness is not Thoroughness.WHOLE and composes(question, entry):
+        if asked.thoroughness is not Thoroughness.WHOLE and composes(question, entry):
             findings[entry.name] = Status.DEFERRED
     remaining = left()
     if remaining:
@@ -210,6 +213,9 @@ def _explore_views(asked: InstanceQuestion, properties: Sequence[Property]) -> S
     engine = engine_for(asked.instance)
     part = engine.explore(asked.instance, properties, own, asked.question.network, must_end)
     budget.used, budget.exhausted = own.used, own.exhausted
+    if asked.shortest and asked.question.samples == 1:
+        pairs = asked.question.nodes**2 * sum(entry.when_stuck for entry in properties)
+        budget.work.done += part.states * _WORK_OF_A_COMPOSED_STATE + pairs * _WORK_OF_TWO_NODES
     if part.covered is None or own.exhausted is not None:
         return part
     return _with_unfinished_as(part, Status.DEFERRED if is_glance else Status.GIVEN_BACK)

@@ -71,7 +71,7 @@ def by_bounds(instance: Instance, entry: Property) -> Vacuity | None:
         return None  # What follows is known of the built-in properties, not of their names.
     if len(instance.predicted) == 1:
         if name in _ORDERS:
-            return Vacuity("one sample leaves nothing to order", needs_samples=True)
+            return Vacuity("with one sample it says no more than agreement", needs_samples=True)
         if name == "integrity" and config.readings.value("stop_after_decision") == "yes":
             return Vacuity("with one sample a node ends at its first decision", needs_samples=True)
         if name == "same-label":
