@@ -79,8 +79,9 @@ def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
 
 def _question(arguments: argparse.Namespace, profile: str) -> Question:
     faults = _FAULTS if arguments.faulty is None else arguments.faulty
+    nodes: int = max(_NODES, 3 * faults + 1) if arguments.nodes is None else arguments.nodes
     options = vars(arguments) | {
-        "nodes": max(_NODES, 3 * faults + 1) if arguments.nodes is None else arguments.nodes,
+        "nodes": nodes,
         "faulty": faults,
         "profile": profile,
         "network": "rounds",
@@ -92,7 +93,6 @@ def _question(arguments: argparse.Namespace, profile: str) -> Question:
     except CommandError as error:
         if not isinstance(error.__cause__, TooManyInstancesError):
             raise
-    nodes = options["nodes"]
     pattern = "?" * faults + ("AB" * nodes)[: nodes - faults]
     common = f"-n {nodes} -f {faults} --network rounds"
     raise CommandError(

@@ -34,7 +34,13 @@ from poqi_checker.poqi_protocol.compositional.transitions import concrete_events
 from poqi_core.config import Config
 from poqi_core.history import EVERY_FACET, Facet, Record, extend_record
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
-from poqi_core.messages.message_content import content_of, contents, message_of, with_value
+from poqi_core.messages.message_content import (
+    MessageContent,
+    content_of,
+    contents,
+    message_of,
+    with_value,
+)
 from poqi_core.messages.message_types import LABEL_MESSAGES, Commit, view_of
 from poqi_core.messages.prediction import Label
 from poqi_core.misbehaviour import without_reward
@@ -333,7 +339,7 @@ class _Check:
         """Check that no message or timer of the previous or the next view has an effect."""
         states = list(states)
         for view in states[0].view - 1, states[0].view + 1:
-            events = [TimeOut(view), CollectionClosed(view)]
+            events: list[Event] = [TimeOut(view), CollectionClosed(view)]
             firsts = [burst[0] for burst in self._bursts(states[0], view)]
             for state in states:
                 _require(
@@ -385,7 +391,7 @@ class _Check:
             _require(uncounted(one.state) == uncounted(other.state), otherwise)
 
 
-def _content_in(burst: Sequence[Event]) -> Hashable:
+def _content_in(burst: Sequence[Event]) -> MessageContent | Event | None:
     return content_of(burst[0].message) if isinstance(burst[0], Received) else burst[0]
 
 
