@@ -62,7 +62,7 @@ def guarded(entry: Property) -> Property:
 def _record_with(name: str, declared: Facet) -> type[Record]:
     """Return a class of records in which the property ``name`` can read only ``declared``."""
 
-    def refusal(facets: Facet) -> Callable[..., NoReturn]:
+    def refusal(facets: Facet) -> Callable[[Record], NoReturn]:
         def refuse(*_: object) -> NoReturn:
             raise UndeclaredPartError(name, facets)
 

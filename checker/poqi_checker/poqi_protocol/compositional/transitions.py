@@ -17,7 +17,7 @@ Both belong to the same situation, in which node 1 enters view 1.
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import cache, lru_cache
+from functools import cache
 from itertools import product
 from operator import itemgetter
 from typing import NamedTuple, TypeAlias
@@ -30,7 +30,7 @@ from poqi_core.config import Config
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
-from poqi_core.messages.message_content import MessageContent, message_of
+from poqi_core.messages.message_content import message_of
 from poqi_core.messages.prediction import Label
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import Output
@@ -352,16 +352,11 @@ def concrete_events(
                 sender = next(free, None)
                 if sender is None:
                     return
-                yield _received(content, sender, primary, state.view)
+                yield Received(sender, message_of(content, sender, primary, state.view))
             case Sample():
                 yield Sample(state.sample, label)
             case TimeOut() | CollectionClosed():
                 yield type(event)(state.view)
-
-
-@lru_cache(maxsize=4096)  # Building a message takes as long as the step that handles it.
-def _received(content: MessageContent, sender: int, primary: int, view: int) -> Received:
-    return Received(sender, message_of(content, sender, primary, view))
 
 
 def _visible_to_others(state: NodeState) -> NodeState:
