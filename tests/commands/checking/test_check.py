@@ -127,8 +127,8 @@ def test_a_budget_that_runs_out_is_neither_success_nor_failure(
 def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The checker gets no work to shorten the first counterexample that it finds."""
-    monkeypatch.setattr(check, "work_for_shortest", lambda nodes: 0)
+    """The checker gets almost no work to shorten the first counterexample that it finds."""
+    monkeypatch.setattr(check, "work_for_shortest", lambda nodes: 1)
     question = "-n 6 -f 1 --views 1 --predictions ?AAABB --property agreement"
     question += " --property termination"
     assert main(["check", *question.split()]) == 1
