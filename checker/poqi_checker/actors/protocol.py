@@ -13,8 +13,9 @@ from poqi_checker.actors.effort.invented_numbers import with_invented_numbers
 from poqi_checker.actors.effort.turns import ONLY_WHOLE, Sweep, explore_every_choice
 from poqi_checker.actors.fuzzing.fuzzer import Target
 from poqi_checker.actors.fuzzing.series import CheckRuns, SimulatedRuns
-from poqi_checker.actors.network.byzantine import Lies, LiesWithNumbers
+from poqi_checker.actors.network.byzantine import Lies, LiesWithNumbers, LiesWithWords
 from poqi_checker.actors.network.channels import CAPACITY, chosen_network, too_many_in_transit
+from poqi_checker.actors.network.words import SingleValues, texts_in
 from poqi_checker.actors.processes.attributes import paths_left_out
 from poqi_checker.actors.processes.constants import forget_constants
 from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
@@ -67,6 +68,10 @@ if TYPE_CHECKING:
 
 _WORK_TO_LEARN_LIES = 20_000_000
 """How long a search may take whose messages liars need for a recorded run."""
+
+
+def _some_holds(found: Findings) -> bool:
+    return any(one.verdict is Verdict.HOLDS for one in found.results)
 
 
 class Protocol(Runnable, Generic[Kind]):
@@ -291,11 +296,7 @@ class Protocol(Runnable, Generic[Kind]):
                 budget,
                 random.pieces(len(self._lies)),
             )
-            assembles = self._lies.assembles and ONLY_WHOLE not in found.notes
-            assembles, invents = assembles and not self._lies.are_encoded, False
-            if self.liars and assembles and self._lies.have_numbers:
-                choices = self._runs(lies=LiesWithNumbers(self._lies))
-                found, invents = with_invented_numbers(found, choices, engine, budget)
+            found, searched = self._with_invented(found, engine, budget, bool(random.runs))
         scope = scope_of_search(
             len(self._prototypes),
             self.crashes,
@@ -303,16 +304,7 @@ class Protocol(Runnable, Generic[Kind]):
             self._network,
             restarts=self._restarts,
             has_bounds=self._within is not None,
-            lies=SearchedLies(
-                assembles,
-                builds=assembles and self._lies.builds,
-                invents=invents,
-                are_signed=self._lies.are_signed,
-                have_numbers=self._lies.have_numbers,
-                has_random_runs=self._lies.assembles
-                and bool(random.runs)
-                and not self._lies.are_encoded,
-            ),
+            lies=searched,
             mid_step=self._mid_step,
             honest=self._honest_classes,
             left_out=[f"{kind.__name__}.{it}" for kind in kinds for it in paths_left_out(kind)],
@@ -335,6 +327,49 @@ class Protocol(Runnable, Generic[Kind]):
             ),
             scope=scope.sentence,
             scope_rows=scope.rows,
+        )
+
+    def _with_invented(
+        self, found: Findings, engine: str, budget: Budget, has_random_runs: bool
+    ) -> tuple[Findings, SearchedLies]:
+        """Return ``found`` with what invented values violate, and the lies that were searched."""
+        lies = self._lies
+        has_parts = lies.assembles and not lies.are_encoded
+        assembles = has_parts and ONLY_WHOLE not in found.notes
+        invents = has_members = has_words = False
+        single_values = SingleValues()
+        if self.liars and assembles and lies.have_numbers:
+            choices = self._runs(lies=LiesWithNumbers(lies))
+            found, invents = with_invented_numbers(found, choices, engine, budget)
+        if self.liars and assembles and _some_holds(found):
+            texts = texts_in(map(type, self._prototypes), self._functions())
+            with_words = LiesWithWords(lies, texts)
+            if words := with_words.inventor():
+                choices = self._runs(lies=with_words)
+                found, has_words = with_invented_numbers(found, choices, engine, budget)
+            if _some_holds(found):
+                has_members = words.has_members
+                single_values = words.single_values(is_searched=has_words)
+        return found, SearchedLies(
+            assembles,
+            builds=assembles and lies.builds,
+            invents=invents,
+            are_signed=lies.are_signed,
+            have_numbers=lies.have_numbers,
+            has_random_runs=has_parts and has_random_runs,
+            has_members=has_members,
+            tries_members=has_words,
+            single_values=single_values,
+        )
+
+    def _functions(self) -> list[object]:
+        """Return the user's functions and classes in the properties, and ``within``."""
+        functions: list[object] = [*self.never.values(), *self.in_the_end.values(), self._within]
+        functions += [*self.settles.values(), *self.sometimes.values()]
+        functions += chain(*self.leads_to.values())
+        functions += [part for rule in self.history.values() for part in rule.given]
+        return functions + (
+            [] if self.refines is None else [self.refines.kind, self.refines.mapping]
         )
 
     def _gap(self, found: Findings) -> str | None:
@@ -388,14 +423,6 @@ class Protocol(Runnable, Generic[Kind]):
         from poqi_checker.actors.saving.fingerprint import hash_of_protocol
         from poqi_checker.actors.saving.user_files import noting_files
 
-        functions: list[object] = [*self.never.values(), *self.in_the_end.values(), self._within]
-        functions += [
-            *self.settles.values(),
-            *self.sometimes.values(),
-            *chain(*self.leads_to.values()),
-        ]
-        functions += [part for rule in self.history.values() for part in rule.given]
-        functions += [] if self.refines is None else [self.refines.kind, self.refines.mapping]
         # The default network adds nothing, so that the hash is the one in a folder of format 1.
         network = () if self._network.is_default else astuple(self._network)
         lies = () if self._lies.assembles else (self._lies_asked,)
@@ -403,7 +430,7 @@ class Protocol(Runnable, Generic[Kind]):
         options: list[object] = [self._may_lie] if self._honest_classes else []
         options += ["mid_step_crashes"] if self._mid_step else []
         settings = repr((*faults, self.properties, *network, *lies, *options))
-        hashes = hash_of_protocol(settings, self._prototypes, functions)
+        hashes = hash_of_protocol(settings, self._prototypes, self._functions())
         with noting_files() as noted:
             yield SearchFolder(Path(path), hashes, noted)
 

@@ -339,6 +339,7 @@ def test_a_trace_that_shows_a_changed_object_whole_still_replays() -> None:
     protocol.replay(run._replace(steps=(older,)), "bad")
 
 
+@pytest.mark.slow
 def test_a_saved_search_with_objects_resumes(tmp_path) -> None:
     class Node(Process):
         leaves_out = ("lock",)

@@ -1,4 +1,6 @@
-"""Search once more, with liars who also claim numbers above and below all honest ones.
+"""Search once more, with liars who also claim values that no honest process has in a field.
+
+One such search has numbers above and below all honest ones, and one has words (:mod:`.words`).
 
 These lies cannot be part of the main search: honest processes repeat them, liars would learn from
 that, and the numbers would grow forever.  So this search comes last, learns nothing, and gets a
@@ -11,7 +13,7 @@ from dataclasses import replace
 from typing import cast
 
 from poqi_checker.actors.network.assembly import TooManyLiesError
-from poqi_checker.actors.network.byzantine import LiesWithNumbers
+from poqi_checker.actors.network.byzantine import InventedLies
 from poqi_checker.actors.processes.errors import NO_ERROR
 from poqi_checker.actors.properties.safety import Kind
 from poqi_checker.actors.runs.result import Findings, ModelResult
@@ -27,10 +29,10 @@ _LEAST_WORK, _SHARE, _MOST_WORK = 250_000, 0.1, 1_000_000
 def with_invented_numbers(
     found: Findings, choices: Sequence[ProtocolRuns[Kind]], engine: str, budget: Budget
 ) -> tuple[Findings, bool]:
-    """Return ``found`` with what invented numbers violate, and whether every run was searched.
+    """Return ``found`` with what invented values violate, and whether every run was searched.
 
-    The liars of ``choices`` must have :class:`.LiesWithNumbers`.  An error that only such a
-    number brings about is not a violation.
+    The liars of ``choices`` must have :class:`.InventedLies`.  An error that only such a
+    value brings about is not a violation.
     """
     holding = {one.name for one in found.results if one.verdict is Verdict.HOLDS}
     if not holding or budget.exhausted is not None:
@@ -58,9 +60,8 @@ def _is_searched(runs: ProtocolRuns[Kind], engine: str, budget: Budget) -> bool:
     """Search the runs of one choice of liars, and return whether the search has ended."""
     with bounded_by(budget):
         lies = runs.lies.told_by(runs.faults.lying)
-        ordinary = cast("LiesWithNumbers", runs.lies).ordinary.told_by(runs.faults.lying)
-    has_numbers = len(lies) > len(ordinary)
-    if not has_numbers:
+        ordinary = cast("InventedLies", runs.lies).ordinary.told_by(runs.faults.lying)
+    if len(lies) == len(ordinary):
         return True
     found = runs.check(engine, budget)
     # Such a number can lead out of the bounds, which leaves a liveness property undetermined.

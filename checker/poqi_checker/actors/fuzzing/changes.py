@@ -1,12 +1,14 @@
 """Small changes of a message, as in ByzzFuzz (L. Winter and others, OOPSLA 2023).
 
 A part is replaced by a value that honest messages have in its *place*, a number by one above or
-below all of theirs, and a certificate by one that is built from the signatures of the run.  The
-result is signed again, so that it has only signatures that the liars can have.
+below all of theirs, a member of an enum by another, and a certificate by one that is built from the
+signatures of the run.  The result is signed again, so that it has only signatures that the liars
+can have.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
+from enum import Enum
 from random import Random
 from typing import NamedTuple, cast
 
@@ -62,6 +64,7 @@ class Vocabulary:
         self._values: dict[Hashable, list[Term]] = defaultdict(list)
         self._known: set[tuple[Hashable, Term]] = set()
         self._spots: dict[Term, list[Spot]] = {}
+        self._members: set[Hashable] = set()
 
     def spots(self, message: Term) -> list[Spot]:
         """Return the parts of a message, at any depth."""
@@ -71,6 +74,7 @@ class Vocabulary:
 
     def learn(self, message: Term) -> None:
         """Add the parts of a message."""
+        self._members.update(it.value for it in message.walk() if issubclass(it.head.kind, Enum))
         for _, part, places in self.spots(message):
             for place in places if _number_in(part) is None else (*places, _NUMBERS):
                 if (place, part) not in self._known and len(self._values[place]) < _MOST_VALUES:
@@ -80,6 +84,12 @@ class Vocabulary:
     def values(self, place: Hashable) -> Sequence[Term]:
         """Return the values of a place."""
         return self._values.get(place, ())
+
+    def other_members(self, part: Term, *, is_tag: bool) -> list[Enum]:
+        """Return the other members if a part is one of an enum; for a tag, only unused ones."""
+        kind = part.head.kind
+        members = [it for it in kind if it is not part.value] if issubclass(kind, Enum) else []
+        return [it for it in members if not (is_tag and it in self._members)]
 
     def has(self, spot: Spot, value: Term) -> bool:
         """Return whether some message has had ``value`` in a place of ``spot``."""
@@ -124,15 +134,25 @@ class Forge:
 
     def with_invention(self, message: Term) -> Term:
         """Return ``message`` with a part that honest messages may lack, such as a high number."""
+        tag = tag_of(message) or message
+
+        def members(part: Term) -> list[Enum]:
+            return self._vocabulary.other_members(part, is_tag=part is tag)
+
         spots = [
             spot
             for spot in self._spots(message)
-            if spot.part.head.kind in (int, float, bool) or spot.part.form in _COLLECTIONS
+            if spot.part.head.kind in (int, float, bool)
+            or spot.part.form in _COLLECTIONS
+            or members(spot.part)
         ]
         if not spots:
             return message
         spot = min(self._random.choices(spots, k=2), key=lambda one: len(one.path))
-        invented = self._invented(spot.part, self._values(spot))
+        if others := members(spot.part):
+            invented = self._terms.of(self._random.choice(others))
+        else:
+            invented = self._invented(spot.part, self._values(spot))
         self.has_invented |= not self._vocabulary.has(spot, invented)
         return self._with_other(message, spot, invented)
 

@@ -17,7 +17,7 @@ about the fields that name signers.
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from itertools import chain, combinations
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from poqi_checker.actors.network.certificates import CertificateBuilder, SignerFields, Slot
 from poqi_checker.actors.network.kinds import Fit, Kinds, TypeRules
@@ -40,6 +40,21 @@ class TooManyLiesError(Exception):
     """Liars can put together more messages than are tried."""
 
 
+class Field(NamedTuple):
+    """A plain value in a message, or the message itself if it is one.
+
+    Attributes:
+        path: the index of each part on the way to it.
+        values: all that messages have there.
+        is_tag: whether it names the kind of its record, or of the message.
+    """
+
+    path: tuple[int, ...]
+    value: Term
+    values: Collection[Term]
+    is_tag: bool
+
+
 class Assembly:
     """The lies of some liars.
 
@@ -54,7 +69,7 @@ class Assembly:
         self._said = messages
         self._signer_fields = SignerFields(terms, messages)
         renamed = (it for message in messages for it in self._with_own_name(message))
-        self.whole = list(dict.fromkeys(chain(messages, filter(self._is_unforged, renamed))))
+        self.whole = list(dict.fromkeys(chain(messages, filter(self.is_unforged, renamed))))
         self._values: dict[Hashable, dict[Term, None]] = defaultdict(dict)
         """A place, a field or a shape -> the values that messages have there."""
         self._known: dict[tuple[Term, _Place], list[Term]] = {}
@@ -80,12 +95,13 @@ class Assembly:
                 if self._signer_fields:
                     yield renamed(message, replaced, liar, admits=True)
 
-    def _is_unforged(self, term: Term) -> bool:
+    def is_unforged(self, term: Term) -> bool:
+        """Return whether each signature of an honest process in a term is in some message."""
         known = self._unforged.get(term)
         if known is None:
             is_honest = term.form is Form.SIGNATURE and term.head.label not in self._lying
             known = self._unforged[term] = (
-                term in self._signatures if is_honest else all(map(self._is_unforged, term.parts))
+                term in self._signatures if is_honest else all(map(self.is_unforged, term.parts))
             )
         return known
 
@@ -97,7 +113,7 @@ class Assembly:
         if not self._changes % 1_000:
             count_work(1_000 * _WORK_OF_A_CHANGE)
             check_budget()
-        return self._is_unforged(changed)
+        return self.is_unforged(changed)
 
     def _is_own(self, term: Term) -> bool:
         return bool(term.signers) and self._lying.issuperset(term.signers)
@@ -108,7 +124,7 @@ class Assembly:
         Raises:
             TooManyLiesError: there are too many.
         """
-        self._note(self.whole, (), Kinds(map(_unsigned, self.whole)))
+        self._note_all()
         by_kind = defaultdict[Hashable, list[Term]](list)
         for message in self.whole:
             by_kind[self._kind_of(message)].append(_unsigned(message))
@@ -122,6 +138,32 @@ class Assembly:
             yield from self._changed(message, ())
             yield from self._changed_everywhere(message)
         yield from self._with_other_tags()
+
+    def _note_all(self) -> None:
+        if not self._values:
+            self._note(self.whole, (), Kinds(map(_unsigned, self.whole)))
+
+    def fields(self, message: Term) -> Iterator[Field]:
+        """Yield the plain values in one of the :attr:`whole` messages, at any depth."""
+
+        def inside(term: Term, place: _Place, path: tuple[int, ...]) -> Iterator[Field]:
+            tag, kinds = self._tags.get((term.kind, place), (None, {}))
+            for index, (part, its_place, keys) in enumerate(self._parts(term, place)):
+                if part.parts:
+                    yield from inside(part, its_place, (*path, index))
+                elif kinds and term.head.names[index] == tag:
+                    yield Field((*path, index), part, kinds, is_tag=True)
+                else:
+                    values = {it for key in keys for it in self._values[key]}
+                    # A signed tuple usually begins with its kind, as a message does.
+                    is_first = place[-2:] == _SIGNED and term.head.names[index:][:2] == (0, 1)
+                    yield Field((*path, index), part, values, is_tag=is_first and part.is_text)
+
+        self._note_all()
+        if not message.parts:
+            alike = {it for it in self.whole if not it.parts and it.kind is message.kind}
+            yield Field((), message, alike, is_tag=True)
+        yield from inside(message, (), ())
 
     def _kind_of(self, message: Term) -> Hashable:
         place = _SIGNED if message.form is Form.SIGNATURE else ()

@@ -1,6 +1,7 @@
 """What liars can send: the messages of all runs, and what can be put together from them."""
 
 import re
+from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -14,6 +15,7 @@ from poqi_checker.actors.network.kinds import Fit
 from poqi_checker.actors.network.numbers import NumberInventor
 from poqi_checker.actors.network.signatures import Publication, signatures_in
 from poqi_checker.actors.network.terms import Term, Terms
+from poqi_checker.actors.network.words import Texts, WordInventor
 from poqi_checker.actors.processes.attributes import frozen_attributes
 from poqi_checker.actors.processes.freeze import Strict, StrictNumbering
 from poqi_checker.actors.processes.lint import encoded_messages, is_encoded, texts_with_numbers
@@ -151,8 +153,8 @@ class Lies:
             )
 
 
-class LiesWithNumbers(Lies):
-    """Some lies, and each of them with a number above or below all honest ones."""
+class InventedLies(Lies, ABC):
+    """Some lies, and further ones with a value that no honest process has in its place."""
 
     def __init__(self, ordinary: Lies) -> None:
         super().__init__(assembles=True, terms=ordinary.terms)
@@ -163,13 +165,42 @@ class LiesWithNumbers(Lies):
         """Return what the processes ``lying`` can send.
 
         Raises:
-            TooManyLiesError: too many of these have an invented number.
+            TooManyLiesError: too many of these have an invented value.
         """
         if lying and lying not in self._told:
             ordinary, invented = self.ordinary.told_by(lying), self._invented_by(lying)
             self._told[lying] = [*ordinary, *invented]
             self._unusual[lying] = self.ordinary.unusual(lying).union(map(Strict, invented))
         return self._told.get(lying, ())
+
+    @abstractmethod
+    def _invented_by(self, lying: tuple[int, ...]) -> Sequence[Hashable]:
+        """Return the lies with an invented value; see :meth:`told_by`."""
+
+
+class LiesWithWords(InventedLies):
+    """Some lies, and the whole messages with another enum member, truth value or text."""
+
+    def __init__(self, ordinary: Lies, texts: Texts) -> None:
+        super().__init__(ordinary)
+        self._texts = texts
+
+    def inventor(self, lying: tuple[int, ...] = ()) -> WordInventor:
+        """Return the words that the processes ``lying`` can try."""
+        return WordInventor(self.terms, list(map(self.terms.of, self.messages)), lying, self._texts)
+
+    def _invented_by(self, lying: tuple[int, ...]) -> Sequence[Hashable]:
+        invented = dict[Term, None]()
+        for lie in self.inventor(lying).lies():
+            check_budget()
+            invented[lie] = None
+            if len(invented) > _MOST_BUILT:
+                raise TooManyLiesError
+        return list(_values(invented))
+
+
+class LiesWithNumbers(InventedLies):
+    """Some lies, and each of them with a number above or below all honest ones."""
 
     def _invented_by(self, lying: tuple[int, ...]) -> Sequence[Hashable]:
         """Return the lies with an invented number; see :meth:`told_by`."""

@@ -5,10 +5,12 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from poqi_checker.actors.network.channels import NetworkKind
+from poqi_checker.actors.network.words import SingleValues
 from poqi_checker.actors.processes.lint import VACUOUS
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.system import Event, Exploration
 from poqi_checker.verdict import Verdict
+from poqi_common.words import joined
 from poqi_traces.custom.trace import ToldRun
 
 BEYOND = "some run leaves the bounds; what happens beyond was not explored"
@@ -19,6 +21,8 @@ LEAVES_BOUNDS = "some run leaves the bounds"
 
 _REPLACED = "one part or certificate replaced by another that it can have"
 _INVENTED = "a number above or below all honest ones"
+_MEMBER = "any other member of an enum"
+_MOST_FIELDS = 8
 _BUILT = "a certificate that is empty or built from single signatures"
 
 
@@ -200,6 +204,9 @@ class SearchedLies(NamedTuple):
         invents: whether they claim numbers above and below all honest ones.
         are_signed, have_numbers: whether any message has a signature, or a number.
         has_random_runs: whether random runs have tried the other lies.
+        has_members, tries_members: whether an enum has members that a field lacks, and whether
+            liars say those.
+        single_values: the fields in which honest processes have only one value.
     """
 
     assembles: bool
@@ -208,11 +215,16 @@ class SearchedLies(NamedTuple):
     are_signed: bool
     have_numbers: bool
     has_random_runs: bool
+    has_members: bool
+    tries_members: bool
+    single_values: SingleValues
 
     def _sorts(self, *, are_searched: bool) -> list[str]:
         sorts = {_REPLACED: self.assembles}
         if self.have_numbers:
             sorts[_INVENTED] = self.invents
+        if self.has_members:
+            sorts[_MEMBER] = self.tries_members
         if self.are_signed:
             sorts[_BUILT] = self.builds
         return [words for words, is_searched in sorts.items() if is_searched == are_searched]
@@ -224,6 +236,19 @@ class SearchedLies(NamedTuple):
             return "sending only whole messages of some run, also under their own signature"
         changes = ", or with ".join(self._sorts(are_searched=True))
         return f"sending any message of any run, also with {changes}, but forging no signature"
+
+    @property
+    def lacking(self) -> str:
+        """In which fields liars had no second value, or only a guess; empty if there are none."""
+
+        def listed(names: Sequence[str]) -> str:
+            more = len(names) - _MOST_FIELDS
+            return joined([*names[:_MOST_FIELDS], *([f"{more} more"] if more > 0 else [])])
+
+        kept, guessed = self.single_values
+        clauses = [f"no second value for {listed(kept)}"] if kept else []
+        clauses += [f"only a few other texts for {listed(guessed)}"] if guessed else []
+        return f"the search had {', and '.join(clauses)}" if clauses else ""
 
     @property
     def left_to_random_runs(self) -> str:
@@ -245,13 +270,22 @@ class SearchScope(NamedTuple):
     bounds: str
     at_random: str
     left_out: str
+    lacking: str
 
     @property
     def sentence(self) -> str:
         """All parts in one sentence."""
         at_random = self.at_random and f"only random runs tried {self.at_random}"
         left_out = self.left_out and f"states leave out {self.left_out}"
-        parts = self.liars, self.crashes, self.network, self.bounds, left_out, at_random
+        parts = (
+            self.liars,
+            self.lacking,
+            self.crashes,
+            self.network,
+            self.bounds,
+            left_out,
+            at_random,
+        )
         return "; ".join([f"every run of {self.processes}", *filter(None, parts)])
 
     @property
@@ -261,6 +295,7 @@ class SearchScope(NamedTuple):
             ("protocol", self.processes),
             ("network", self.network),
             ("faults", "; ".join(filter(None, (self.liars, self.crashes))) or "none"),
+            *([("lies", self.lacking)] if self.lacking else []),
             ("bounds", self.bounds and "runs that satisfy within"),
             *([("left out", self.left_out)] if self.left_out else []),
             ("random only", self.at_random),
@@ -304,4 +339,5 @@ def scope_of_search(
         bounds="within the bounds" if has_bounds else "",
         at_random=lies.left_to_random_runs if liars else "",
         left_out=", ".join(left_out),
+        lacking=lies.lacking if liars else "",
     )
