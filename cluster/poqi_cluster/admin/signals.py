@@ -7,7 +7,6 @@ so that it can take over the signals before the slow imports begin.
 import os
 import signal
 import socket
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache
@@ -21,7 +20,7 @@ as its files are made to survive a kill."""
 
 def hold_signals() -> None:
     """Keep SIGHUP pending until :func:`handling` begins, and let SIGTERM end the start at once."""
-    if sys.platform != "win32":
+    if hasattr(signal, "pthread_sigmask"):  # On Windows, a later import fails with advice.
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP})
         # The first process of a container would ignore SIGTERM without a handler.
         signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
