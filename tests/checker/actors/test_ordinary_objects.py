@@ -225,6 +225,39 @@ def test_objects_of_the_standard_library_are_copied() -> None:
     counterexample(protocol_with(start, step, lambda one: one.drawn == wanted))
 
 
+def test_closures_share_a_variable_that_one_of_them_assigns() -> None:
+    def start(self):
+        count = 0
+
+        def add():
+            nonlocal count
+            count += 1
+
+        self.count, self.increment = (lambda: count), add
+
+    counterexample(protocol_with(start, lambda self: self.increment(), lambda it: it.count() == 2))
+
+
+class RefusalError(Exception):
+    def __init__(self, term):
+        super().__init__(f"term {term}")
+        vars(self)["term"] = term
+
+    @property
+    def term(self):
+        return vars(self)["term"]
+
+
+def test_an_error_with_its_own_constructor_and_a_property_is_copied() -> None:
+    def is_intact(one):
+        return one.steps == 2 and (str(one.error), one.error.term) == ("term 1", 1)
+
+    def start(self):
+        self.error = RefusalError(1)
+
+    counterexample(protocol_with(start, id, is_intact))
+
+
 FOLLOWER, LEADER, MISSING = Thing(name="follower"), Thing(name="leader"), object()
 SHARED = Thing(term=0)
 

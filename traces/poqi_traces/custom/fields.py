@@ -1,10 +1,24 @@
 """The fields of a user's object: what its ``__slots__`` and its ``__dict__`` hold."""
 
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
+from typing import TypeVar
+
+Result = TypeVar("Result")
 
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+(?=>)")
+
+
+def once_per_class(function: Callable[[type], Result]) -> Callable[[type], Result]:
+    """Cache a function of a class; unlike ``functools.cache``, this keeps its signature."""
+    return cache(function)
+
+
+def equals_only_itself(kind: type) -> bool:
+    """Return whether the instances of a class are compared by identity, as it has no ``__eq__``."""
+    return not any("__eq__" in vars(base) for base in kind.__mro__[:-1])
 
 
 def _prefix(kind: type) -> str:
@@ -12,7 +26,7 @@ def _prefix(kind: type) -> str:
     return f"_{kind.__name__.lstrip('_')}"
 
 
-@cache
+@once_per_class
 def slots_of(kind: type) -> tuple[str, ...]:
     """Return the names of the attributes in ``__slots__`` of a class and its base classes."""
     found = list[str]()

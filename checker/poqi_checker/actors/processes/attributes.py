@@ -7,7 +7,6 @@ passes through containers: ``peers.lock`` means the lock of each peer.
 import re
 from collections import deque
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from functools import cache
 
 from poqi_checker.actors.processes.freeze import (
     UncopyableError,
@@ -19,13 +18,13 @@ from poqi_checker.actors.processes.freeze import (
 from poqi_checker.actors.processes.frozen import PLAIN, Outside
 from poqi_checker.system import ModelError
 from poqi_common.words import joined
-from poqi_traces.custom.fields import as_in_source, fields_of
+from poqi_traces.custom.fields import as_in_source, fields_of, once_per_class
 
 _INDEX = re.compile(r"\[[^]]*\]")
 _MOST_LISTED = 6
 
 
-@cache
+@once_per_class
 def paths_left_out(kind: type) -> tuple[str, ...]:
     """Return the paths in ``leaves_out`` of a class of processes.
 

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from types import ModuleType
 
 from poqi_checker.actors.processes.frozen import Outside
+from poqi_traces.custom.fields import equals_only_itself
 
 _constants: dict[type, dict[int, Outside]] = {}
 """Class -> ``id`` of a constant -> the reference to it."""
@@ -29,7 +30,7 @@ def constant_for(value: object) -> Outside | None:
     known = _constants.get(kind)
     if known is None:
         known = _constants[kind] = {}
-        for name, one in _variables(kind) if kind.__eq__ is object.__eq__ else ():
+        for name, one in _variables(kind) if equals_only_itself(kind) else ():
             if type(one) is kind:
                 known.setdefault(id(one), Outside(name, id(one), one))
     return known.get(id(value))

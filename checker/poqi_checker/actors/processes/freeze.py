@@ -13,12 +13,21 @@ no ``__eq__`` of a user's class decides whether two states are the same.
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from dataclasses import fields, is_dataclass
+from dis import get_instructions
 from enum import Enum
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from itertools import repeat
 from operator import is_
 from sys import stdlib_module_names
-from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType, SimpleNamespace
+from types import (
+    BuiltinFunctionType,
+    CellType,
+    CodeType,
+    FunctionType,
+    MethodType,
+    ModuleType,
+    SimpleNamespace,
+)
 from typing import NamedTuple, TypeAlias, TypeVar, cast
 from weakref import ReferenceType
 
@@ -150,6 +159,9 @@ _IN_PYTHON, _ONLY_IN_C = 1 << 9, 1 << 7 | 1 << 8
 
 Instances of C classes can hold data outside their attributes, and a copy would miss that data.
 """
+
+_Reduced: TypeAlias = tuple[Call, tuple[object, ...], *tuple[object, ...]]
+"""What ``__reduce_ex__`` returns: a function, its arguments, and perhaps a state and more."""
 
 _Freezer: TypeAlias = Callable[[object, "_Freezing"], Hashable]
 
@@ -362,10 +374,12 @@ def freeze_together(
         UncopyableError: an object cannot be copied.
         ModelError: the objects are nested too deeply, or a constant has changed.
     """
-    first, found = _Freezing(owner), list[Hashable]()
+    first, found, rebound = _Freezing(owner), list[Hashable](), len(_rebound)
     try:
         for value, first.in_order in zip(values, in_order or repeat(True), strict=False):
             found.append(value if type(value) in PLAIN else first.freeze(value))
+        if len(_rebound) > rebound:  # An earlier closure may have such a variable, too.
+            return freeze_together(values, in_order, owner)
         if first.refused:
             raise UncopyableError(first.refused)
         if first.constants:
@@ -495,7 +509,10 @@ def _freeze_ordinary(value: object, freezing: _Freezing) -> Hashable:
 def _freeze_by_recipe(value: object, freezing: _Freezing) -> Hashable:
     """Freeze an object of a C class of the standard library, if ``pickle`` could copy it."""
     try:
-        function, arguments, *rest = cast("tuple[Call, tuple[object]]", value.__reduce_ex__(4))
+        function, arguments, *rest = cast("_Reduced", value.__reduce_ex__(4))
+        if isinstance(value, BaseException) and isinstance(type(value).__init__, FunctionType):
+            # Its own constructor takes other arguments than those that it passes on.
+            function, arguments = cast("Call", type(value).__new__), (type(value), *value.args)
         function(*arguments)
     except Exception:
         return _refuse(value, freezing)
@@ -559,6 +576,23 @@ def _freeze_partial(value: partial[object], freezing: _Freezing) -> Hashable:
     return Frozen(type(value), (), freezing.freeze((value.func, value.args, value.keywords)))
 
 
+_rebound: set[Hashable] = set()
+"""The variables that some closure assigns with ``nonlocal``, so that other closures see that."""
+
+
+@cache
+def _captured(code: CodeType) -> list[Hashable]:
+    """Return a key for each variable that a closure captures; note those that it assigns."""
+    outermost = code.co_filename, code.co_qualname.partition(".<locals>")[0]
+    stores = (one.argval for one in get_instructions(code) if one.opname == "STORE_DEREF")
+    _rebound.update((outermost, name) for name in stores if name in code.co_freevars)
+    return [(outermost, name) for name in code.co_freevars]
+
+
+def _freeze_cell(value: object, freezing: _Freezing) -> Hashable:
+    return Frozen(CellType, (freezing.freeze(cast("CellType", value).cell_contents),))
+
+
 def _freeze_function(value: FunctionType, freezing: _Freezing) -> Hashable:
     if "<locals>" not in value.__qualname__:
         return value
@@ -567,7 +601,12 @@ def _freeze_function(value: FunctionType, freezing: _Freezing) -> Hashable:
     if not value.__closure__ and frozen is defaults:
         return FUNCTIONS.setdefault((value.__code__, cast("Hashable", frozen)), value)
     FUNCTIONS.setdefault(value.__code__, value)
-    cells = freezing.freeze_all(cell.cell_contents for cell in value.__closure__ or ())
+    cells = [
+        freezing.mutable(cell, _freeze_cell)
+        if variable in _rebound
+        else freezing.freeze(cell.cell_contents)
+        for cell, variable in zip(value.__closure__ or (), _captured(value.__code__), strict=True)
+    ]
     return Frozen(FunctionType, (frozen, *cells), value.__code__)
 
 

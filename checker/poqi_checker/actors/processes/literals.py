@@ -17,7 +17,7 @@ from poqi_checker.actors.processes.freeze import freeze, is_record
 from poqi_checker.actors.processes.frozen import PLAIN, Frozen, Link, Outside, Recipe
 from poqi_checker.actors.processes.process import Process, Signed
 from poqi_checker.actors.processes.thaw import METHODS, thaw
-from poqi_traces.custom.fields import fields_of, without_addresses
+from poqi_traces.custom.fields import equals_only_itself, fields_of, without_addresses
 
 _COLLECTIONS = tuple, list, set, frozenset, deque
 
@@ -65,7 +65,9 @@ def _attributes(value: object) -> Mapping[str, object] | None:
     """Return the fields of a named tuple or of another record; None for any other value."""
     if isinstance(value, tuple) and hasattr(value, "_fields"):
         return dict(zip(value._fields, value, strict=True))
-    if is_record(value) and (type(value).__repr__ is object.__repr__ or _is_ordinary(type(value))):
+    if is_record(value) and (
+        type(value).__repr__ is object.__repr__ or equals_only_itself(type(value))
+    ):
         return fields_of(value)
     if isinstance(value, (*_COLLECTIONS, dict, str, int, Enum)) or callable(value):
         return None
@@ -74,10 +76,6 @@ def _attributes(value: object) -> Mapping[str, object] | None:
     if is_dataclass(value):
         return {it.name: getattr(value, it.name) for it in fields(value) if hasattr(value, it.name)}
     return None
-
-
-def _is_ordinary(kind: type) -> bool:
-    return kind.__eq__ is object.__eq__
 
 
 def _parts(value: object) -> Iterator[object]:

@@ -11,7 +11,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.actors.processes.constants import constant_for
 from poqi_checker.actors.processes.freeze import is_record
 from poqi_checker.actors.processes.frozen import OWNER, PLAIN, is_left_out
-from poqi_traces.custom.fields import as_in_source, fields_of, without_addresses
+from poqi_traces.custom.fields import as_in_source, equals_only_itself, fields_of, without_addresses
 
 _ABSENT = object()
 _CONTAINERS = dict, list, deque, tuple, set, frozenset
@@ -100,7 +100,7 @@ class _Writer:
 
     def _record(self, kind: type, fields: Iterable[tuple[str, object]]) -> str:
         # Older trace files have the long private names of classes with ``__eq__``.
-        is_short = self._style is _Style.SHORT and kind.__eq__ is object.__eq__
+        is_short = self._style is _Style.SHORT and equals_only_itself(kind)
         parts = (
             f"{as_in_source(kind, name) if is_short else name}={self.text(part)}"
             for name, part in fields
@@ -110,7 +110,7 @@ class _Writer:
 
 
 def _is_ordinary(value: object) -> bool:
-    return type(value).__eq__ is object.__eq__ and is_record(value)
+    return equals_only_itself(type(value)) and is_record(value)
 
 
 def value_as_text(value: object) -> str:
@@ -165,8 +165,8 @@ def changes_as_text(before: Mapping[str, object], after: Mapping[str, object]) -
         elif (id(old), id(new)) not in compared:
             compared.add((id(old), id(new)))
             places += [
-                _Place((*rank, index), path + suffix, *parts, (*outer, id(old), id(new)))
-                for index, (suffix, *parts) in enumerate(pairs)
+                _Place((*rank, index), path + suffix, was, now, (*outer, id(old), id(new)))
+                for index, (suffix, was, now) in enumerate(pairs)
             ]
     for rank, path, _, new, _ in roots:
         # Only the order of a dictionary has changed, or which containers are one object.

@@ -8,7 +8,7 @@ from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from copy import copy
 from dataclasses import fields
-from functools import cache, partial
+from functools import partial
 from operator import is_
 from types import (
     BuiltinFunctionType,
@@ -39,7 +39,7 @@ from poqi_checker.actors.processes.order import (
     has_unsteady_order,
 )
 from poqi_checker.system import ModelError
-from poqi_traces.custom.fields import fields_of
+from poqi_traces.custom.fields import equals_only_itself, fields_of, once_per_class, slots_of
 
 Value = TypeVar("Value")
 
@@ -140,7 +140,7 @@ def thaw(value: object, shared: Memo | None = None, shuffle: Shuffle | None = No
     return value
 
 
-@cache
+@once_per_class
 def _constant_fields(kind: type) -> frozenset[str]:
     """Return the names of the fields of a frozen dataclass; none for any other class."""
     parameters = vars(kind).get("__dataclass_params__")
@@ -180,6 +180,8 @@ def _thawed(
             return _all_thawed(content, shared, shuffle)
         if kind is set and shuffle is None and PLAIN.issuperset(map(type, content)):
             return set(list(content))  # noqa: C414 (a copy of a set can have another order)
+    if kind is CellType:
+        return _thawed_cell(frozen, shared, shuffle, number)
     base = _base_of(kind)
     if base is None:
         return _built_at_once(frozen, shared, shuffle)
@@ -212,16 +214,29 @@ def _thawed(
             _put(one, base, parts)
     if base is defaultdict:
         object.__setattr__(one, "default_factory", thaw(made_with, shared, shuffle))
-    for name, part in attributes:
-        object.__setattr__(one, name, part if type(part) in PLAIN else thaw(part, shared, shuffle))
+    if attributes:
+        _set_fields(one, attributes, shared, shuffle)
     return one
+
+
+def _set_fields(
+    one: object, attributes: Iterable[tuple[str, Hashable]], shared: Memo, shuffle: Shuffle | None
+) -> None:
+    """Set fields without calling ``__setattr__``, or a property that has the name of one."""
+    slots = slots_of(type(one))
+    for name, part in attributes:
+        value = part if type(part) in PLAIN else thaw(part, shared, shuffle)
+        if name in slots:
+            object.__setattr__(one, name, value)
+        else:
+            object.__getattribute__(one, "__dict__")[name] = value
 
 
 def _all_thawed(parts: Iterable[Hashable], shared: Memo, shuffle: Shuffle | None) -> list[object]:
     return [part if type(part) in PLAIN else thaw(part, shared, shuffle) for part in parts]
 
 
-@cache
+@once_per_class
 def _base_of(kind: type) -> type | None:
     """Return the standard type that a class extends; None if an instance cannot begin empty."""
     if kind in (FunctionType, frozenset, *METHODS) or issubclass(kind, partial):
@@ -258,6 +273,16 @@ def _put(one: object, base: type, items: Iterable[object]) -> None:
         put(one, key, part)
 
 
+def _thawed_cell(
+    frozen: Frozen, shared: Memo, shuffle: Shuffle | None, number: int | None
+) -> CellType:
+    cell = CellType()
+    if number is not None:
+        shared[number] = cell
+    (cell.cell_contents,) = _all_thawed(frozen.content, shared, shuffle)
+    return cell
+
+
 def _thawed_set(
     frozen: Frozen, shared: Memo, shuffle: Shuffle | None, number: int | None
 ) -> set[object]:
@@ -280,14 +305,13 @@ def _thawed_set(
         cast("list[object]", shared[_WAITING_KEY]).append(partial(set.update, one, parts))
     else:
         set.update(one, parts)
-    for name, part in attributes:
-        object.__setattr__(one, name, thaw(part, shared, shuffle))
+    _set_fields(one, attributes, shared, shuffle)
     return one
 
 
 def _is_hashed_by_address(frozen: object) -> bool:
     if isinstance(frozen, Frozen):
-        return frozen.kind.__hash__ is object.__hash__ or frozen.kind in METHODS
+        return equals_only_itself(frozen.kind) or frozen.kind in METHODS
     if isinstance(frozen, Outside | Link):
         return True
     return isinstance(frozen, tuple) and any(map(_is_hashed_by_address, frozen))
@@ -304,7 +328,7 @@ def _built_at_once(frozen: Frozen, shared: Memo, shuffle: Shuffle | None) -> obj
     if kind is FunctionType:
         first = FUNCTIONS[made_with]
         defaults, keywords = cast("tuple[tuple[object, ...], dict[str, object]]", parts[0])
-        closure = tuple(map(CellType, parts[1:]))
+        closure = tuple(it if type(it) is CellType else CellType(it) for it in parts[1:])
         made = FunctionType(first.__code__, first.__globals__, first.__name__, defaults, closure)
         made.__kwdefaults__ = keywords
         return made
