@@ -35,6 +35,8 @@ SAVE_EVERY = 60
 _WARMING = 0.2
 """Fraction of the training spent on learning rate warm-up."""
 
+_MIXED = "bfloat16 where autocast allows it, float32 elsewhere"
+
 
 @dataclass(frozen=True)
 class Recipe:
@@ -129,7 +131,7 @@ def train(
 ) -> Note:
     """Train a network and write its weights, resuming from a checkpoint if there is one.
 
-    On a CPU the same plan, data, versions and number of threads give the same file byte for byte,
+    On one CPU the same plan, data, versions and number of threads give the same file byte for byte,
     however often the training was interrupted.
 
     Args:
@@ -165,7 +167,7 @@ def train(
         **identity,
         "test_sha256": test.sha256(),
         "test_accuracy": float(np.mean(logits.argmax(axis=1) == test.labels)),
-        "precision": "bfloat16 where autocast allows it, float32 elsewhere",
+        "precision": _MIXED if state.is_mixed else "float32",
         **machine_and_versions(device),
     }
     write_tensors(output, network.state_dict(), note)
@@ -205,6 +207,7 @@ class _State:
         torch.manual_seed(plan.seed)
         self.plan = plan
         self.device = device
+        self.is_mixed = has_fast_bfloat16(device)
         described, recipe = plan.data_set, plan.recipe
         network = build(plan.network, described.channels, described.classes)
         self.network = network.to(device, memory_format=torch.channels_last)
@@ -275,7 +278,7 @@ class _State:
         """Take one optimizer step on a batch, and return the loss before the step."""
         self.network.train()
         self.optimizer.zero_grad()
-        with torch.autocast(self.device.type, dtype=torch.bfloat16):
+        with torch.autocast(self.device.type, dtype=torch.bfloat16, enabled=self.is_mixed):
             logits = self.network(images)
         loss = functional.cross_entropy(logits.float(), labels)
         loss.backward()
@@ -306,6 +309,22 @@ def batches(
         batch = slice(place, place + recipe.batch)
         chosen = order[batch]
         yield padded[chosen[:, None, None], rows[batch, :, None], columns[batch, None, :]], chosen
+
+
+def has_fast_bfloat16(device: torch.device) -> bool:
+    """Return whether a device has instructions for bfloat16; emulating it is slower than float32.
+
+    The hardware decides, and no timing, so that one machine always gives the same weights.
+    """
+    if device.type == "cuda":
+        return bool(torch.cuda.is_bf16_supported(including_emulation=False))
+    # torch 2.6 has no public name for this.  oneDNN alone also says yes where it emulates.
+    has_instructions = getattr(torch.cpu, "_is_avx512_bf16_supported", lambda: False)
+    return bool(
+        has_instructions()
+        and torch.backends.mkldnn.is_available()
+        and torch.ops.mkldnn._is_mkldnn_bf16_supported()
+    )
 
 
 def device_named(name: str | None) -> torch.device:

@@ -66,6 +66,19 @@ def trained(output: Path, plan: TrainingPlan = PLAN, kill_after: int | None = No
     return train(plan, SAMPLES, TEST, output, PROCESSOR, 0.0, report)
 
 
+def test_a_processor_without_bfloat16_trains_in_float32(tmp_path: Path) -> None:
+    """The training has a process of its own, because oneDNN reads its limit only once."""
+    program = (
+        "import runpy, sys, torch; types = set(); test = runpy.run_path(sys.argv[1]); "
+        "watch = torch.nn.modules.module.register_module_forward_hook; "
+        "watch(lambda module, inputs, output: types.add(output.dtype)); "
+        "note = test['trained'](test['Path']('w'), test['replace'](test['PLAN'], epochs=1)); "
+        "assert (types, note['precision']) == ({torch.float32}, 'float32'), types"
+    )
+    limited = os.environ | {"ONEDNN_MAX_CPU_ISA": "AVX2"}
+    subprocess.run([sys.executable, "-c", program, __file__], cwd=tmp_path, env=limited, check=True)
+
+
 @pytest.fixture(scope="module")
 def undisturbed(tmp_path_factory: pytest.TempPathFactory) -> bytes:
     output = tmp_path_factory.mktemp("undisturbed") / "w.safetensors"
