@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from poqi_runner.models.answering import Job, ModelProgress
     from poqi_runner.models.ask import Announcement
     from poqi_runner.models.inputs import InputSet
+    from poqi_runner.models.needs import ColumnNeeds
     from poqi_runner.models.result import AskedModels
 
 _ABOUT_THE_TABLE = ("index_col", "label_col", "usecols", "header", "sep", "decimal", "encoding")
@@ -113,14 +114,19 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
         raise CommandError("with --model, --schema takes only keys such as extract; leave it out")
     with _as_command_errors():
         job = _job_of(arguments, request)
-        inputs = _inputs_of(arguments, request, job)
-        if needs_truth and not inputs.truth and arguments.labels is None:
-            print_warnings(command, inputs.warnings)
-            raise CommandError(
-                f"{command} needs true labels; put the inputs into a subfolder for each class, or "
-                "name a column with --label-col or a file with --labels"
-            )
-        asked = ask_in_turn(arguments.model, inputs, job, lambda news: _tell(news, command))
+
+        def read(needs: "ColumnNeeds") -> "InputSet":
+            inputs = _inputs_of(arguments, request, job, needs)
+            if needs_truth and not inputs.truth and arguments.labels is None:
+                print_warnings(command, inputs.warnings)
+                raise CommandError(
+                    f"{command} needs true labels; put the inputs into a subfolder for each class, "
+                    "or name a column with --label-col or a file with --labels"
+                )
+            return inputs
+
+        asked = ask_in_turn(arguments.model, read, job, lambda news: _tell(news, command))
+    inputs = asked.inputs
     _sum_up(asked, job.cache)
     if min(asked.unanswered.values()) == len(inputs):
         raise CommandError("no model has answered any input")
@@ -183,7 +189,9 @@ def _job_of(arguments: argparse.Namespace, request: ReadRequest) -> "Job":
     )
 
 
-def _inputs_of(arguments: argparse.Namespace, request: ReadRequest, job: "Job") -> "InputSet":
+def _inputs_of(
+    arguments: argparse.Namespace, request: ReadRequest, job: "Job", needs: "ColumnNeeds"
+) -> "InputSet":
     """Read the inputs, or the first ``--samples`` of them, and say how they were understood.
 
     Raises:
@@ -199,6 +207,7 @@ def _inputs_of(arguments: argparse.Namespace, request: ReadRequest, job: "Job") 
         request.usecols,
         job.options.classes,
         job.labels or (),
+        needs,
     )
     with TaskProgress("reading the inputs"):
         inputs = read_input_set(arguments.inputs, columns, request.settings.dialect)
@@ -240,6 +249,9 @@ def _tell(news: "Announcement | ModelProgress", command: str) -> None:
     from poqi_runner.models.ask import Announcement
 
     if isinstance(news, Announcement):
+        if news.namesakes:
+            pairs = ", ".join(f"{name} is {model}" for name, model in news.namesakes.items())
+            _say(f"{pairs}; --model NAME=MODEL gives a model another name")
         for prompt, names in _grouped(news.prompts).items():
             _say(f"the first prompt for {', '.join(names)}:")
             for line in prompt[:_LONGEST_PROMPT].split("\n"):
@@ -253,11 +265,9 @@ def _tell(news: "Announcement | ModelProgress", command: str) -> None:
 
 def _sum_up(asked: "AskedModels", cache: Path) -> None:
     """Say how the inputs were prepared, and how many answers were in the cache."""
-    from poqi_runner.models.preparation import is_of_images
-
     for preparation, names in _grouped(asked.preparation).items():
         who = "each model" if len(names) == len(asked.files) else ", ".join(names)
-        hint = "; --prepare changes that" if is_of_images(preparation) else ""
+        hint = "; --prepare changes that" if asked.inputs.has_images else ""
         _say(f"for {who}, {preparation}{hint}")
     cached = sum(asked.cached.values())
     total = len(asked.inputs) * len(asked.files)

@@ -95,7 +95,7 @@ def table_of_rows(
     Raises:
         DataError: there are no rows, or a row has too few or too many cells.
     """
-    rows = without_empty_rows(source)
+    rows = _verbatim_rows(source) if options.is_verbatim else without_empty_rows(source)
     head, width = with_equal_lengths(
         [row for row in islice(rows, HEAD) if not is_separator_line(row)]
     )
@@ -110,7 +110,7 @@ def table_of_rows(
         raise DataError(f"{path} has no rows; save a table with a row for each sample")
     filled = {
         index: name
-        for index, name in enumerate(column_names(header, width))
+        for index, name in enumerate(column_names([*map(cleaned, header)], width))
         if any(row[index : index + 1] != [""] for row in [header, *body] if row)
     }
     names = {index: name for index, name in filled.items() if options.needs(name)}
@@ -118,7 +118,7 @@ def table_of_rows(
     if options.use_of is not None and not options.decimal:
         decimal = decimal_mark([[row[n] for n in parsed if n < len(row)] for row in body], path)
     numeric = [n for n in parsed if _has_decimals([r[n] for r in body if n < len(r)], decimal)]
-    table = _Body(path, names, numeric, width, decimal)
+    table = _Body(path, names, numeric, width, decimal, options)
     table.add(iter(body))
     unread = 0
     if options.most_rows is not None and not table.can_repeat_samples:
@@ -142,6 +142,12 @@ def table_of_rows(
 def without_empty_rows(rows: Iterable[Sequence[str]]) -> Iterator[list[str]]:
     """Skip empty rows, and strip whitespace from the cells."""
     return (row for row in (list(map(cleaned, row)) for row in rows) if any(row))
+
+
+def _verbatim_rows(rows: Iterable[Sequence[str]]) -> Iterator[list[str]]:
+    """Skip empty rows, and empty the cells that have only whitespace."""
+    filled = ([cell if cleaned(cell) else "" for cell in row] for row in rows)
+    return filter(any, filled)
 
 
 class _TextColumn:
@@ -172,8 +178,10 @@ class _TextColumn:
         """True if at least two cells of the column are equal."""
         return len(self._known) < sum(map(len, self._parts))
 
-    def joined(self) -> Coded:
+    def joined(self, *, is_verbatim: bool) -> Coded:
         """Return all cells of the column."""
+        if is_verbatim:
+            return Coded([*self._known], np.concatenate(self._parts, dtype=int))
         return self._whole or cleaned_texts([*self._known], np.concatenate(self._parts, dtype=int))
 
 
@@ -181,14 +189,20 @@ class _Body:
     """Data rows of a table, collected column by column while the file is read."""
 
     def __init__(
-        self, path: Path, names: Mapping[int, str], numeric: Sequence[int], width: int, decimal: str
+        self,
+        path: Path,
+        names: Mapping[int, str],
+        numeric: Sequence[int],
+        width: int,
+        decimal: str,
+        options: TableOptions,
     ) -> None:
         """Prepare for the columns in ``names``: ``numeric`` ones as floats, and others as text."""
         self._path, self._names, self._width, self._decimal = path, names, width, decimal
         self._numeric, self._numbers = numeric, GrowingArray(len(numeric))
         self._odd: dict[int, dict[int, str]] = {column: {} for column in numeric}
         self._texts = {column: _TextColumn() for column in names if column not in self._odd}
-        self._rows = 0
+        self._rows, self._is_verbatim = 0, options.is_verbatim
 
     def add(self, rows: Iterator[list[str]]) -> None:
         """Append rows of cells to the table.
@@ -303,7 +317,9 @@ class _Body:
             DataError: ``is_checked``, and the last row has sums, means or an accuracy.
         """
         numbers = self._numbers.joined() if self._numeric else np.empty((0, 0))
-        texts = {column: one.joined() for column, one in self._texts.items()}
+        texts = {
+            column: one.joined(is_verbatim=self._is_verbatim) for column, one in self._texts.items()
+        }
         if is_checked:
             check_for_totals(numbers, self._path)
             check_for_accuracy([*texts.values()], self._path)
@@ -392,7 +408,7 @@ def read_text(path: Path, options: TableOptions, progress: FileProgress) -> Iter
         size = max(path.stat().st_size, 1)
         lines: Iterator[str] = text
         for pattern, usual in {
-            **UNUSUAL_NOTATIONS,
+            **({} if options.is_verbatim else UNUSUAL_NOTATIONS),
             **({} if options.quotes else {'"': ""}),
         }.items():
             if pattern == '"' or any(re.search(pattern, line) for line in start):
@@ -402,6 +418,12 @@ def read_text(path: Path, options: TableOptions, progress: FileProgress) -> Iter
             yield Table(path, (column_of_objects("", [*map(pairs_in, lines)]),), has_names=False)
             return
         mark = {"\\t": "\t", None: None}.get(mark, mark) or separator(start, options.decimal, path)
+        if options.is_verbatim:
+            # A blank after a separator belongs to its cell, unless the header has such blanks too.
+            is_padded = mark == " " or f"{mark} " in "".join(start[:1])
+            rows = csv.reader(lines, delimiter=mark, skipinitialspace=is_padded)
+            yield table_of_rows(path, rows, options)
+            return
         source = _Text(
             lines,
             mark,

@@ -161,6 +161,7 @@ class TableOptions(NamedTuple):
         keeps_texts: True if the cells are replies of language models, and so are not converted if
             they look like a dict or like ``[[1]]``.
         literal: markers of a missing value that are classes; a row with one is not a header.
+        is_verbatim: True if texts keep their blanks and their Unicode form.
     """
 
     sep: str | None = None
@@ -173,6 +174,7 @@ class TableOptions(NamedTuple):
     names: tuple[str, ...] = ()
     keeps_texts: bool = False
     literal: frozenset[str] = frozenset()
+    is_verbatim: bool = False
 
     @property
     def most_rows(self) -> int | None:

@@ -219,7 +219,8 @@ def warnings_about_authors(authors: Mapping[str, list[str]]) -> Iterator[str]:
         if len(names) > 1:
             yield (
                 f"one model, {author}, has answered for {joined(names)}; if it lies, all these "
-                f"{len(names)} voters do, but the guarantees count each as a model of its own"
+                f"{len(names)} voters do, but the guarantees count each as a model of its own; "
+                "if different models share that name, give each address its own ?alias=NAME"
             )
 
 

@@ -2,8 +2,9 @@
 
 import sys
 from collections.abc import Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext, redirect_stdout
+from contextlib import AbstractContextManager, nullcontext, redirect_stdout, suppress
 from heapq import nsmallest
+from itertools import islice
 from pathlib import Path
 from time import perf_counter
 from typing import NamedTuple, cast
@@ -14,15 +15,16 @@ from poqi_common.progress import StepProgress
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import Coded, text_of
-from poqi_runner.models.authors import AUTHORS, rival_of
+from poqi_runner.models.authors import rival_of
 from poqi_runner.models.cache import CachedAnswers, Said, ScoreRow, best_of, rows_of
-from poqi_runner.models.checks import Outlook, identity_of, outlook_of
+from poqi_runner.models.checks import Outlook, features_of, identity_of, outlook_of
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.functions import FreshImport, model_of_object
 from poqi_runner.models.inputs import InputSet
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import (
     Author,
+    Features,
     Heard,
     InputBatch,
     LoadedModel,
@@ -36,11 +38,15 @@ from poqi_runner.models.model import (
     listening,
     reason_of,
 )
-from poqi_runner.models.names import ModelAddress, form_of
+from poqi_runner.models.names import ModelAddress, address_of, form_of
 from poqi_runner.models.onnx import companions_of
 from poqi_runner.models.options import unused_options
+from poqi_runner.models.outages import FailureStreak, control_inputs, spread
+from poqi_runner.models.pacing import UnsentError
 from poqi_runner.models.preparation import EIGHT_BITS
+from poqi_runner.models.prompts import prompt_of
 from poqi_runner.models.reads import Dependencies, Reads
+from poqi_runner.models.replies import CachedReplies, keep_replies
 from poqi_runner.models.weights import WeightFiles, has_compiled_loader
 from poqi_runner.reading.containers import answers_of
 
@@ -104,27 +110,34 @@ class AnsweringModel:
         self,
         name: str,
         given: object,
-        inputs: InputSet,
         job: Job,
         dependencies: Dependencies,
         weights: WeightFiles | None,
     ) -> None:
         """Read the model's cache; ``weights`` are those below the folder of its module."""
-        self._name, self._given, self._inputs, self._job = name, given, inputs, job
+        self._name, self._given, self._job = name, given, job
         self._form = form_of(given) if isinstance(given, str) else None
-        self._file = CachedAnswers(
-            job.cache / f"{name}.npz",
-            identity_of(given, job.options),
-            job.options.classes,
-            dependencies,
-        )
+        path, identity = job.cache / f"{name}.npz", identity_of(given, job.options)
+        keep_replies(path)
+        self._file: CachedAnswers
+        if self._form == "chat" and identity:
+            prompt = prompt_of(address_of(str(given)), job.options)
+            self._file = CachedReplies(path, identity, prompt, job.options.classes)
+        else:
+            self._file = CachedAnswers(path, identity, job.options.classes, dependencies)
         if job.fresh:
             self._file.forget()
-        self._cached = sum(content in self._file.answers for content in inputs.hashes)
+        self._inputs = InputSet([], [])
+        self._keys: Sequence[bytes] = ()
+        """For each input, the key of its answer in the cache."""
+        self._cached = 0
         self._imported: FreshImport | None = None
         self._model: LoadedModel | None = None
+        self._features: Features | None = None
         self._failures: dict[int, str] = {}
         """Position of an input -> why it has no answer."""
+        self._streak = FailureStreak()
+        self._is_testing_server = False
         self._has_memory = True
         """False if the last batch has run out of memory."""
         self._weights = weights
@@ -134,6 +147,28 @@ class AnsweringModel:
         """Number of this run's replies from the model that has given the cached ones."""
         self._foreign_replies: list[str] = []
         """For each reply from another model since the last of these, who has given it."""
+        self._last_author = Author("", "")
+
+    def features(self) -> Features:
+        """Return the columns that the model takes.  It is loaded if nothing else tells them."""
+        if self._features is None:
+            saved = self._file.about.get("features")
+            if isinstance(saved, dict) and not self._may_have_changed:
+                names = cast("list[str]", saved["names"])
+                self._features = Features((*names,), cast("int", saved["width"]))
+            else:
+                self._features = features_of(
+                    self._name, self._given, self._job.options, self._file.dependencies
+                )
+        return self._features
+
+    def take(self, inputs: InputSet) -> None:
+        """Receive the inputs; this comes before all other steps but :meth:`features`."""
+        self._inputs, self._keys = inputs, self._file.keys_for(inputs)
+        self._count_cached()
+
+    def _count_cached(self) -> None:
+        self._cached = sum(key in self._file.answers for key in self._keys)
 
     def _has_doubts(self) -> bool:
         """Return whether the cached answers can be stale, although their files are the same."""
@@ -142,8 +177,7 @@ class AnsweringModel:
         weights = self._weights.digest(files) if self._weights else None
         if weights is not None and (not weights or about.get("weights", weights) != weights):
             return True
-        # Release 0.5, which has written "pictures", prepared some of them wrongly.
-        is_old = "pictures:" in str(about.get("preparation"))
+        is_old = self._file.has_old_preparation
         return is_old or self._form == "server" or has_compiled_loader(files)
 
     def outlook(self) -> Outlook:
@@ -160,11 +194,12 @@ class AnsweringModel:
 
     def greet(self) -> None:
         """Ask a chat model its first question, which shows a wrong address, name or key."""
-        hashes, answers = self._inputs.hashes, self._file.answers
-        if self._form == "chat" and self._cached < len(hashes):
-            first = next(n for n, content in enumerate(hashes) if content not in answers)
+        answers = self._file.answers
+        if self._form == "chat" and self._cached < len(self._keys):
+            first = next(n for n, key in enumerate(self._keys) if key not in answers)
             try:
                 self._answer([first], answers)
+                self._is_given_up()
             except UnansweredError as error:
                 raise ModelLoadError(f"{self._name}: {error}") from None
             self._failures.clear()
@@ -203,16 +238,18 @@ class AnsweringModel:
     def _bring_up_to_date(self) -> None:
         if self._may_have_changed and self._file.answers and not self._answers_as_before():
             who = "the server" if self._form == "server" else "it"
-            self._forget(f"{who} answers otherwise" if self._cached else "")
+            self._file.forget()
+            self._begin_again(f"{who} answers otherwise" if self._cached else "")
         self._may_have_changed = False
         if not self._ask_about_new_inputs(self._job.batch_size):
-            self._forget(self._foreign_replies[0])
+            self._file.switch_to(self._last_author)
+            self._begin_again(self._foreign_replies[0])
             self._ask_about_new_inputs(self._job.batch_size)
 
-    def _forget(self, reason: str) -> None:
-        self._file.forget()
+    def _begin_again(self, reason: str) -> None:
         self._file.change = reason
-        self._cached = self._own_replies = 0
+        self._own_replies = 0
+        self._count_cached()
         self._failures.clear()
         self._foreign_replies.clear()
 
@@ -228,34 +265,39 @@ class AnsweringModel:
             )
         saved = cast("list[str]", self._file.about.get("warnings", []))
         warnings += [f"{name}: {warning}" for warning in saved]
-        has_records = isinstance(inputs.cells[0], dict)
-        options = self._job.options
-        warnings += unused_options(name, self._given, options, preparation, has_records=has_records)
+        warnings += unused_options(name, self._given, self._job.options, preparation, inputs)
         return warnings
 
     def _unanswered(self) -> dict[int, str]:
         """Return the position of each input without an answer, and the reason if it is known."""
         answers, missing = self._file.answers, {}
-        for position, content in enumerate(self._inputs.hashes):
-            if answers.get(content) is None:
-                is_empty = self._form == "chat" and content in answers
+        for position, key in enumerate(self._keys):
+            if answers.get(key) is None:
+                is_empty = self._form == "chat" and key in answers
                 reason = "the reply is empty" if is_empty else ""
                 missing[position] = self._failures.get(position, reason)
         return missing
 
     def _ask_about_new_inputs(self, batch_size: int | None) -> bool:
         """Ask in batches; return False if another model than that of the cache now answers."""
-        answers, hashes = self._file.answers, self._inputs.hashes
+        answers, keys = self._file.answers, self._keys
         # Equal inputs are asked once.
-        first = dict(zip(reversed(hashes), reversed(range(len(hashes))), strict=True))
+        first = dict(zip(reversed(keys), reversed(range(len(keys))), strict=True))
         waiting = sorted(position for one, position in first.items() if one not in answers)
         size, done, due = batch_size or _FIRST_BATCH, 0, perf_counter() + _SAVE_SECONDS
         largest = batch_size or _LARGEST_BATCH
-        with StepProgress(len(waiting), "inputs") as progress:
+        total = len(waiting)
+        with StepProgress(total, "inputs") as progress:
             while done < len(waiting) and (answers or len(self._failures) < _HOPELESS):
-                progress(done, f" for {self._name}")
+                progress(done - len(waiting) + total, f" for {self._name}")
                 began, failed = perf_counter(), len(self._failures)
-                done += self._answer(waiting[done : done + size], answers)
+                part = waiting[done : done + size]
+                taken = part[: self._answer(part, answers)]
+                done += len(taken)
+                if self._form == "chat":  # Requests are held back after others have failed.
+                    waiting += filter(self._is_unasked, taken)
+                if self._is_given_up():
+                    break
                 if self._foreign_replies and self._is_replaced():
                     return False
                 now = perf_counter()
@@ -268,6 +310,49 @@ class AnsweringModel:
                     self._save()
                     due = perf_counter() + max(_SAVE_SECONDS, (perf_counter() - now) / _SAVE_SHARE)
         return True
+
+    def _is_unasked(self, position: int) -> bool:
+        return self._keys[position] not in self._file.answers and position not in self._failures
+
+    def _is_given_up(self) -> bool:
+        """Test a chat server that keeps failing, and return whether it refuses every input.
+
+        Raises:
+            UnansweredError: it is down, or stays busy.
+        """
+        if not self._streak.is_suspicious:
+            return False
+        error = self._streak.errors[0]
+        if self._answers_others(error):
+            self._streak.excuse()
+            return False
+        if isinstance(error, UnansweredError):
+            raise error
+        return True
+
+    def _answers_others(self, error: ValueError, failed: int | None = None) -> bool:
+        """Return whether the server replies to other inputs than those with this ``error``."""
+        answers, keys = self._file.answers, self._keys
+        unasked = [at for at in spread(len(keys)) if at != failed and self._is_unasked(at)]
+        answered = [*islice((at for at, key in enumerate(keys) if key in answers), 1)]
+        self._is_testing_server = True
+        try:
+            for position in control_inputs(error, unasked, answered, self._size_of):
+                found: dict[bytes, Said] = {}
+                with suppress(UnansweredError):
+                    self._answer([position], found)
+                for key, said in found.items():
+                    answers.setdefault(key, said)
+                if found or (self._form == "chat" and not self._streak.errors):
+                    return True
+        finally:
+            self._is_testing_server = False
+        return False
+
+    def _size_of(self, position: int) -> int:
+        with suppress(DataError):
+            return len(str(self._input(position))) if self._form == "chat" else 0
+        return sys.maxsize
 
     def _is_replaced(self) -> bool:
         """Return whether only another model answers, which has given no cached answer.
@@ -288,8 +373,8 @@ class AnsweringModel:
 
     def _checked_inputs(self) -> list[int]:
         """Choose some cached inputs, with as many different answers as there are."""
-        answers, hashes = self._file.answers, self._inputs.hashes
-        positions = {one: position for position, one in enumerate(hashes) if one in answers}
+        answers = self._file.answers
+        positions = {key: position for position, key in enumerate(self._keys) if key in answers}
         # The order of the hashes is as good as a random one.
         drawn = nsmallest(_CHECKED**3, positions)
         different = {best_of(answers[one]): one for one in drawn}
@@ -313,6 +398,8 @@ class AnsweringModel:
             self._loaded()  # A model that cannot be loaded is not the failure of one input.
         for position in positions:
             taken += 1
+            if self._keys[position] in answers:  # It has tested the server in the meantime.
+                continue
             try:
                 value = self._input(position)
             except DataError as error:
@@ -338,6 +425,8 @@ class AnsweringModel:
         if self._form == "chat":
             return self._inputs.row(position)
         model = self._loaded()
+        if beside := self._inputs.lacks(self._features.names if self._features else ()):
+            return self._inputs.record(position, beside)
         value = self._inputs.value(position, is_deep=model.is_deep)
         is_deep = isinstance(value, np.ndarray) and value.dtype == np.uint16
         if is_deep and model.resizes and not model.is_deep:
@@ -352,7 +441,7 @@ class AnsweringModel:
         *,
         are_arrays: bool,
     ) -> None:
-        model, hashes = self._loaded(), self._inputs.hashes
+        model, keys = self._loaded(), self._keys
 
         def call(part: Part) -> dict[int, Said]:
             # Each call gets a copy, as a model may change its inputs.
@@ -362,27 +451,37 @@ class AnsweringModel:
                     said = model(cast("InputBatch", batch))
             except SystemExit as error:
                 raise RuntimeError(f"the model called exit({error.code})") from None
+            except UnansweredError as error:
+                alone = positions[part.start] if len(batch) == 1 else None
+                if self._is_testing_server or not self._answers_others(error, alone):
+                    raise
+                raise DataError(error) from None  # The fault is in one of these inputs.
             given = dict(zip(positions[part], _said_in(said, len(batch), model), strict=True))
             failed = self._failures_in(said, given, heard)
-            self._failures |= failed
+            self._failures |= {position: why for position, why in failed.items() if why}
             return {position: given[position] for position in given.keys() - failed.keys()}
 
         for part, found in in_halves(call, len(values)):
             if not isinstance(found, Exception):
-                answers.update((hashes[position], said) for position, said in found.items())
+                answers.update((keys[position], said) for position, said in found.items())
             elif part.stop - part.start == 1:
                 self._failures[positions[part.start]] = reason_of(found)
             elif part.stop - part.start == len(values) and is_out_of_memory(found):
                 self._has_memory = False
 
     def _failures_in(self, said: object, given: Mapping[int, Said], heard: Heard) -> dict[int, str]:
-        """Return the inputs of a call that have no answer of this model, and why."""
+        """Return the inputs of a call that have no answer of this model, and why; "" if unsent."""
         positions = [*given]
         if isinstance(said, Replies):
             foreign = [*map(self._why_foreign, said.authors)]
             if said.version and not any(foreign):
                 self._file.about["served_as"] = said.version
-            failed = {positions[index]: why for index, why in said.failures.items()}
+            if self._form == "chat":
+                self._streak.note(said.errors.values(), len(said))
+            failed = {
+                positions[index]: "" if isinstance(error, UnsentError) else str(error)
+                for index, error in said.errors.items()
+            }
             return failed | {at: why for at, why in zip(positions, foreign, strict=True) if why}
         # A function has reworked the replies, so it is unknown which input had which.
         if foreign := [*filter(None, map(self._why_foreign, sorted(heard.authors)))]:
@@ -392,6 +491,7 @@ class AnsweringModel:
     def _why_foreign(self, author: Author) -> str:
         """Count a reply, and say why it is not this voter's; "" if it is."""
         if rival := rival_of(author, self._file.about):
+            self._last_author = author
             self._foreign_replies.append(f"{author.answered} answers in place of {rival}")
             return self._foreign_replies[-1]
         if author.answered:
@@ -431,8 +531,8 @@ class AnsweringModel:
         if self._weights:
             written = self._imported.reads.written if self._imported else ()
             about["weights"] = self._weights.digest(self._file.dependencies.files, written)
-        if self._form == "chat":
-            about.setdefault(AUTHORS, {})
+        if self._features is not None:
+            about["features"] = {"names": [*self._features.names], "width": self._features.width}
         about["classes"] = [*self._job.options.classes]
         if self._form is None:
             about["name"] = f"a {type(self._given).__name__} in Python"

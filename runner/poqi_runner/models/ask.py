@@ -7,6 +7,8 @@ import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import nullcontext, redirect_stdout, suppress
 from dataclasses import replace
+from functools import cache as once
+from functools import partial
 from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple, TypeAlias
@@ -21,11 +23,18 @@ from poqi_runner.models.answering import AnsweringModel, Job, ModelProgress
 from poqi_runner.models.checks import check_classes, module_of
 from poqi_runner.models.functions import FreshImport, file_of
 from poqi_runner.models.inputs import GivenInputs, InputColumns, InputSet, read_input_set
-from poqi_runner.models.model import GivenPreparation, ModelLoadError, RunOptions, are_unnamed
+from poqi_runner.models.model import (
+    Features,
+    GivenPreparation,
+    ModelLoadError,
+    RunOptions,
+    are_unnamed,
+)
 from poqi_runner.models.names import CACHE, address_of, form_of, short_name
+from poqi_runner.models.needs import ColumnNeeds
 from poqi_runner.models.options import unused_prompt
 from poqi_runner.models.preparation import Preparation
-from poqi_runner.models.prompts import columns_named_in, filled, prompt_of
+from poqi_runner.models.prompts import filled, has_whole_input, prompt_of
 from poqi_runner.models.reads import Dependencies
 from poqi_runner.models.result import AskedModels
 from poqi_runner.models.weights import WeightFiles, folder_of
@@ -39,10 +48,12 @@ class Announcement(NamedTuple):
 
     Attributes:
         prompts: the name of each chat model -> its prompt for the first input, as it is sent.
+        namesakes: the name of each model that shares its short name with another -> the model.
     """
 
     prompts: Mapping[str, str]
     warnings: Sequence[str]
+    namesakes: Mapping[str, str]
 
 
 def ask(
@@ -76,7 +87,7 @@ def ask(
         batch_size: the number of inputs in one call.  By default it grows while calls are quick.
         label_col: a table's column with the true labels, unless it has a name such as ``label``.
         usecols: a table's columns with the inputs; by default all others, except those that
-            give the true labels away.
+            give the true labels away.  A model always gets the columns that it was fitted on.
         fresh: True to run the models again, and to replace what the cache has.
         device: where models of torch, Hugging Face and ONNX run, such as ``"cuda:1"``.
         prepare: how models of torch and ONNX get images: a dict with ``resize``,
@@ -100,10 +111,13 @@ def ask(
     """
     used = [usecols] if isinstance(usecols, str) else usecols
     names = tuple(map(text_of, class_names(classes)))
-    read = read_input_set(inputs, InputColumns(truth=label_col, used=used, classes=names))
+    columns = InputColumns(truth=label_col, used=used, classes=names)
     options = RunOptions(names, device, prepare, os.fspath(prompt))
     files = [Path(inputs)] if isinstance(inputs, str | os.PathLike) else []
     job = Job(options, Path(cache), batch_size, fresh, own_files=files)
+
+    def read(needs: ColumnNeeds) -> InputSet:
+        return read_input_set(inputs, replace(columns, needs=needs))
 
     def tell(news: Announcement | ModelProgress) -> None:
         for warning in news.warnings:
@@ -114,11 +128,13 @@ def ask(
 
 def ask_in_turn(
     models: GivenModels,
-    inputs: InputSet,
+    read: Callable[[ColumnNeeds], InputSet],
     job: Job,
     tell: Callable[[Announcement | ModelProgress], object],
 ) -> AskedModels:
     """Let each model answer the inputs; ``tell`` what they will get, and what became of each.
+
+    ``read`` gives the inputs, and is told which columns the models name.
 
     Raises:
         DataError: a model cannot work, its server does not answer, or a file cannot be written.
@@ -131,18 +147,25 @@ def ask_in_turn(
         for name, model in named.items()
         if isinstance(model, str) and form_of(model) == "chat"
     }
-    prompted = {name for one in prompts.values() for name in columns_named_in(one, inputs.columns)}
-    if prompted := prompted - {inputs.input_column}:
-        inputs = replace(inputs, prompted=(*sorted(prompted),))
+    with_caches = once(partial(_with_their_caches, named, job))
+
+    def features_of(name: str) -> Features:
+        return with_caches()[name].features()
+
+    others = [partial(features_of, name) for name in named if name not in prompts]
+    needs = ColumnNeeds([*prompts.values()], others)
+    inputs = _with_named_columns(read(needs), needs)
     with TaskProgress("reading the inputs"):
         _ = inputs.hashes
     # A mistake in the last model must not show only after the first ones have run.
     with TaskProgress("checking the models"), redirect_stdout(sys.stderr):
-        waiting = _with_their_caches(named, inputs, job)
+        waiting = with_caches()
+        for name in waiting:
+            waiting[name].take(inputs)
         classes = _checked_classes(waiting, inputs, job)
-    warnings = [*_warnings_about_inputs(inputs, prompts, job), *unused_prompt(named, job.options)]
+    warnings = [*_warnings_about_inputs(inputs, needs, job), *unused_prompt(named, job.options)]
     first_prompts = _first_prompts(prompts, inputs, job.options)
-    tell(Announcement(first_prompts, warnings))
+    tell(Announcement(first_prompts, warnings, _namesakes(named)))
     with TaskProgress("checking the models"), redirect_stdout(sys.stderr):
         for name in waiting:
             waiting[name].greet()
@@ -187,9 +210,20 @@ def _check(job: Job) -> None:
     Preparation().changed(prepare if isinstance(prepare, Mapping) else {})
 
 
-def _with_their_caches(
-    named: Mapping[str, object], inputs: InputSet, job: Job
-) -> dict[str, AnsweringModel]:
+def _with_named_columns(inputs: InputSet, needs: ColumnNeeds) -> InputSet:
+    """Make the columns that models name a part of each input, if they stand beside the inputs."""
+
+    def with_prompted(view: InputSet, fitted: Sequence[str] = ()) -> InputSet:
+        names = view.lacks([*needs.prompted(view.columns), *fitted])
+        return replace(view, prompted=(*sorted({*names}),))
+
+    is_table = isinstance(inputs.cells[0], dict | str) and inputs.lacks([*inputs.columns])
+    former = (replace(inputs, written=(), former=()), *inputs.former) if needs.prompts else ()
+    inputs = with_prompted(inputs, needs.fitted(inputs.columns) if is_table else ())
+    return replace(inputs, former=tuple(map(with_prompted, former)))
+
+
+def _with_their_caches(named: Mapping[str, object], job: Job) -> dict[str, AnsweringModel]:
     environment = dict(os.environ)
     below: dict[Path, WeightFiles] = {}
     models = {}
@@ -197,7 +231,7 @@ def _with_their_caches(
         module = file_of(str(model)) if module_of(model) else None
         folder = folder_of(module) if module else None
         weights = below.setdefault(folder, WeightFiles(folder, job.own_files)) if folder else None
-        models[name] = AnsweringModel(name, model, inputs, job, Dependencies(environment), weights)
+        models[name] = AnsweringModel(name, model, job, Dependencies(environment), weights)
     return models
 
 
@@ -227,13 +261,16 @@ def _first_prompts(
     return {}
 
 
-def _warnings_about_inputs(inputs: InputSet, prompts: Mapping[str, str], job: Job) -> list[str]:
+def _warnings_about_inputs(inputs: InputSet, needs: ColumnNeeds, job: Job) -> list[str]:
     """Say by which ways the true labels might reach a model, and which of them are closed."""
     warnings = [*inputs.warnings]
-    if named := [name for name in inputs.prompted if name in inputs.revealing]:
+    seen = [name for name in inputs.prompted if name in inputs.revealing]
+    if named := needs.prompted(seen):
         warnings.append(f"the prompt names {listed(named)}, so the models see the true labels")
+    if fitted := [name for name in seen if name not in named]:
+        warnings.append(f"a model was fitted on {listed(fitted)}, and so sees the true labels")
     first = inputs.cells[0]
-    is_sent_whole = any("{input}" in prompt for prompt in prompts.values())
+    is_sent_whole = any(map(has_whole_input, needs.prompts))
     is_settled = inputs.truth or job.labels or inputs.revealing or inputs.are_named
     if is_sent_whole and isinstance(first, dict) and "input" not in first and not is_settled:
         warnings.append(
@@ -241,6 +278,16 @@ def _warnings_about_inputs(inputs: InputSet, prompts: Mapping[str, str], job: Jo
             f"name it with {setting('label_col')}, or else name the columns in the prompt"
         )
     return warnings
+
+
+def _namesakes(named: Mapping[str, object]) -> dict[str, str]:
+    """Return the different models with one short name, such as a/model.onnx and b/model.onnx."""
+    groups: dict[str, dict[str, str]] = {}
+    for name, model in named.items():
+        if isinstance(model, str):
+            groups.setdefault(short_name(model), {})[name] = without_passwords(model)
+    shared = (own for short, own in groups.items() if short in own and len({*own.values()}) > 1)
+    return {name: model for own in shared for name, model in own.items()}
 
 
 def _named(models: GivenModels) -> dict[str, object]:

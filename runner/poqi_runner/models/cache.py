@@ -3,10 +3,11 @@
 The file has the arrays ``samples``; ``scores`` with ``classes``, or else ``answers`` or
 ``replies``; ``truth`` if it is known; ``hashes`` of the inputs; and a ``note`` about the model.
 Answers to inputs that a later run lacks move to a hidden file of the same form, so that nobody pays
-for them twice.
+for them twice.  Chat models have a log instead (:mod:`.replies`).
 """
 
 import json
+import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple, TypeAlias
@@ -22,6 +23,7 @@ from poqi_runner.formats.table import column_of_text
 from poqi_runner.models.authors import AUTHORS
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.inputs import HASH_BYTES, InputSet
+from poqi_runner.models.model import Author
 from poqi_runner.models.names import answering_part, form_of
 from poqi_runner.models.reads import Dependencies
 from poqi_runner.provenance import FORMAT, Note, check_format
@@ -29,6 +31,8 @@ from poqi_runner.provenance import FORMAT, Note, check_format
 UNANSWERED = bytes(HASH_BYTES)
 """Hash that the file has for an input about which the model must still be asked."""
 
+_PREPARED_RIGHTLY = (0, 6)
+"""First release that has prepared all images rightly."""
 
 _MOST_CHARACTERS = 1 << 22
 """Size above which replies are kept as JSON, since an array pads each text to the longest."""
@@ -53,6 +57,7 @@ class CachedAnswers:
         dependencies: what the model has read, apart from the file of its digest.
         about: the model's ``kind`` of answers, its ``preparation`` and so on.
         change: why the answers in the file do not count; "" if they do, or if there are none.
+        has_old_preparation: True if the release that gave the answers prepared some images wrongly.
     """
 
     def __init__(
@@ -66,20 +71,24 @@ class CachedAnswers:
             DataError: the file was not written by this class, and so must not be replaced.
         """
         self.path, self._identity, self._classes = path, identity, [*classes]
-        self._earlier = path.with_name(f".{path.stem}.earlier")
+        self._earlier = earlier_file(path)
         self.answers: dict[bytes, Said] = {}
         self.dependencies, self.change = dependencies, ""
         self.about: Note = {}
+        self.has_old_preparation = False
         self._saved: Mapping[str, AnyArray] | None = None
         """Arrays in the file, if it has the answers as they are now."""
         self._moved: set[bytes] | None = None
         """Hashes in the hidden file; None if it does not count."""
-        for file in filter(Path.exists, (self._earlier, path)):
-            note, arrays = _read(file)
-            if identity is None:
+        self._load()
+
+    def _load(self) -> None:
+        for file in filter(Path.exists, (self._earlier, self.path)):
+            note, arrays = read_outputs(file)
+            if self._identity is None:
                 continue
-            is_same = _is_same(note, identity)
-            change = dependencies.change_since(note) if is_same else "the model"
+            is_same = _is_same(note, self._identity)
+            change = self.dependencies.change_since(note) if is_same else "the model"
             self.change = change and f"{change} has changed"
             if change:
                 continue
@@ -88,18 +97,21 @@ class CachedAnswers:
                 is_current = arrays.pop("classes").tolist() == self._classes
             else:
                 is_current = not self._lacks_classes(arrays)
-            about = about if isinstance(about := note.get("about"), dict) else {}
-            answers = _answers_in(arrays)
-            if about.get("kind") == "texts" and AUTHORS not in about:
-                # Release 0.5 has stored an error with the status 200 as an empty reply.
-                answers = {one: said for one, said in answers.items() if said is not None}
-            self.answers |= answers
+            about = about_in(note)
+            self.answers |= answers_in(arrays, about, hashes_in(arrays))
             self.about |= about
-            if file == path:
-                is_current &= note["model"] == identity
+            self.has_old_preparation = bool(about.get("preparation")) and (
+                _release_of(note) < _PREPARED_RIGHTLY
+            )
+            if file == self.path:
+                is_current &= note["model"] == self._identity and not self.has_old_preparation
                 self._saved = saved if is_current else None
             else:
                 self._moved = {*self.answers}
+
+    def keys_for(self, inputs: InputSet) -> Sequence[bytes]:
+        """Return the key under which ``answers`` has the answer to each input."""
+        return inputs.hashes
 
     def forget(self) -> None:
         """Drop all answers; the files keep them until new ones are saved."""
@@ -109,6 +121,10 @@ class CachedAnswers:
         self.dependencies.variables.clear()
         self._moved = self._saved = None
 
+    def switch_to(self, author: Author) -> None:
+        """Drop all answers, because the server now answers with another model."""
+        self.forget()
+
     def save(self, inputs: InputSet) -> Mapping[str, AnyArray]:
         """Write a row for each input, unless the file is up to date, and return its arrays.
 
@@ -116,14 +132,18 @@ class CachedAnswers:
             DataError: the file cannot be written, or the answers do not fit together.
         """
         if (others := self.answers.keys() - {*inputs.hashes}) - (self._moved or set()):
-            self._write(self._earlier, self._arrays([*others], {}))
+            self._write(self._earlier, self._arrays([*others], [*others], {}))
             self._moved = others
-        hashes = [one if one in self.answers else UNANSWERED for one in inputs.hashes]
+        return self._save_rows(inputs, inputs.hashes)
+
+    def _save_rows(self, inputs: InputSet, keys: Sequence[bytes]) -> Mapping[str, AnyArray]:
+        pairs = zip(keys, inputs.hashes, strict=True)
+        hashes = [content if key in self.answers else UNANSWERED for key, content in pairs]
         wanted = [*inputs.names], [*inputs.truth], b"".join(hashes), self.about
         if self._saved and _keys_in(self._saved) == wanted:
             return self._saved
-        keys = {"samples": np.array(inputs.names), "truth": np.array(inputs.truth)}
-        arrays = self._arrays(hashes, {name: one for name, one in keys.items() if one.size})
+        rows = {"samples": np.array(inputs.names), "truth": np.array(inputs.truth)}
+        arrays = self._arrays(keys, hashes, {name: one for name, one in rows.items() if one.size})
         # A server that is down must not cost the answers that it gave before.
         if self.answers or self.change or self._identity is None or not self.path.exists():
             if self._moved is None:
@@ -138,8 +158,10 @@ class CachedAnswers:
         is_unnamed = "scores" in arrays and "classes" not in arrays
         return is_unnamed and arrays["scores"].shape[1:] == (len(self._classes),)
 
-    def _arrays(self, hashes: Sequence[bytes], keys: Mapping[str, AnyArray]) -> dict[str, AnyArray]:
-        said, arrays = [self.answers.get(one) for one in hashes], {**keys}
+    def _arrays(
+        self, keys: Sequence[bytes], hashes: Sequence[bytes], rows: Mapping[str, AnyArray]
+    ) -> dict[str, AnyArray]:
+        said, arrays = [self.answers.get(key) for key in keys], {**rows}
         longest = max(len(str(text)) for text in said) if self.about.get("kind") == "texts" else 0
         if longest * len(said) > _MOST_CHARACTERS:
             arrays["replies"] = np.frombuffer(json.dumps(said).encode(), np.uint8)
@@ -164,6 +186,21 @@ class CachedAnswers:
                 np.savez(file, **arrays)  # type: ignore[arg-type]
 
 
+def earlier_file(path: Path) -> Path:
+    """Return the hidden file with the answers to inputs that the outputs file ``path`` lacks."""
+    return path.with_name(f".{path.stem}.earlier")
+
+
+def about_in(note: Note) -> Note:
+    """Return what the note of an outputs file says about its model."""
+    about = note.get("about")
+    return about if isinstance(about, dict) else {}
+
+
+def _release_of(note: Note) -> tuple[int, ...]:
+    return tuple(map(int, re.findall(r"\d{1,9}", str(note.get("poqi", "")))))
+
+
 def _is_same(note: Note, identity: Note) -> bool:
     """Return whether a file's note describes this model, apart from what changes no answer."""
     saved, about = note["model"], note.get("about")
@@ -177,7 +214,7 @@ def _is_same(note: Note, identity: Note) -> bool:
     return is_named_alike and {**saved, **ignored} == {**identity, **ignored}
 
 
-def _read(path: Path) -> tuple[Note, dict[str, AnyArray]]:
+def read_outputs(path: Path) -> tuple[Note, dict[str, AnyArray]]:
     """Read the note and the arrays of an outputs file.
 
     Raises:
@@ -214,14 +251,20 @@ def _keys_in(arrays: Mapping[str, AnyArray]) -> object:
     return arrays["samples"].tolist(), truth, arrays["hashes"].tobytes(), about
 
 
-def _answers_in(arrays: Mapping[str, AnyArray]) -> dict[bytes, Said]:
+def answers_in(
+    arrays: Mapping[str, AnyArray], about: Note, keys: Sequence[bytes]
+) -> dict[bytes, Said]:
+    """Return the answers of an outputs file, by the ``keys`` of its rows."""
     said: list[Said]
     values = unpacked(arrays)["scores" if "scores" in arrays else "answers"]
     if values.ndim > 1:
         said = rows_of(values, tuple(arrays["classes"].tolist() if "classes" in arrays else ()))
     else:
         said = [None if one == "" or one != one else one for one in values.tolist()]
-    pairs = zip(hashes_in(arrays), said, strict=True)
+    pairs = [*zip(keys, said, strict=True)]
+    if about.get("kind") == "texts" and AUTHORS not in about:
+        # Release 0.5 has stored an error with the status 200 as an empty reply.
+        pairs = [(key, answer) for key, answer in pairs if answer is not None]
     return {one: answer for one, answer in pairs if one != UNANSWERED}
 
 

@@ -12,12 +12,13 @@ from urllib.parse import urlsplit
 from msgspec import Struct, convert
 
 from poqi_common.words import listed, without_passwords
-from poqi_runner.models.http import RefusedError, exchange, pacer_for, reason_in, seconds_of_node
+from poqi_runner.models.http import exchange, pacer_for, reason_in, seconds_of_node
 from poqi_runner.models.model import (
     Author,
     InputBatch,
     LoadedModel,
     ModelLoadError,
+    RefusedError,
     Replies,
     RunOptions,
     UnansweredError,
@@ -36,7 +37,7 @@ _FINISHED = re.compile("stop|eos|end|complete", re.I)
 """Pattern for how servers call the ``finish_reason`` of a whole reply."""
 
 _ABOUT_ALL = (401, 402, 404, 405)
-"""HTTP statuses that are about the account or the address, and not about one question."""
+"""HTTP statuses that are usually about the account or the address, and not about one question."""
 
 _OF_THE_BODY = re.compile(
     r"(max|min|num|top|typical|tfs|mirostat|repeat|dry|xtc|guided|logit|reasoning|chat_template"
@@ -144,17 +145,18 @@ def load_chat(model: str, options: RunOptions) -> LoadedModel:
 
     def answer(inputs: InputBatch) -> Replies:
         said = pacer.each(chat.answer, [filled(prompt, value, options.classes) for value in inputs])
-        if all(_is_about_all(reply, len(said)) for reply in said):
-            raise UnansweredError(_why(said[0]))
+        # Outside a node, further inputs show whether the fault is the server's.
+        if seconds_of_node() and all(_is_about_all(reply, len(said)) for reply in said):
+            raise UnansweredError(said[0])
         return chat.replies(said)
 
     return LoadedModel(answer, kind="texts", warnings=chat.warnings)
 
 
-def _why(failure: object) -> str:
+def _with_advice(failure: ValueError) -> ValueError:
     if isinstance(failure, LateError) and seconds_of_node() is None:
-        return f"{failure}; the option seconds=N in its query allows more"
-    return str(failure)
+        return LateError(f"{failure}; the option seconds=N in its query allows more")
+    return failure
 
 
 def _json_value(text: str) -> object:
@@ -182,8 +184,7 @@ def _is_about_all(reply: _Reply | ValueError, questions: int) -> bool:
     """Return whether a failure, if all of some questions have it, is not about these questions."""
     if isinstance(reply, LateError):
         return questions >= AT_ONCE
-    is_refused = isinstance(reply, RefusedError) and reply.status in _ABOUT_ALL
-    return is_refused or isinstance(reply, UnansweredError)
+    return isinstance(reply, UnansweredError)
 
 
 class _Chat:
@@ -219,6 +220,8 @@ class _Chat:
         except OverloadedError:
             raise
         except RefusedError as refusal:
+            if refusal.status in _ABOUT_ALL:
+                return UnansweredError(refusal)
             named = self._optional & fields.keys() & {*re.findall(r"\w+", refusal.words)}
             if refusal.status not in (400, 422) or not named:
                 return refusal
@@ -261,7 +264,9 @@ class _Chat:
     def replies(self, said: Sequence[_Reply | ValueError]) -> Replies:
         """Part the replies from the failures."""
         whole = [reply if isinstance(reply, _Reply) else _Reply("", "") for reply in said]
-        failures = {n: _why(reply) for n, reply in enumerate(said) if isinstance(reply, ValueError)}
+        failures = {
+            n: _with_advice(one) for n, one in enumerate(said) if isinstance(one, ValueError)
+        }
         texts = [reply.text.strip() or None for reply in whole]
         asked = f"{self._fields['model']}@{self._public}"
         authors = [Author(asked, reply.model) for reply in whole]

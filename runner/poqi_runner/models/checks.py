@@ -1,7 +1,9 @@
 """What is known before any model runs: whether each can work, and whether it has changed."""
 
+import gc
+import sys
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from contextlib import redirect_stdout, suppress
 from typing import NamedTuple
 
 from poqi_common.words import listed, without_passwords
@@ -9,6 +11,7 @@ from poqi_runner.errors import DataError, setting
 from poqi_runner.models.functions import (
     FreshImport,
     file_of,
+    is_plain_function,
     is_surely_missing,
     model_of_object,
     no_function,
@@ -16,11 +19,12 @@ from poqi_runner.models.functions import (
 from poqi_runner.models.hub import HubModel, classes_in, kind_in, texts_in
 from poqi_runner.models.inputs import InputSet
 from poqi_runner.models.load import check_model, digest_of, load_model, naming_model
-from poqi_runner.models.model import ModelLoadError, RunOptions, are_unnamed
-from poqi_runner.models.names import ModelAddress, form_of
+from poqi_runner.models.model import Features, ModelLoadError, RunOptions, are_unnamed
+from poqi_runner.models.names import ModelAddress, form_of, weights_of
 from poqi_runner.models.pictures import picture_of
 from poqi_runner.models.preparation import Preparation
 from poqi_runner.models.prompts import filled, prompt_of
+from poqi_runner.models.reads import Dependencies
 from poqi_runner.models.torch import torch_device
 from poqi_runner.provenance import Note
 from poqi_runner.reading.spelling import classes_of_labels
@@ -112,6 +116,34 @@ def outlook_of(name: str, model: object, inputs: InputSet, options: RunOptions) 
     with FreshImport(""):  # The modules that a pickle needs must be seen when it is loaded again.
         loaded = load_model(model, options)
     return Outlook(loaded.kind, loaded.classes)
+
+
+def features_of(
+    name: str, model: object, options: RunOptions, dependencies: Dependencies
+) -> Features:
+    """Return the columns that a model takes, and note in ``dependencies`` what loading it reads.
+
+    A model that cannot be loaded names none; that error comes when it is checked or asked.
+    """
+    with suppress(DataError):
+        if not isinstance(model, str):
+            return model_of_object(name, model, options).features
+        if fields := ModelAddress.of(model).fields:
+            return Features(fields)
+        module = module_of(model)
+        if module and (weights_of(model) or is_plain_function(model)):
+            return Features()
+        if module or form_of(model) in ("joblib", "onnx", "server"):
+            with FreshImport(module) as imported, redirect_stdout(sys.stderr):
+                with imported.reads.watching():
+                    features = load_model(model, options).features
+                if module:  # The libraries that it imports will not be imported a second time.
+                    imported.reads.loaded()
+                    dependencies.add(imported.all_reads())
+            if module:
+                gc.collect()  # Networks often refer to themselves.
+            return features
+    return Features()
 
 
 def _check_input(model: str, inputs: InputSet, options: RunOptions, *, takes_texts: bool) -> None:

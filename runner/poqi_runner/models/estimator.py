@@ -8,7 +8,7 @@ import numpy as np
 
 from poqi_common.words import listed
 from poqi_runner.arrays import AnyArray
-from poqi_runner.models.model import AnswerKind, InputBatch, LoadedModel, ModelLoadError
+from poqi_runner.models.model import AnswerKind, Features, InputBatch, LoadedModel, ModelLoadError
 from poqi_runner.models.names import ModelAddress
 from poqi_runner.models.tensors import Tensor, feed_of
 
@@ -43,7 +43,9 @@ def model_of_estimator(estimator: object, address: ModelAddress = _UNSAVED) -> L
         if not isinstance(inputs, list):
             return inputs.reshape(len(inputs), -1)
         if isinstance(inputs[0], str):
-            return inputs
+            if len(columns) != 1:
+                return inputs
+            inputs = [{columns[0]: text} for text in inputs]
         if columns and isinstance(inputs[0], dict):
             import pandas  # The estimator was fitted on a frame, and checks its columns.
 
@@ -65,7 +67,9 @@ def model_of_estimator(estimator: object, address: ModelAddress = _UNSAVED) -> L
             return labels.astype(np.float32)
         return as_decided(np.asarray(score(table)), classes, labels.ravel().tolist())
 
-    return LoadedModel(answer, classes, kind=_kind_of(estimator))
+    width = 0 if columns else int(getattr(estimator, "n_features_in_", None) or 0)
+    features = Features((*map(str, columns),) or address.fields, 0 if address.fields else width)
+    return LoadedModel(answer, classes, kind=_kind_of(estimator), features=features)
 
 
 def _are_flat(estimator: object) -> bool:

@@ -93,6 +93,15 @@ def is_surely_missing(model: str, file: Path) -> bool:
     return False
 
 
+def is_plain_function(model: str) -> bool:
+    """Return whether a module's source shows that the model is a function, without importing it."""
+    name, file = re.split("[@?]", model.partition(":")[2])[0], file_of(model)
+    with suppress(OSError):
+        source = file.read_text(errors="replace") if file and file.suffix == ".py" else ""
+        return bool(re.search(rf"^def {re.escape(name)}\b", source, re.M))
+    return False
+
+
 def file_of(model: str) -> Path | None:
     """Return the file that defines ``module:function`` without importing it; None if not found."""
     folders, file = ["", *sys.path], None

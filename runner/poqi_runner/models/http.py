@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import cache
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from itertools import count
-from socket import SHUT_RDWR, socket
+from socket import SHUT_RDWR, gaierror, socket
 from threading import local
 from time import monotonic
 from typing import NamedTuple
@@ -19,7 +19,13 @@ from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, Request, b
 from poqi_common.retry import TransientError, retry, retry_after
 from poqi_common.words import without_passwords
 from poqi_core.version import __version__
-from poqi_runner.models.model import MODEL_SECONDS, ModelLoadError, UnansweredError
+from poqi_runner.models.model import (
+    MODEL_SECONDS,
+    ModelLoadError,
+    RefusedError,
+    UnansweredError,
+    UnreachableError,
+)
 from poqi_runner.models.names import ModelAddress
 from poqi_runner.models.pacing import (
     AT_ONCE,
@@ -51,14 +57,6 @@ _SECRETS = ("Authorization", "api-key")
 
 _of_thread = local()
 """Has ``sockets``, the list in which a thread notes the connections of its request."""
-
-
-class RefusedError(ValueError):
-    """Error for a request that a server refuses with the HTTP ``status`` and these ``words``."""
-
-    def __init__(self, message: str, status: int = 0, words: str = "") -> None:
-        super().__init__(message)
-        self.status, self.words = status, words
 
 
 class HttpReply(NamedTuple):
@@ -139,7 +137,9 @@ def exchange(
             # A closed connection may be temporary too: Docker opens a container's port before
             # the server listens.
             cause = error.reason if isinstance(error, URLError) else error
-            problem = UnansweredError(f"{public} does not answer: {cause}")
+            is_absent = isinstance(cause, ConnectionRefusedError | gaierror)
+            kind = UnreachableError if is_absent else UnansweredError
+            problem = kind(f"{public} does not answer: {cause}")
         else:
             status = _status_of_failure(reply)
             if status is None:

@@ -30,8 +30,11 @@ from poqi_runner.models.estimator import class_text
 from poqi_runner.models.files import READERS, lines_of, naming_file, values_in
 from poqi_runner.models.leaks import Leaks, leaks_among
 from poqi_runner.models.model import Inputs, TableRow
+from poqi_runner.models.needs import ColumnNeeds
 from poqi_runner.models.pictures import ENDINGS, is_picture, pixels_in, thumbnail_of, with_pixels
+from poqi_runner.models.preparation import image_in
 from poqi_runner.models.prompts import PromptRow
+from poqi_runner.models.written import JSON, Rows, table_of_texts, written_records, written_rows
 from poqi_runner.reading.names import ColumnRole, role_by_name
 
 GivenInputs: TypeAlias = str | os.PathLike[str] | Iterable[object]
@@ -55,6 +58,7 @@ class InputColumns:
     Attributes:
         classes: the names of the classes, by which a column of true labels can be told.
         labels: the true labels from another file, which may lack its first row.
+        needs: the columns that the models themselves name.
     """
 
     sample: str | None = None
@@ -62,6 +66,7 @@ class InputColumns:
     used: Sequence[str] = ()
     classes: Sequence[str] = ()
     labels: Sequence[str] = ()
+    needs: ColumnNeeds = field(default_factory=ColumnNeeds)
 
 
 @dataclass(frozen=True, eq=False)
@@ -77,10 +82,12 @@ class InputSet(Mapping[str, str | bytes]):
         columns: the columns of a table that are not fields of the inputs; a prompt can name them.
         input_column: the one among them that is the input itself, if the inputs are texts.
         revealing: those among them that have the true labels, or give them away.
-        prompted: those among them that a prompt names, and that so are a part of each input.
+        prompted: those among them that a prompt or a model names, and so are a part of each input.
         are_named: True if the user has named the columns of the inputs.
         warnings: what the user should know about the choice of the columns.
         later: the true label, or "", of each input that :meth:`first` has cut off.
+        written: for prompts, the cells of each row as a file has them; empty without such a file.
+        former: for old caches of chat models, these inputs as earlier releases have read them.
     """
 
     cells: Sequence[object] | Inputs
@@ -95,6 +102,8 @@ class InputSet(Mapping[str, str | bytes]):
     are_named: bool = False
     warnings: tuple[str, ...] = ()
     later: Sequence[str] = ()
+    written: Rows = ()
+    former: tuple["InputSet", ...] = ()
 
     def __setstate__(self, state: dict[str, object]) -> None:
         vars(self).update({"columns": {}}, **state)  # Release 0.5 has stored none.
@@ -110,6 +119,8 @@ class InputSet(Mapping[str, str | bytes]):
             truth=self.truth[:count],
             columns={name: cells[:count] for name, cells in self.columns.items()},
             later=self.truth[count:] or [""] * (len(self) - count),
+            written=self.written[:count],
+            former=tuple(one.first(count) for one in self.former),
         )
 
     def row(self, position: int) -> PromptRow:
@@ -118,8 +129,32 @@ class InputSet(Mapping[str, str | bytes]):
         Raises:
             DataError: its file cannot be read.
         """
-        cells = {name: column[position] for name, column in self.columns.items()}
-        return PromptRow(self.value(position), cells)
+        written = self.written[position] if self.written else {}
+        cells = {name: written.get(name, column[position]) for name, column in self.columns.items()}
+        value = self.value(position)
+        if isinstance(value, dict):
+            value = {name: written.get(name, cell) for name, cell in value.items()}
+        elif self.input_column:
+            value = written.get(self.input_column, value)
+        return PromptRow(value, cells)
+
+    def lacks(self, names: Sequence[str]) -> list[str]:
+        """Return those of the named columns that the table has, but beside the inputs."""
+        return [name for name in names if name in self.columns and name != self.input_column]
+
+    def record(self, position: int, beside: Sequence[str]) -> dict[str, object]:
+        """Return an input as a record, with further columns that stand ``beside`` it."""
+        cell = self.cells[position]
+        own = cell if isinstance(cell, dict) else {self.input_column: cell}
+        return {**own, **{name: self.columns[name][position] for name in beside}}
+
+    @property
+    def has_images(self) -> bool:
+        """True if the inputs are images, judging by the first."""
+        cell = self.cells[0]
+        if isinstance(cell, Path):
+            return cell.suffix.lower() != _TEXT
+        return isinstance(cell, bytes) or image_in(cell) is not None
 
     def value(self, position: int, *, is_deep: bool = False) -> object:
         """Return an input as a model gets it; with ``is_deep``, a picture keeps 16-bit colours.
@@ -141,10 +176,10 @@ class InputSet(Mapping[str, str | bytes]):
     @cached_property
     def hashes(self) -> list[bytes]:
         """A hash of each input's content."""
-        hashes = [_hash_of(cell) for cell in self.cells]
+        hashes = [hash_of(cell) for cell in self.cells]
         for name in self.prompted:
             pairs = zip(hashes, self.columns[name], strict=True)
-            hashes = [_hash_of([so_far.hex(), name, cell]) for so_far, cell in pairs]
+            hashes = [hash_of([so_far.hex(), name, cell]) for so_far, cell in pairs]
         return hashes
 
     @cached_property
@@ -171,7 +206,8 @@ class InputSet(Mapping[str, str | bytes]):
         return len(self.names)
 
 
-def _hash_of(cell: object) -> bytes:
+def hash_of(cell: object) -> bytes:
+    """Return a hash of an input, or of any value that JSON can hold."""
     return hashlib.sha256(_bytes_of(cell)).digest()[:HASH_BYTES]
 
 
@@ -261,16 +297,34 @@ def _at(path: Path, columns: InputColumns, dialect: TableOptions) -> InputSet:
     if ending == ".npz":
         return _of_arrays(path, columns)
     if ending in READ and path.suffix.lower() not in READERS:
-        table = table_in(path, dialect._replace(header=dialect.header or 0), set())
-        cells = {column.name: _cells_in(column.cells, columns.classes) for column in table.columns}
-        if table.skipped and ending in SOURCES:
-            return _with_binary_columns(table, cells, columns)
-        return _of_records(_rows_of(cells), columns, path)
+        return _of_table(path, columns, dialect._replace(header=dialect.header or 0))
     with naming_file(path):
         values = values_in(path)
     if not isinstance(values, list) and not np.ndim(cast("Inputs", values)):
         raise DataError(f"{path} has a single value, not a list of inputs")
-    return _of_object(cast("Iterable[object]", values), columns, path)
+    found = _of_object(cast("Iterable[object]", values), columns, path)
+    if columns.needs.prompts and ending in JSON:
+        return replace(found, written=written_records(path, len(found)))
+    return found
+
+
+def _of_table(path: Path, columns: InputColumns, dialect: TableOptions) -> InputSet:
+    """Read the inputs in a file with rows and columns."""
+    needs = columns.needs
+    try:
+        table = table_in(path, dialect, set())
+    except DataError:
+        if needs.others or not needs.prompts:
+            raise
+        # Prompts take cells as they are written, so no doubt about their numbers matters.
+        table = table_of_texts(path, dialect)
+    cells = {column.name: _cells_in(column.cells, columns.classes) for column in table.columns}
+    rows = _rows_of(cells)
+    if table.skipped and ending_of(path) in SOURCES:
+        found = _with_binary_columns(table, cells, columns)
+    else:
+        found = _of_records(rows, columns, path)
+    return replace(found, written=written_rows(table, dialect, rows)) if needs.prompts else found
 
 
 def _with_binary_columns(
@@ -332,6 +386,11 @@ def _joined(parts: Mapping[Path, InputSet]) -> InputSet:
         (*dict.fromkeys(name for one in sets for name in one.revealing),),
         are_named=all(one.are_named for one in sets),
         warnings=(*dict.fromkeys(warning for one in sets for warning in one.warnings),),
+        written=[row for one in sets for row in one.written or [{}] * len(one)],
+        former=tuple(
+            _joined(dict(zip(parts, each, strict=True)))
+            for each in zip(*(one.former for one in sets), strict=False)
+        ),
     )
 
 
@@ -468,19 +527,29 @@ def _of_records(
     if not used:
         candidates = {one: _TextColumn(records, one) for one in free}
         known = labels or _in_rows(columns.labels, len(records))
-        leaks = leaks_among(candidates, known, truth or "", [*columns.classes, *{*columns.labels}])
+        classes = [*columns.classes, *{*columns.labels}]
+        leaks = leaks_among(candidates, known, truth or "", classes, columns.needs)
         used = [one for one in candidates if one not in leaks.withheld]
-    found = _inputs_in(records, used, pictures, path)
-    beside = [one for one in fields if one not in used and one not in pictures]
+
+    def with_inputs_in(used: list[str]) -> InputSet:
+        found = _inputs_in(records, used, pictures, path)
+        beside = [one for one in fields if one not in used and one not in pictures]
+        cells = {one: [*_cells(records, one)] for one in beside}
+        return replace(found, columns={**found.columns, **cells})
+
+    found, former = with_inputs_in(used), []
+    if leaks.suspected and columns.needs.prompts:
+        # Release 0.5 has withheld no column, and 0.6 every suspected one.
+        former = [free, [one for one in free if one not in leaks.suspected]]
     return replace(
         found,
         names=_distinct(_texts(records, sample), path or "the table") if sample else found.names,
         truth=labels,
         meaning=_meaning_of_fields(used, truth, sample),
-        columns={**found.columns, **{one: [*_cells(records, one)] for one in beside}},
-        revealing=tuple(one for one in beside if one == truth or one in leaks.withheld),
+        revealing=tuple(one for one in (truth, *leaks.withheld) if one and one not in used),
         are_named=bool(columns.used),
         warnings=leaks.warnings,
+        former=tuple(map(with_inputs_in, former)),
     )
 
 
@@ -501,14 +570,35 @@ def _roles_of_fields(
 ) -> _FieldRoles:
     """Take the roles that the user has named, and find the others."""
     free = [one for one in fields if one not in (*columns.used, columns.sample, columns.truth)]
-    # The last field that is left must be the input, whatever it is called.
-    truth = columns.truth or _column_of_truth(free if fields[1:] else [], path)
-    free = [one for one in free if one != truth]
     pictures = [one for one in (*columns.used, *free) if _are_pictures(_cells(records, one))]
+    truth = columns.truth
+    if truth is None and fields[1:]:  # A single field must be the input, whatever it is called.
+        fitted = [] if pictures else columns.needs.fitted(free)
+        truth = _truth_among(records, [one for one in free if one not in fitted], columns, path)
+    free, pictures = ([one for one in own if one != truth] for own in (free, pictures))
     sample = columns.sample
     if sample is None and (columns.used or free[1:]):
         sample = _column_of_names(records, [one for one in free if one not in pictures])
     return _FieldRoles(truth, sample, pictures, [one for one in free if one != sample])
+
+
+def _truth_among(
+    records: Sequence[dict[str, object]], free: list[str], columns: InputColumns, path: Path | None
+) -> str | None:
+    """Return the field that is called like true labels.
+
+    One that a prompt names, such as ``category``, is only an input if anything speaks for that.
+    """
+    prompted = columns.needs.prompted(free)
+    if truth := _column_of_truth([one for one in free if one not in prompted], path):
+        return truth
+    known = {"", *map(str.casefold, columns.classes), *map(str, range(len(columns.classes)))}
+    fitting = [
+        one
+        for one in prompted
+        if not columns.classes or {*map(str.casefold, _texts(records, one))} <= known
+    ]
+    return _column_of_truth(fitting, path)
 
 
 def _meaning_of_fields(used: list[str], truth: str | None, sample: str | None) -> str:

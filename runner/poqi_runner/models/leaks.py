@@ -1,10 +1,14 @@
 """Columns of a table that would give the true labels away, and so are not among the inputs."""
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from math import lgamma, log
 from typing import NamedTuple
 
 from poqi_common.words import listed
-from poqi_runner.errors import setting
+from poqi_runner.errors import DataError, setting
+from poqi_runner.formats.cells import is_number_or_missing
+from poqi_runner.models.needs import ColumnNeeds
 from poqi_runner.reading.names import TRUE_ROLES, called_true, role_by_name, words_of
 
 _REPEATED = 0.1
@@ -13,12 +17,24 @@ _REPEATED = 0.1
 If all labels differ, as the answers to questions do, every column of different texts matches them.
 """
 
-_BINARY = ("yes", "no", "true", "false")
+_BINARY = ("yes", "no", "true", "false", "y", "n")
+
+_MOST_LISTED = 12
+"""Number of columns up to which an error spells out the option that names them."""
+
+_ORDERS = 500
+"""Number of ways to order the true labels from which no column matches them by chance."""
 
 
 class Leaks(NamedTuple):
-    """Columns that are withheld from the models, and what the user should know about them."""
+    """What becomes of the columns that seem to give the true labels away.
 
+    Attributes:
+        suspected: all these columns.
+        withheld: those among them that reach only the models that name them.
+    """
+
+    suspected: tuple[str, ...] = ()
     withheld: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
 
@@ -28,6 +44,7 @@ def leaks_among(
     truth: Sequence[str],
     truth_column: str,
     classes: Sequence[str],
+    needs: ColumnNeeds,
 ) -> Leaks:
     """Find the columns that give the true labels away.  One column always remains as the input.
 
@@ -36,41 +53,117 @@ def leaks_among(
         truth: the true label of each row; empty if they are unknown.
         truth_column: the name of the column with these; "" if there is none.
         classes: the names of the classes; empty if they are unknown.
+        needs: what the models state about their inputs.
+
+    Raises:
+        DataError: a column can be a feature or the true labels, and a model would get it.
     """
     if len(columns) < 2:
         return Leaks()
     names = {*map(_spelled, classes)}
     of_classes = [name for name, cells in columns.items() if _has_only(cells, names)]
+    suspected = _suspects(columns, truth, truth_column, of_classes)
+    rest = [name for name in columns if name not in suspected]
+    has_one_text = len(rest) == 1 and not all(map(is_number_or_missing, columns[rest[0]]))
+    fitted = needs.fitted(columns)
+    stated = {*fitted, *needs.prompted(columns)}
+    withheld, doubtful = [], []
+    for name in [] if len(columns) in needs.widths else suspected:
+        if truth:
+            is_sure = _is_kin(name, truth_column) or _is_surely_a_copy(
+                columns[name], truth, is_likely=has_one_text or name in of_classes
+            )
+        else:
+            is_sure = (
+                has_one_text and name not in fitted and not _are_generic(columns[suspected[0]])
+            )
+        if is_sure or (name not in stated and len(rest) in needs.widths):
+            withheld.append(name)
+        elif name not in stated:
+            doubtful.append(name)
+    if doubtful and needs.has_whole_rows(columns):
+        raise DataError(_question_about(doubtful, [*columns], has_truth=bool(truth)))
+    warnings = []
+    if unseen := [name for name in withheld if name not in stated]:
+        advice = (
+            f"to send it, name all inputs with {setting('usecols')}"
+            if truth
+            else f"to measure accuracy, use {setting('label_col', unseen[0])}"
+        )
+        warnings.append(
+            f"no model gets {listed(unseen)}, which gives the true labels away; {advice}"
+        )
+    if truth and (seen := [name for name in suspected if name not in (*withheld, *doubtful)]):
+        warnings.append(f"the models take {listed(seen)}, which maps onto the true labels")
+    # Beside known labels, a column of 0 and 1, or of yes and no, is an ordinary feature.
+    are_features = bool(truth) and _are_generic(names)
+    if needs.has_whole_rows(columns) and len(rest) > 1:
+        unstated = [name for name in rest if name not in stated]
+        warnings += _doubts_about(unstated, [] if are_features else of_classes)
+    return Leaks((*suspected,), (*withheld,), (*warnings,))
+
+
+def _suspects(
+    columns: Mapping[str, Iterable[str]],
+    truth: Sequence[str],
+    truth_column: str,
+    of_classes: list[str],
+) -> list[str]:
+    """Return the columns that match the true labels, or without these, that have only classes."""
     if truth:
         found = [
             name
             for name, cells in columns.items()
             if _is_copy(cells, truth, is_likely=name in of_classes or _is_kin(name, truth_column))
         ]
-        advice = f"to send it, name all inputs with {setting('usecols')}"
     else:
         found = _copies_of_classes(columns, of_classes)
-        advice = f"to measure accuracy, use {setting('label_col', found[0] if found else '')}"
     if len(found) == len(columns):
         found = [name for name in found if name in of_classes or _is_kin(name, truth_column)]
-    if len(found) == len(columns):
-        found = []
-    warnings = []
-    if found:
-        warnings.append(
-            f"no model gets {listed(found)}, which gives the true labels away; {advice}"
-        )
-    rest = [name for name in columns if name not in found]
-    # Beside known labels, a column of 0 and 1, or of yes and no, is an ordinary feature.
-    are_features = bool(truth) and all(name.isdecimal() or name in _BINARY for name in names)
-    warnings += _doubts_about(rest, [] if are_features else of_classes)
-    return Leaks((*found,), (*warnings,))
+    return [] if len(found) == len(columns) else found
+
+
+def _is_surely_a_copy(cells: Iterable[str], truth: Sequence[str], *, is_likely: bool) -> bool:
+    """Return whether a column that maps one to one onto the true labels cannot be an input.
+
+    ``is_likely`` is True if it has only classes, or if a single column of texts remains.
+    """
+    pairs = Counter(zip(map(_spelled, cells), map(_spelled, truth), strict=True))
+    pairs = Counter({pair: rows for pair, rows in pairs.items() if all(pair)})
+    are_words = not _are_generic(cell for cell, _ in pairs)
+    if are_words and all(cell == label for cell, label in pairs):
+        return True
+    if 2 * len(pairs) > pairs.total():  # Questions that occur twice have the same answer twice.
+        return False
+    orders = lgamma(pairs.total() + 1) - sum(lgamma(rows + 1) for rows in pairs.values())
+    return (are_words and is_likely) or orders > log(_ORDERS)
+
+
+def _are_generic(cells: Iterable[str]) -> bool:
+    """Return whether values, such as yes and no, are as usual in features as in labels."""
+    return all(cell.isdecimal() or _spelled(cell) in _BINARY for cell in cells if cell)
+
+
+def _question_about(doubtful: list[str], columns: list[str], *, has_truth: bool) -> str:
+    others = [name for name in columns if name not in doubtful]
+    if has_truth:
+        sign, otherwise = "maps one to one onto the true labels", _usecols(others)
+    else:
+        sign, otherwise = "has only the classes", setting("label_col", doubtful[0])
+    return (
+        f"the column {listed(doubtful[:1])} {sign}, and can be an input or give the true labels "
+        f"away; if it is an input, use {_usecols(columns)}, and otherwise {otherwise}"
+    )
+
+
+def _usecols(names: list[str]) -> str:
+    return setting("usecols", names if len(names) <= _MOST_LISTED else None)
 
 
 def _doubts_about(inputs: list[str], of_classes: list[str]) -> list[str]:
     """Warn of inputs that look like true labels, although nothing shows that they are."""
     doubtful = [name for name in inputs if name in of_classes or name in called_true([name])]
-    if len(inputs) < 2 or not doubtful:
+    if not doubtful:
         return []
     return [
         f"the inputs include {listed(doubtful)}, which may give the true labels away; name the "

@@ -137,4 +137,4 @@ def _load_served(model: str, *, waits: bool) -> LoadedModel:
         if not waits:
             raise ModelLoadError(str(error)) from None
         print(f"the model has no vote yet: {error}", file=sys.stderr, flush=True)
-    return LoadedModel(served)
+    return LoadedModel(served, features=served.features)

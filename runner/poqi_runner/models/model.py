@@ -4,7 +4,7 @@ import gc
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from math import inf
 from threading import get_ident
 from time import monotonic
@@ -62,6 +62,28 @@ class UnansweredError(ValueError):
     """Error for a model server that is unreachable or busy, perhaps only temporarily."""
 
 
+class UnreachableError(UnansweredError):
+    """Error for an address at which no server listens, whatever the request."""
+
+
+class RefusedError(ValueError):
+    """Error for a request that a server refuses with the HTTP ``status`` and these ``words``."""
+
+    def __init__(self, message: str, status: int = 0, words: str = "") -> None:
+        super().__init__(message)
+        self.status, self.words = status, words
+
+
+class Features(NamedTuple):
+    """The fields of a record that a model takes by name; or their number, if it goes by position.
+
+    Both are empty for a model that does not say, such as a function.
+    """
+
+    names: tuple[str, ...] = ()
+    width: int = 0
+
+
 class TableRow(dict[str, object]):
     """Record whose fields have the order of a table's columns.
 
@@ -79,6 +101,7 @@ class LoadedModel:
         preparation: says how the model has prepared its inputs, if PoQI does that.
         is_deep: True if the model's images can have 16 bits for each colour.
         warnings: says what the user should know about how the model has got its inputs.
+        features: the columns of a table that the model takes, by its own configuration.
     """
 
     function: Callable[[InputBatch], object]
@@ -88,6 +111,7 @@ class LoadedModel:
     preparation: Callable[[], str] = str
     is_deep: bool = False
     warnings: Callable[[], Sequence[str]] = tuple
+    features: Features = field(default_factory=Features)
 
     def __call__(self, inputs: InputBatch) -> object:
         """Return what the model answers."""
@@ -105,7 +129,8 @@ class Replies(list[str | None]):
     """Answers of a chat model.
 
     Attributes:
-        failures: position of a None -> why the model has not answered; it may another time.
+        errors: position of a None -> the error, after which the model may answer another time.
+        failures: the same, with the message of each error.
         version: what the server calls the model, with its fingerprint.
         authors: the author of each reply.
     """
@@ -113,20 +138,21 @@ class Replies(list[str | None]):
     def __init__(
         self,
         answers: Iterable[str | None],
-        failures: Mapping[int, str],
+        errors: Mapping[int, ValueError],
         version: str,
         authors: Sequence[Author],
     ) -> None:
         super().__init__(answers)
-        self.failures = failures
+        self.errors = errors
+        self.failures = {position: str(error) for position, error in errors.items()}
         self.version = version
         self.authors = authors
-        note_replies(failures.values(), authors)
+        note_replies(self.failures.values(), authors)
 
     def among(self, classes: Sequence[str]) -> "Replies":
         """Return the class that each reply names; None if it names none or several."""
         named = (match_option(text, classes) if text else None for text in self)
-        return Replies(named, self.failures, self.version, self.authors)
+        return Replies(named, self.errors, self.version, self.authors)
 
 
 class Heard(NamedTuple):

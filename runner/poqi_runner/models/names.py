@@ -27,7 +27,7 @@ NO_PROGRAMS = (
     "torch.export.load(FILE).module(), and name that as module:network"
 )
 
-OF_THE_CLIENT = ("key", "parallel", "prompt", "seconds")
+OF_THE_CLIENT = ("alias", "key", "parallel", "prompt", "seconds")
 """Options after the address of a server that PoQI uses itself, and does not send."""
 
 _OF_TORCH = (".bin", ".ckpt", ".pt", ".pt2", ".pth", ".safetensors", ".tar", ".torchscript", ".ts")

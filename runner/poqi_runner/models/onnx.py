@@ -33,7 +33,7 @@ from poqi_runner.models.model import InputBatch, Inputs, LoadedModel, ModelLoadE
 from poqi_runner.models.names import ModelAddress
 from poqi_runner.models.options import check_taken
 from poqi_runner.models.preparation import ImagePreparer, Preparation, UsualSteps, image_in
-from poqi_runner.models.tensors import Feed, Tensor, TensorModel, TensorValues, feed_of
+from poqi_runner.models.tensors import Feed, Tensor, TensorModel, TensorValues, features_of, feed_of
 
 _TYPES = {"float16": "FP16", "float": "FP32", "double": "FP64", "string": "BYTES"}
 """Type in ONNX -> its name in :class:`.Tensor`, where they differ by more than case."""
@@ -223,6 +223,7 @@ def _without_configuration(
 
     return LoadedModel(
         prepared if images.is_changed else as_they_are,
+        features=features_of(network.inputs, address),
         resizes=images.is_changed,
         preparation=images.description,
         is_deep=images.is_changed,

@@ -4,9 +4,10 @@ from collections.abc import Iterator, Mapping
 
 from poqi_common.words import joined, without_passwords
 from poqi_runner.errors import setting
+from poqi_runner.models.inputs import InputSet
 from poqi_runner.models.model import ModelLoadError, RunOptions
 from poqi_runner.models.names import ModelAddress, ModelForm, address_of, form_of
-from poqi_runner.models.preparation import STEPS, is_of_images
+from poqi_runner.models.preparation import STEPS
 
 _OUTPUT = "#OUTPUT"
 
@@ -16,8 +17,8 @@ _TAKEN: dict[ModelForm, tuple[str, ...]] = {
     "hf": (),
     "onnx": (*STEPS, "fields", _OUTPUT),
     "joblib": ("fields",),
-    "chat": ("prompt", "key", "seconds", "parallel"),
-    "server": ("fields", "seconds", "parallel", _OUTPUT),
+    "chat": ("prompt", "key", "seconds", "parallel", "alias"),
+    "server": ("fields", "seconds", "parallel", "alias", _OUTPUT),
 }
 """Form of a model -> the options that can follow its name."""
 
@@ -64,7 +65,7 @@ def _check(model: str, given: list[str], taken: tuple[str, ...]) -> None:
 
 
 def unused_options(
-    name: str, model: object, options: RunOptions, preparation: str, *, has_records: bool
+    name: str, model: object, options: RunOptions, preparation: str, inputs: InputSet
 ) -> Iterator[str]:
     """Yield a warning for each option that has had no effect on a model.
 
@@ -72,12 +73,12 @@ def unused_options(
     """
     address = address_of(model) if isinstance(model, str) else ModelAddress(name)
     form = form_of(model) if isinstance(model, str) else None
-    if not is_of_images(preparation):
+    if not (preparation and inputs.has_images):
         if options.prepare:
             yield f"{name} does not use {setting('prepare')}"
         if steps := [key for key in address.options if key in STEPS]:
             yield f"{name} does not use {joined(steps)}, since its inputs are not images"
-    if address.fields and not has_records:
+    if address.fields and not (isinstance(inputs.cells[0], dict) or inputs.lacks(address.fields)):
         yield f"{name} does not use fields, since its inputs are not records"
     if options.device is not None and not preparation and form not in ("hf", "onnx"):
         yield f"{name} does not use {setting('device')}"

@@ -17,7 +17,7 @@ AT_ONCE = 8
 """Default number of requests that are sent in parallel."""
 
 _HOPELESS = 2
-"""Number of requests in a row that must fail alone before the server counts as down."""
+"""Number of requests in a row that must fail alone before the others are held back."""
 
 _Item = TypeVar("_Item")
 _Returned = TypeVar("_Returned")
@@ -29,6 +29,10 @@ class OverloadedError(UnansweredError):
 
 class LateError(OverloadedError):
     """Error for a request whose deadline has passed."""
+
+
+class UnsentError(OverloadedError):
+    """Error for a request that was held back, because those before it have failed."""
 
 
 class Deadline:
@@ -101,7 +105,7 @@ class Pacer:
         has_helped = False
         for position in waiting:
             if len(failures) == _HOPELESS:
-                replies.setdefault(position, failures[-1])
+                replies.setdefault(position, UnsentError(failures[-1]))
                 continue
             reply = self._tried(send, items[position], Deadline(self._seconds))
             if isinstance(reply, OverloadedError):

@@ -205,11 +205,6 @@ class ImagePreparer:
         return sorted(self._warnings)
 
 
-def is_of_images(description: str) -> bool:
-    """Return whether an :class:`ImagePreparer` with this description has prepared any image."""
-    return "images:" in description
-
-
 def image_in(value: object) -> AnyArray | None:
     """Return an input with its colours last, if it is an image of 8 or 16 bits."""
     is_whole = isinstance(value, np.ndarray) and value.dtype in (np.uint8, np.uint16)

@@ -25,6 +25,12 @@ _QUOTING = re.compile(r"(\\[A-Za-z]+|\{)\Z")
 """Pattern for what stands before braces that are meant as they are, as in ``\\boxed{answer}``."""
 
 
+class WrittenValue(str):
+    """Number or list as a file spells it.  In JSON it stands without quotation marks."""
+
+    __slots__ = ()
+
+
 class PromptRow(NamedTuple):
     """Input of a chat model, with the other cells of its row that the prompt can name."""
 
@@ -36,6 +42,11 @@ def columns_named_in(prompt: str, columns: Collection[str]) -> list[str]:
     """Return those of the columns beside the inputs for which a prompt has a place."""
     names = [place[1] for place in _BRACES.finditer(prompt) if not _is_quoted(place)]
     return [name for name in columns if name in names and name not in ("input", "classes")]
+
+
+def has_whole_input(prompt: str) -> bool:
+    """Return whether a prompt has a place for the whole input."""
+    return "{input}" in prompt
 
 
 def _is_quoted(place: re.Match[str]) -> bool:
@@ -106,4 +117,16 @@ def _text_of(cell: object) -> str:
     cell = cell.tolist() if isinstance(cell, np.ndarray | np.generic) else cell
     if isinstance(cell, str | None):
         return cell or ""
-    return json.dumps(cell, ensure_ascii=False, default=str)
+    return _json_of(cell)
+
+
+def _json_of(value: object) -> str:
+    """Write a value as ``json.dumps`` does, but each :class:`WrittenValue` as it stands."""
+    if isinstance(value, WrittenValue):
+        return value
+    if isinstance(value, list):
+        return f"[{', '.join(map(_json_of, value))}]"
+    if isinstance(value, dict) and all(isinstance(key, str) for key in value):
+        pairs = (f"{_json_of(key)}: {_json_of(cell)}" for key, cell in value.items())
+        return f"{{{', '.join(pairs)}}}"
+    return json.dumps(value, ensure_ascii=False, default=str)

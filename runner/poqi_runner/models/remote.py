@@ -15,10 +15,18 @@ from msgspec import Struct, convert
 
 from poqi_common.words import without_passwords
 from poqi_runner.models.http import exchange, pacer_for, seconds_for
-from poqi_runner.models.model import Author, InputBatch, UnansweredError, note_replies
+from poqi_runner.models.model import Author, Features, InputBatch, UnansweredError, note_replies
 from poqi_runner.models.names import OF_THE_CLIENT, ModelAddress
 from poqi_runner.models.pacing import Deadline, OverloadedError
-from poqi_runner.models.tensors import NUMPY_TYPES, Feed, Tensor, TensorModel, TensorValues, feed_of
+from poqi_runner.models.tensors import (
+    NUMPY_TYPES,
+    Feed,
+    Tensor,
+    TensorModel,
+    TensorValues,
+    features_of,
+    feed_of,
+)
 
 _JSON_LENGTH = "Inference-Header-Content-Length"
 """HTTP header that gives the length of a body's JSON part when binary data follows it."""
@@ -103,6 +111,11 @@ class ServedModel(TensorModel):
         self._sends_bytes = "binary_tensor_data" in server.extensions
         self._batch_limit = self._optional(f"{address}/config", _Settings).max_batch_size
         self._model = model
+
+    @property
+    def features(self) -> Features:
+        """The fields that the model takes from a record, as far as they are known yet."""
+        return features_of(self._model.inputs if self._model else (), self._address)
 
     def _optional(self, address: str, kind: type[Metadata]) -> Metadata:
         """Fetch metadata that not every server offers; return defaults if it is unavailable."""

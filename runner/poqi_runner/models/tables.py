@@ -17,8 +17,9 @@ from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import Table
 from poqi_runner.kinds.texts.options import match_option
 from poqi_runner.models.authors import authors_in
-from poqi_runner.models.cache import UNANSWERED, hashes_in, note_in, unpacked
+from poqi_runner.models.cache import UNANSWERED, about_in, hashes_in, note_in, unpacked
 from poqi_runner.models.load import kind_of_digest
+from poqi_runner.models.names import address_of
 from poqi_runner.models.result import AskedModels
 from poqi_runner.provenance import Note
 from poqi_runner.reading.files import GivenFiles, in_natural_order
@@ -46,12 +47,19 @@ class _Saved(NamedTuple):
     @property
     def all_about(self) -> Note:
         """What the note says about the model."""
-        about = self.note.get("about")
-        return about if isinstance(about, dict) else {}
+        return about_in(self.note)
 
     def about(self, key: str) -> object:
         """Return one thing that the note says about the model; "" if it says nothing."""
         return self.all_about.get(key, "")
+
+    @property
+    def authors(self) -> list[str]:
+        """The models that have answered, each with the alias by which the user tells it apart."""
+        model = self.note.get("model")
+        name = str(model.get("name")) if isinstance(model, dict) else ""
+        alias = address_of(name).options.get("alias")
+        return [f"{one} ({alias})" if alias else one for one in authors_in(self.all_about)]
 
     @property
     def given_classes(self) -> tuple[str, ...]:
@@ -90,7 +98,7 @@ def described(
     if not saved:
         return request, {}
     versions = {name: _version_of(own) for name, own in saved.items()}
-    files.authors = {name: authors_in(own.all_about) for name, own in saved.items()}
+    files.authors = {name: own.authors for name, own in saved.items()}
     are_all = len(saved) == sum(bool(tables[0].columns) for tables in files.models.values())
     given_classes = {own.given_classes for own in saved.values()}
     _spell_alike([own.arrays for own in saved.values() if "classes" in own.arrays])

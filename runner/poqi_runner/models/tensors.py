@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.words import without_passwords
-from poqi_runner.models.model import InputBatch, Inputs, TableRow
+from poqi_runner.models.model import Features, InputBatch, Inputs, TableRow
 from poqi_runner.models.names import ModelAddress
 
 _TEXTS = "BYTES"
@@ -71,6 +71,15 @@ def feed_of(inputs: InputBatch, wanted: Sequence[Tensor], address: ModelAddress)
         ]
     except KeyError as error:
         raise ValueError(f"a record lacks the field {error}, which the model needs") from None
+
+
+def features_of(wanted: Sequence[Tensor], address: ModelAddress) -> Features:
+    """Return the fields that :func:`feed_of` takes from a record."""
+    if address.fields:
+        return Features(address.fields)
+    is_table = len(wanted) == 1 and len(wanted[0].shape) == 2
+    width = max(wanted[0].shape[1], 0) if is_table else 0
+    return Features(tuple(tensor.name for tensor in wanted), width)
 
 
 class TensorModel(ABC):

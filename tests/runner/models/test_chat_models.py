@@ -179,7 +179,10 @@ def test_a_panel_gives_its_page_and_keeps_its_secrets(
     assert '{"of": "bad, good"} Why?\n  Verdict: {question} good' in api.asked
     assert "org/b:7b-0613; prompt " in page
     assert api.keys == {None, "Bearer secret-key", "Basic bWU6c2VjcmV0LXdvcmQ="}
-    notes = [str(np.load(file)["note"]) for file in Path("poqi-outputs").iterdir()]
+    notes = [
+        str(np.load(file)["note"]) if file.suffix == ".npz" else file.read_text()
+        for file in Path("poqi-outputs").iterdir()
+    ]
     assert "secret-" not in "".join([refusal, *printed, page, *notes])
     Path("prompt.txt").write_text("{reply}")
     assert main(command) == 0

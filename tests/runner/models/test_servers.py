@@ -3,13 +3,16 @@
 import json
 import socket
 import time
+import warnings
 from collections import Counter
 from pathlib import Path
 from threading import Lock
 
+import joblib
 import numpy as np
 import pytest
 from chat_servers import Asked, chat_server, reply
+from sklearn.dummy import DummyClassifier
 
 import poqi
 from poqi.main import main
@@ -68,6 +71,30 @@ def test_the_cache_never_mixes_two_models(form: str) -> None:
         loaded[0] = "new"
         assert answers(model, TEXTS[2:6]) == ["new"] * 4
         assert answers(model, TEXTS[:2]) == ["new"] * 2
+
+
+def test_an_alias_tells_apart_models_that_their_servers_call_alike() -> None:
+    with chat_server(lambda _: reply("yes", "model.gguf")) as (api, requests):
+
+        def caveats(*after: str) -> str:
+            models = {f"m{n}": f"chat:m{n}@{api}{query}" for n, query in enumerate(after)}
+            with warnings.catch_warnings(action="ignore"):
+                return " ".join(poqi.agree(poqi.ask(models, ["a"], prompt="{input}")).caveats)
+
+        assert "for m0, m1 and m2; " in caveats("", "", "")
+        assert "?alias=NAME" in caveats("", "", "")
+        assert "for m0 and m2; " in caveats("?alias=llama", "?alias=qwen", "?alias=llama")
+        assert caveats("?alias=llama", "?alias=qwen", "?alias=phi") == ""
+    assert len(requests) == 3
+
+
+def test_files_with_one_name_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
+    for folder in "ab":
+        Path(folder).mkdir()
+        joblib.dump(DummyClassifier().fit([[0], [1]], [0, 1]), f"{folder}/model.joblib")
+    np.save("rows.npy", [[0], [1]])
+    main(["evaluate", "--inputs=rows.npy", "--model=a/model.joblib", "--model=b/model.joblib"])
+    assert "model is a/model.joblib, b_model.joblib is b/model.joblib" in capsys.readouterr().err
 
 
 @pytest.mark.slow
@@ -138,6 +165,7 @@ def test_answers_of_release_0_5_stay_except_the_empty_ones() -> None:
         note = json.loads(str(arrays["note"]))
         note["about"] = {"kind": "texts", "served_as": "m fp_1"}
         np.savez("poqi-outputs/m.npz", **arrays | {"note": np.array(json.dumps(note))})
+        next(Path("poqi-outputs").glob(".replies-*")).unlink()
         for _ in range(2):
             with pytest.warns(UserWarning, match="the reply is empty"):
                 answers(f"chat:m@{api}", ["a", "-"])

@@ -72,6 +72,18 @@ def test_a_checkpoint_that_appears_is_noticed(
     assert (ask(), ask()) == (("new", 38), ("new", 0))
 
 
+@pytest.mark.parametrize("changed", range(3))
+def test_a_model_that_changes_only_some_answers_is_run_again(changed: int) -> None:
+    """New weights often move one class alone, so any of the checked answers must count."""
+    said = f"'new' if HAS and int(text[4:]) % 3 == {changed} else 'abc'[int(text[4:]) % 3]"
+    source = "import os\nHAS = os.path.exists('be' + 'st.pt')\n"
+    Path("mine.py").write_text(source + MODEL.format(answer=said))
+    ask()
+    Path("best.pt").touch()
+    answers = poqi.ask(["mine:answer"], TEXTS).arrays["mine.answer"]["answers"].tolist()
+    assert answers == ["new" if n % 3 == changed else "abc"[n % 3] for n in range(30)]
+
+
 @pytest.mark.slow
 def test_the_files_of_a_run_are_not_weights() -> None:
     Path("mine.py").write_text("import numpy\n" + MODEL.format(answer="int(text.sum())"))
