@@ -72,6 +72,10 @@ class AmbiguousKindError(DataError):
         self.kinds = kinds
 
 
+class OneNumberError(DataError):
+    """Error for a single number for each sample, which may be measured and not a score."""
+
+
 class ForeignObjectError(pickle.UnpicklingError):
     """Error for a pickled object that is not an array, a string or a number.
 

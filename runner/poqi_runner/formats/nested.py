@@ -67,7 +67,9 @@ def column_with_lists(column: Column, options: TableOptions) -> Column:
                 "has abbreviated arrays, with only their first and last numbers, in the column "
                 f"{column.name}; save a column for each class, such as DataFrame(p).to_csv"
             )
-            return Column(column.name, column.coded, problem=problem, is_nested=True)
+            return Column(
+                column.name, column.coded, problem=problem, is_nested=True, is_abbreviated=True
+            )
         return column
     objects = [_parsed(text) if isinstance(text, str) else text for text in texts]
     return column_of_objects(column.name, [objects[code] for code in column.coded.codes.tolist()])

@@ -51,6 +51,7 @@ class Column:
         problem: what is wrong with some cells.  It matters only if the column is used as numbers.
         odd: row -> the text that stands there among numbers; ``held`` has NaN in its place.
         is_nested: True if the cells are dicts, sets, or lists of different lengths.
+        is_abbreviated: True if the cells are arrays that were printed with ``...`` in the middle.
     """
 
     name: str
@@ -59,6 +60,7 @@ class Column:
     problem: str = ""
     odd: Mapping[int, str] | None = None
     is_nested: bool = False
+    is_abbreviated: bool = False
 
     @property
     def shape(self) -> tuple[int, ...]:

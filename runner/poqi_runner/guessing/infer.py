@@ -90,9 +90,7 @@ def chosen_layout(shared: SharedColumns) -> TableLayout:
         one for one in candidates if not any(one.facts < other.facts for other in candidates)
     ]
     outcomes: dict[object, TableLayout] = {}
-    for one in sorted(
-        candidates, key=lambda one: (-one.hints, one.width, "but" in one.description.split())
-    ):
+    for one in sorted(candidates, key=lambda one: (-one.hints, one.width, one.is_partial)):
         outcomes.setdefault(one.outcome, one)
     if not outcomes:
         raise _no_layout_error(first, shared)
@@ -309,7 +307,9 @@ def _with_numbers_of_each_model(table: Table, columns: _ValueColumns) -> Iterato
         counter = columns.counters[0]
         # Row numbers that no model comes near are not answers.
         hints = not _is_near_others(table, counter, others)
-        yield layout(f"a column for each model but {counter}", others, hints)
+        yield layout(f"a column for each model but {counter}", others, hints)._replace(
+            is_partial=True
+        )
 
 
 def _with_numbers_in_one_column(
@@ -346,7 +346,7 @@ def _no_layout_error(table: Table, shared: SharedColumns) -> DataError:
     if not table.columns and table.document and (excess := excess_of(table.document())):
         return LayoutError(f"{table.path} {excess}", table)
     for one in table.columns:
-        if one.problem and ("abbreviated" in one.problem or len(table.columns) == 1):
+        if one.problem and (one.is_abbreviated or len(table.columns) == 1):
             return DataError(f"{table.path} {one.problem}")
         if (
             len(one.shape) == 2

@@ -69,6 +69,7 @@ class TableLayout(NamedTuple):
             row, or else empty.
         width: the number of scores that a model has for a sample.
         is_one_sample: True if the whole table is about one sample, with a row for each class.
+        is_partial: True if it is another layout without some of its columns, and so comes second.
     """
 
     description: str
@@ -79,6 +80,7 @@ class TableLayout(NamedTuple):
     models_in: str = ""
     width: int = 0
     is_one_sample: bool = False
+    is_partial: bool = False
 
     @classmethod
     def of_scores(

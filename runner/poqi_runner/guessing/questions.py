@@ -7,7 +7,7 @@ from itertools import islice
 
 from poqi_common.terminal import table as text_table
 from poqi_runner.arrays import TooLargeError
-from poqi_runner.errors import AmbiguousKindError, DataError, setting
+from poqi_runner.errors import AmbiguousKindError, DataError, OneNumberError, setting
 from poqi_runner.formats.registry import stem_of
 from poqi_runner.formats.table import Table
 from poqi_runner.guessing.guess import how_to_give, shortened, written
@@ -97,7 +97,7 @@ def with_way_forward(error: DataError, files: GivenFiles) -> DataError:
     if isinstance(error, TooLargeError) or not tables:
         return error
     first = tables[0]
-    if ONE_NUMBER in str(error):
+    if isinstance(error, OneNumberError):
         if value_column(first) is None:
             doubt = f"{first.path} {ONE_NUMBER}, but nothing shows that it scores a class"
             return asked(doubt, first, files)

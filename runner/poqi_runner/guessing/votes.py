@@ -447,7 +447,7 @@ def _alternatives(
         left = ", ".join(name for name in models if name not in kept)
         what = f"{ONLY_LABELS} in all columns but {left}"
         yield _in_columns(table, kept)._replace(
-            description=what, facts=layout.facts, hints=layout.hints
+            description=what, facts=layout.facts, hints=layout.hints, is_partial=True
         )
     others = [name for name in table.scalars if name not in models]
     if (

@@ -279,7 +279,11 @@ def unpacked(arrays: Mapping[str, AnyArray]) -> dict[str, AnyArray]:
 
 def hashes_in(arrays: Mapping[str, AnyArray]) -> list[bytes]:
     """Return the hash of each row's input."""
-    data = arrays["hashes"].tobytes()
+    return split_hashes(arrays["hashes"].tobytes())
+
+
+def split_hashes(data: bytes) -> list[bytes]:
+    """Split hashes that were joined."""
     return [data[first : first + HASH_BYTES] for first in range(0, len(data), HASH_BYTES)]
 
 

@@ -39,6 +39,7 @@ from poqi_runner.models.cache import (
     hashes_in,
     note_in,
     read_outputs,
+    split_hashes,
 )
 from poqi_runner.models.inputs import HASH_BYTES, InputSet, hash_of
 from poqi_runner.models.model import Author
@@ -196,8 +197,7 @@ def keep_replies(path: Path) -> None:
         model, about = cast("Note", note["model"]), about_in(note)
         keys = hashes_in(arrays)
         if _REQUESTS in about:
-            requests = np.frombuffer(bytes.fromhex(str(about[_REQUESTS])), np.uint8)
-            wanted = hashes_in({"hashes": requests})
+            wanted = split_hashes(bytes.fromhex(str(about[_REQUESTS])))
         else:
             wanted = [_former_key(model, content) for content in keys]
         keys = [old if old == UNANSWERED else new for old, new in zip(keys, wanted, strict=True)]

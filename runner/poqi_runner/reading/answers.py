@@ -98,14 +98,14 @@ class Complaints:
             DataError: too many of the models are unusable.
         """
         self._models = models
-        self._faults: dict[str, str] = {}
+        self._faults: dict[str, DataError] = {}
         self._about_models: list[str] = []
         self._general: list[str] = []
         if all(one.problem for one in models):  # The fault is not any model's own.
             raise DataError(f"{models[0].title} {models[0].problem}")
         for one in models:
             if one.fault:
-                self._note_fault(one, one.fault)
+                self._note_fault(one, DataError(one.fault))
             elif one.problem:
                 self.problem(one, one.problem)
 
@@ -113,19 +113,19 @@ class Complaints:
         """Return those of ``models`` that have no fault so far."""
         return [one for one in models if one.name not in self._faults]
 
-    def fault(self, model: ModelAnswers, what: str) -> None:
+    def fault(self, model: ModelAnswers, what: str, kind: type[DataError] = DataError) -> None:
         """Let a model abstain on all samples; ``what`` continues a sentence about it.
 
         Raises:
-            DataError: half of the models are now unusable.
+            DataError: half of the models are now unusable.  It has the ``kind`` of the first fault.
         """
-        self._note_fault(model, f"{model.title} {what}")
+        self._note_fault(model, kind(f"{model.title} {what}"))
 
-    def _note_fault(self, model: ModelAnswers, sentence: str) -> None:
-        self._faults.setdefault(model.name, sentence)
+    def _note_fault(self, model: ModelAnswers, error: DataError) -> None:
+        self._faults.setdefault(model.name, error)
         if 2 * len(self._faults) >= len(self._models):
-            raise DataError(next(iter(self._faults.values())))
-        self._about_models.append(f"{model.name} has no vote: {sentence}")
+            raise next(iter(self._faults.values()))
+        self._about_models.append(f"{model.name} has no vote: {error}")
 
     def problem(self, model: ModelAnswers, what: str, *, is_gap: bool = False) -> None:
         """Note that a model abstains on some samples; ``is_gap`` if it only left them blank.

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import check_size, rows_in_order, zeros
-from poqi_runner.errors import AmbiguousKindError, DataError, setting
+from poqi_runner.errors import AmbiguousKindError, DataError, OneNumberError, setting
 from poqi_runner.formats.coded import Coded, Indices, text_of
 from poqi_runner.kinds.classes.numbering import ClassAxis, common_classes, numbered_votes
 from poqi_runner.kinds.classes.scores import (
@@ -157,7 +157,7 @@ def _with_kinds(
             rows = model.array.reshape(-1, model.array.shape[-1])
             kind = kind_of(rows, job.kind, are_scores=job.is_described or not model.complete)
         except DataError as error:
-            job.complaints.fault(model, str(error))
+            job.complaints.fault(model, str(error), type(error))
             continue
         # The best classes alone cannot sum to 1.
         kinds[model.name] = kind if model.complete else kind._replace(doubt="")
@@ -195,7 +195,7 @@ def _check_for_numbers(with_logits: Sequence[ModelAnswers], job: Encoding) -> No
         return
     doubt = f"{margins[0].title} {ONE_NUMBER}, not all from 0 to 1"
     if margins[0].path is None:
-        raise DataError(
+        raise OneNumberError(
             f"{doubt}; use {setting('kind', 'logits')} if they are scores of the second of two "
             "classes"
         )

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import AnyArray, row_slices
-from poqi_runner.errors import DataError, setting
+from poqi_runner.errors import DataError, OneNumberError, setting
 from poqi_runner.formats.cells import are_integers, decimals
 from poqi_runner.formats.coded import Indices
 from poqi_runner.formats.table import Rows
@@ -114,7 +114,7 @@ def _kind_of_one_column(rows: Rows, given: str | None) -> ScoreKind:
         raise DataError(_LABELS)
     # A regression on non-negative targets can dip slightly below 0.
     if greatest > 1 and least > -0.5:
-        raise DataError(
+        raise OneNumberError(
             f"{ONE_NUMBER}, from {least:g} to {greatest:g}: per cent, or "
             f"logits? Divide them by 100, or use {setting('kind', 'logits')}"
         )
