@@ -22,9 +22,9 @@ from poqi_core.version import __version__
 from poqi_runner.models.model import (
     MODEL_SECONDS,
     ModelLoadError,
+    NoServerError,
     RefusedError,
     UnansweredError,
-    UnreachableError,
 )
 from poqi_runner.models.names import ModelAddress
 from poqi_runner.models.pacing import (
@@ -138,7 +138,7 @@ def exchange(
             # the server listens.
             cause = error.reason if isinstance(error, URLError) else error
             is_absent = isinstance(cause, ConnectionRefusedError | gaierror)
-            kind = UnreachableError if is_absent else UnansweredError
+            kind = NoServerError if is_absent else UnansweredError
             problem = kind(f"{public} does not answer: {cause}")
         else:
             status = _status_of_failure(reply)

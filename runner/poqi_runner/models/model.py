@@ -62,7 +62,7 @@ class UnansweredError(ValueError):
     """Error for a model server that is unreachable or busy, perhaps only temporarily."""
 
 
-class UnreachableError(UnansweredError):
+class NoServerError(UnansweredError):
     """Error for an address at which no server listens, whatever the request."""
 
 

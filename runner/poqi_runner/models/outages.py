@@ -6,7 +6,7 @@ after failures, other inputs are tried.  If one gets a reply, the fault was in t
 
 from collections.abc import Callable, Collection, Sequence
 
-from poqi_runner.models.model import RefusedError, UnansweredError, UnreachableError
+from poqi_runner.models.model import NoServerError, RefusedError, UnansweredError
 from poqi_runner.models.pacing import AT_ONCE, LateError, UnsentError
 
 _IN_A_ROW = AT_ONCE
@@ -56,7 +56,7 @@ def control_inputs(
     The shortest is the likeliest to succeed.  An ``answered`` input is the surest test, but is paid
     for twice, and so comes last.
     """
-    if isinstance(error, UnreachableError):
+    if isinstance(error, NoServerError):
         return []
     # A refusal comes at once, whereas each other failure can take until the deadline.
     others = _IN_A_ROW if isinstance(error, RefusedError) else 1
