@@ -54,6 +54,8 @@ _REQUESTS = "requests"
 _LOGGED = (AUTHORS, "served_as", "warnings")
 """Keys in the note about a model that stay true from run to run."""
 
+_ZERO = ("0", "0.0")
+
 
 class _Entry(NamedTuple):
     """One line of the log."""
@@ -93,7 +95,7 @@ class CachedReplies(CachedAnswers):
             else:
                 self.change = "the model has changed"
         # With a temperature, voters of one model are meant to be independent samples.
-        is_shared = address_of(str(self._model["name"])).options.get("temperature", "0") == "0"
+        is_shared = address_of(str(self._model["name"])).options.get("temperature", "0") in _ZERO
         own: list[_Entry] = []
         others: list[_Entry] = []
         last: Note = {}
