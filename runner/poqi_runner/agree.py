@@ -208,8 +208,7 @@ def agree(
     if known is not None and request.kind in ("boxes", "masks", "numbers"):
         raise ValueError(f"known= needs one class for each sample, not {request.kind}")
     faulty = [faulty] if isinstance(faulty, str) else [*faulty]
-    has_voters = bool(faulty) or not isinstance(weights, str | None)
-    reading = read(answers, request._replace(faults=faults, has_voters=has_voters))
+    reading = read(answers, request._replace(faults=faults, voters=(*faulty, *_weighted(weights))))
     if reading.kind == "boxes" and request.kind != "boxes":
         raise not_for_boxes(paths[0])
     for warning in reading.answers.warnings:
@@ -224,6 +223,13 @@ def agree(
     for warning in rules.warnings(len(reading.sources)):
         warn(warning, stacklevel=3)
     return cast("Agreement", result)
+
+
+def _weighted(weights: GivenWeights | None) -> Iterable[object]:
+    """Return the names or numbers of the models that have a weight."""
+    if hasattr(weights, "keys"):  # Also a series of pandas.
+        return map(str, cast("Mapping[object, float]", weights).keys())
+    return () if isinstance(weights, str | None) else range(np.size(cast("list[float]", weights)))
 
 
 def _faulty_numbers(faulty: Iterable[int | str], names: Sequence[str]) -> tuple[int, ...]:

@@ -19,7 +19,7 @@ from poqi_runner.formats.cells import markers_among
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.table import Table
 from poqi_runner.guessing.attempts import guessed
-from poqi_runner.guessing.entries import descriptions_among, table_of_entries
+from poqi_runner.guessing.entries import descriptions_among, table_of_entries, voters_called_true
 from poqi_runner.guessing.parts import pattern_of, with_ignored
 from poqi_runner.kinds.assembly import Found, assembled, no_vote_for
 from poqi_runner.kinds.boxes.tables import has_boxes
@@ -161,12 +161,14 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
         return replace(reading, answers=reading.answers._replace(nodes=()))
     if request.parts[0].role:
         return _read_tables(files, request)
-    if (table := table_of_entries(tables, request.parts[0])) is not None:
+    if (table := table_of_entries(tables, request)) is not None:
         return _read_table(table, request)
-    is_open = request.kind in (None, "votes") and request.faults is None and not request.has_voters
+    is_open = request.kind in (None, "votes") and request.faults is None and not request.voters
     if is_open and (silent := descriptions_among(tables)):
         files.models = {name: own for name, own in files.models.items() if name not in silent}
         files.warnings.append(no_vote_for(silent))
+    voters = {name: tables[name] for name in files.models}
+    files.warnings += voters_called_true(voters, request)
     return _read_tables(files, request)
 
 

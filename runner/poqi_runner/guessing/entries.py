@@ -5,19 +5,34 @@ frame.  Wrong answers do not show a table, as any entry may be a liar's.
 """
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
+from math import comb
 from pathlib import Path
 from statistics import median_low
 
 import numpy as np
 
+from poqi_runner.errors import setting
 from poqi_runner.formats.coded import Coded, texts_of
 from poqi_runner.formats.table import Column, Table, thinned
 from poqi_runner.guessing.voters import key_pairs
 from poqi_runner.reading.containers import ALL_MODELS, value_column
-from poqi_runner.reading.names import COSTS, called_true, is_model, names_samples, words_of
-from poqi_runner.reading.schema import Schema
+from poqi_runner.reading.names import (
+    COSTS,
+    are_called_voters,
+    called_true,
+    can_name_a_voter,
+    is_model,
+    names_samples,
+    without_letter_y,
+    words_of,
+)
+from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.spelling import series_of
+
+_RARE = 10
+"""What chance gives less than once in so many tries counts as a sign, beside a telling name."""
 
 
 def _columns_of(models: Mapping[str, Table]) -> dict[str, Column]:
@@ -40,17 +55,77 @@ def _have_same_rows(one: Table, other: Table) -> bool:
     return len(one.columns) == 1 or np.array_equal(one.columns[0].cells, other.columns[0].cells)
 
 
-def table_of_entries(models: Mapping[str, Table], settings: Schema) -> Table | None:
+def table_of_entries(models: Mapping[str, Table], request: ReadRequest) -> Table | None:
     """Return the entries as one table if some of them are evidently not models; else None."""
     columns = _columns_of(models)
     if not columns:
         return None
-    is_said = not {*settings.keys}.isdisjoint(columns)
-    if not (is_said or called_true(columns) or _has_id_or_cost(columns) or _is_long(columns)):
+    is_said = not {*request.parts[0].keys}.isdisjoint(columns)
+    if not is_said and _are_all_referred_to(columns, request):
+        return None
+    if not (
+        is_said or _has_truth(models, request) or _has_id_or_cost(columns) or _is_long(columns)
+    ):
         return None
     index = [one for one in next(iter(models.values())).columns[:-1] if one.name not in columns]
     given_names = {name: name for name in columns}
     return Table(Path(ALL_MODELS), (*index, *columns.values()), given_names=given_names)
+
+
+def _are_all_referred_to(names: Collection[str], request: ReadRequest) -> bool:
+    """Return whether the user's weights or liars need every entry to be a model."""
+    return len(names) - 1 in request.voters or all(name in request.voters for name in names)
+
+
+def _called_true(models: Mapping[str, Table], request: ReadRequest) -> list[str]:
+    """Return the entries that are called like true labels, and that the user takes for no model."""
+    if not any(called_true([name]) for name in models) or _are_all_referred_to(models, request):
+        return []
+    # Beside features that are called x and z, y has the true labels.
+    descriptions = [name for name in descriptions_among(models) if not called_true([name])]
+    true = called_true(without_letter_y([name for name in models if name not in descriptions]))
+    return [name for name in true if name not in request.voters]
+
+
+def _has_truth(models: Mapping[str, Table], request: ReadRequest) -> bool:
+    """Return whether an entry has the true labels.
+
+    A word such as ``reference`` can also name a model.  By itself it never takes away a voter
+    without whom the others would be too few to outvote anybody.
+    """
+    true = _called_true(models, request)
+    others = [name for name in models if name not in true]
+    is_needed = len(others) < max(3, 3 * (request.faults or 0) + 1) <= len(models)
+    if not (true and all(map(can_name_a_voter, true))) or request.truth is None:
+        return bool(true)
+    if len(others) < 2 or (is_needed and request.faults):
+        return False
+    if not is_needed:
+        return True
+    is_series = len({*map(series_of, others)}) == 1
+    return is_series or are_called_voters(others) or _is_hardly_outvoted(true[0], models)
+
+
+def _is_hardly_outvoted(name: str, models: Mapping[str, Table]) -> bool:
+    """Return whether two entries outvote the third far less often than it helps to outvote them.
+
+    So it is with the true labels, since two models seldom make the same mistake.
+    """
+    cells = {key: _cells(column) for key, column in _columns_of(models).items()}
+    rows = [row for row in zip(cells.pop(name), *cells.values(), strict=True) if all(row)]
+    split = [row for row in rows if len({*row}) == 2]
+    outvoted, count = sum(row.count(row[0]) == 1 for row in split), len(split)
+    # Of three models that are alike, each is the outvoted one in a third of these samples.
+    ways = sum(comb(count, times) * 2 ** (count - times) for times in range(outvoted + 1))
+    return bool(_RARE * ways < 3**count)
+
+
+def voters_called_true(models: Mapping[str, Table], request: ReadRequest) -> list[str]:
+    """Return a warning for each entry that votes although it may have the true labels."""
+    return [
+        f"{name} votes as a model; if it has the true labels, say so with {setting('truth', name)}"
+        for name in (_called_true(models, request) if _columns_of(models) else ())
+    ]
 
 
 def _is_long(columns: Mapping[str, Column]) -> bool:

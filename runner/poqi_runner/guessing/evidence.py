@@ -6,6 +6,7 @@ numbers are scores, and no likelier field left out.  Each test returns its doubt
 
 import re
 from collections.abc import Iterable, Sequence
+from functools import reduce
 from typing import cast
 
 import numpy as np
@@ -16,7 +17,7 @@ from poqi_runner.formats.cells import are_integers, as_numbers, decimals
 from poqi_runner.formats.coded import Coded, Indices, objects_of, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Rows, Table, thinned
-from poqi_runner.guessing.layout import LayoutError
+from poqi_runner.guessing.layout import Doubt, LayoutError
 from poqi_runner.guessing.samples import split_samples
 from poqi_runner.guessing.statistics import compete, constant_sum, kind_of_cells
 from poqi_runner.guessing.voters import (
@@ -30,7 +31,15 @@ from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.classes.scores import ONE_NUMBER, looked_at, sum_to
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.answers import ModelAnswers, most
-from poqi_runner.reading.names import COSTS, ColumnRole, called_true, role_by_name, words_of
+from poqi_runner.reading.names import (
+    ANSWERS,
+    COSTS,
+    SCORES,
+    ColumnRole,
+    called_true,
+    role_by_name,
+    words_of,
+)
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.votes import SparseVotes
 
@@ -46,12 +55,6 @@ _COMPARED = 10_000
 _MOST_MODELS = 30
 """Maximum number of models among which one is looked for that is computed from the others."""
 
-_SCORES = re.compile(r"\b(p|prob(s|a|ability|abilities)?|logits?|sigmoid|softmax)\b")
-"""Pattern for words in the name of a field which say that its numbers score a class."""
-
-_ANSWERS = re.compile(r"\b(answer|label|pred\w*|verdict|decision|vote|choice|judge?ment)s?\d*\b")
-"""Pattern for words in the name of a field which say that it has answers."""
-
 
 def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
     """Assemble the answers that inference has found, unless they are in doubt.
@@ -64,8 +67,10 @@ def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
     models = [model for model in found.models if not model.fault]
     _check_texts(models, table, request.kind)
     _ask(_one_model(found, table) or _likelier_field(found, models), table)
+    warnings = []
     if not request.models_in:
-        _ask(voters_left_out(found, table) or several_voters_in_a_file(found), table)
+        warnings += _weighed(voters_left_out(found, table, request.parts[0].truth), table)
+        warnings += _weighed(several_voters_in_a_file(found), table)
     if not (request.kind or request.models_in):
         _ask(_votes_as_scores(found, table), table)
     reading = assembled(found, request)
@@ -77,17 +82,21 @@ def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
         _ask(keys_as_voters(found, table), table)
     if len(found.models) == 1:
         return reading.with_warning(f"{table.path} has only one model, so nothing is voted on")
-    split = None if request.parts[0].sample else split_samples(found, reading.samples)
-    if split is None:
-        return reading
-    if split.is_sure:
-        raise LayoutError(split.doubt, table)
-    return reading.with_warning(f"{split.doubt}; if they are, give a schema without this key")
+    if not request.parts[0].sample:
+        warnings += _weighed(split_samples(found, reading.samples), table)
+    return reduce(LoadedAnswers.with_warning, warnings, reading)
 
 
 def _ask(doubt: str, table: Table) -> None:
     if doubt:
         raise LayoutError(doubt, table)
+
+
+def _weighed(doubt: Doubt | None, table: Table) -> list[str]:
+    """Ask about a doubt that is sure, and return the warning for another."""
+    if doubt and doubt.is_sure:
+        _ask(doubt.reason, table)
+    return [doubt.reason] if doubt else []
 
 
 def _says(words: re.Pattern[str], paths: Iterable[str]) -> bool:
@@ -146,7 +155,7 @@ def _votes_as_scores(found: Found, table: Table) -> str:
         others
         or model.role != "scores"
         or not model.array.size
-        or _says(_SCORES, found.schemas[0].scores)
+        or _says(SCORES, found.schemas[0].scores)
     ):
         return ""
     rows = looked_at(model.array.reshape(model.rows, -1))
@@ -160,10 +169,10 @@ def _likelier_field(found: Found, models: Sequence[ModelAnswers]) -> str:
     paths = [path for schema in found.schemas for path in schema.values]
     paths += [path for schema in found.schemas if schema.scores for path in schema.answer]
     taken = [*paths, *(model.alias for model in models)]
-    if len(models) < 2 or _says(_ANSWERS, taken) or _says(_SCORES, taken):
+    if len(models) < 2 or _says(ANSWERS, taken) or _says(SCORES, taken):
         return ""
     first, *others = sorted(models, key=lambda model: -model.rows)[:5]
-    names = [name for name, key in found.used.items() if not key and _says(_ANSWERS, [name])]
+    names = [name for name, key in found.used.items() if not key and _says(ANSWERS, [name])]
     # In a table with columns for each model, a single such field can be the true labels.
     is_wide = len(names) > 1 and len(found.files.models) == 1 and not found.schemas[0].model
     for name in names:
@@ -203,7 +212,7 @@ def _not_scores(found: Found, models: Sequence[ModelAnswers], table: Table) -> s
     fields = [name for name, key in found.used.items() if key == "scores"]
     if (
         not scored
-        or _says(_SCORES, fields)
+        or _says(SCORES, fields)
         or (_is_array(found, table) and not _says(COSTS, fields))
     ):
         return ""
@@ -301,7 +310,7 @@ def _no_vote(found: Found, reading: LoadedAnswers, table: Table, kind: str | Non
             )
         if 100 * agreeing <= shared:
             return f"{subject} hardly ever give the same answer"
-    is_described = _says(_ANSWERS, values) or _says(_SCORES, found.used)
+    is_described = _says(ANSWERS, values) or _says(SCORES, found.used)
     if are_many and len(np.unique(label)) == 1 and kind is None and not is_described:
         if unused or (reading.sources[0].kind == "logits" and not _is_array(found, table)):
             return f"{subject} give one answer to all samples in {', '.join(values[:3])}"

@@ -45,6 +45,7 @@ from poqi_runner.reading.names import (
     called_true,
     is_model,
     names_samples,
+    without_letter_y,
 )
 from poqi_runner.reading.schema import Schema
 from poqi_runner.reading.spelling import are_consecutive
@@ -251,7 +252,8 @@ def _free_columns(table: Table, shared: SharedColumns) -> list[Column]:
     said = {options.index_col, options.label_col, options.models_in}
     free = [one for one in table.columns if one.name not in said and not _is_key(one, table)]
     # A tag can have any name, even "target".
-    true = [] if options.kind == "multilabel" else called_true([one.name for one in free])
+    names = without_letter_y([one.name for one in free])
+    true = [] if options.kind == "multilabel" else called_true(names)
     if len(true) == len(free) and any(is_model(one.name) for one in table.columns):
         return free  # In a long table, the only column left has the answers, even as "label".
     return [one for one in free if one.name not in true]

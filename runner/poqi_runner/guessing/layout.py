@@ -127,6 +127,13 @@ class LayoutError(DataError):
         self.layouts = layouts
 
 
+class Doubt(NamedTuple):
+    """Reason to doubt a reading.  PoQI asks if it ``is_sure``, and otherwise warns."""
+
+    reason: str
+    is_sure: bool = True
+
+
 @dataclass(frozen=True, eq=False)
 class SharedColumns:
     """What is known about a group of tables with the same columns, for inferring their layout.

@@ -11,6 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from poqi_runner.formats.coded import are_distinct, texts_of
+from poqi_runner.guessing.layout import Doubt
 from poqi_runner.guessing.statistics import agreement_of_models, scores_of
 from poqi_runner.kinds.assembly import Found
 from poqi_runner.kinds.checks import SIGNIFICANT
@@ -26,14 +27,7 @@ _ROWS = 2000
 _POSITION = "the order of the rows"
 
 
-class Split(NamedTuple):
-    """Doubt about a key; ``is_sure`` if the answers show that it splits samples."""
-
-    doubt: str
-    is_sure: bool
-
-
-def split_samples(found: Found, samples: int) -> Split | None:
+def split_samples(found: Found, samples: int) -> Doubt | None:
     """Look for rows that are one sample by their order or by another field, but not by the key.
 
     ``samples`` is the number of samples that the key gives.
@@ -58,9 +52,9 @@ def split_samples(found: Found, samples: int) -> Split | None:
         )
         # One pair of many can agree by chance, so the bar is higher than for one test.
         if max(_agreement(*pair) for pair in pairs) > 1.5 * SIGNIFICANT:
-            return Split(doubt, is_sure=True)
+            return Doubt(doubt)
         if not is_meant:
-            unsure = unsure or Split(doubt, is_sure=False)
+            unsure = unsure or Doubt(f"{doubt}; if they are, give a schema without this key", False)
     return unsure
 
 

@@ -38,6 +38,7 @@ from poqi_runner.reading.names import (
     names_samples,
     role_by_name,
     true_columns,
+    without_letter_y,
     words_of,
 )
 from poqi_runner.reading.schema import Schema
@@ -266,7 +267,8 @@ def _true_among(
     Raises:
         LayoutError: one of them has the true labels, and it is unclear which.
     """
-    true = true_columns(group) or [name for name in group if name in shared.equal_columns]
+    true = true_columns(without_letter_y(group))
+    true = true or [name for name in group if name in shared.equal_columns]
     if not (true or shared.options.label_col or shared.label_count):
         _ask_for_true_labels(table, group, compared)
     return true

@@ -9,6 +9,7 @@ Indonesian.  So columns of fractions always count as outputs, regardless of thei
 import re
 from collections.abc import Collection
 from enum import StrEnum
+from string import ascii_lowercase
 
 
 class ColumnRole(StrEnum):
@@ -87,7 +88,7 @@ _TRUE_ANSWERS = re.compile(
 """Pattern for names of columns with the true answers, such as ``correct answer``.  Applies only if
 models answer with labels or texts."""
 
-_ANSWERS = re.compile(
+_ALL_ANSWERS = re.compile(
     r"(answer|label|vote|response|output|prediction|pred|choice|verdict|completion|class)s?"
 )
 """Pattern for names of columns with the answers of all models, such as ``response``.  Applies only
@@ -95,6 +96,17 @@ to tables with one row per answer."""
 
 _TRUE_OR_MODEL = re.compile("answer( key)?")
 """Pattern for names of columns that could contain either the true answers or a model's."""
+
+_TRUE_OR_VOTER = re.compile(
+    "y|label|class|category|answer|reference|solution|right|correct|target|gold"
+)
+"""Pattern for those names of true labels that are ordinary words, and can also name a model."""
+
+SCORES = re.compile(r"\b(p|prob(s|a|ability|abilities)?|logits?|sigmoid|softmax)\b")
+"""Pattern for words in the name of a field which say that its numbers score a class."""
+
+ANSWERS = re.compile(r"\b(answer|label|pred\w*|verdict|decision|vote|choice|judge?ment)s?\d*\b")
+"""Pattern for words in the name of a field which say that it has answers."""
 
 _OPTIONS = re.compile(r"(answer )?(options|choices|candidates)")
 """Pattern for names of columns with the possible answers to each question."""
@@ -132,7 +144,7 @@ def has_answers(name: str) -> bool:
 
     Meant for tables with one row per answer.
     """
-    return _ANSWERS.fullmatch(words_of(name)) is not None
+    return _ALL_ANSWERS.fullmatch(words_of(name)) is not None
 
 
 def called_true(names: Collection[str]) -> list[str]:
@@ -154,6 +166,28 @@ def true_columns(names: Collection[str]) -> list[str]:
     """Return the columns that are :func:`called_true`, unless no other is left for a model."""
     true = called_true(names)
     return true if len(true) < len(names) else []
+
+
+def without_letter_y(voters: Collection[str]) -> list[str]:
+    """Drop ``y`` from the names of voters if it is only a letter, as between ``x`` and ``z``."""
+    letters = sorted(map(words_of, voters))
+    is_run = len(letters) > 1 and f" {' '.join(letters)} " in f" {' '.join(ascii_lowercase)} "
+    is_letter = (is_run and all(letters)) or {"x", "z"} <= {*letters}
+    return [name for name in voters if not (is_letter and words_of(name) == "y")]
+
+
+def can_name_a_voter(name: str) -> bool:
+    """Return whether a name that is :func:`called_true`, such as ``reference``, leaves a doubt."""
+    return _TRUE_OR_VOTER.fullmatch(words_of(name)) is not None
+
+
+def are_called_voters(names: Collection[str]) -> bool:
+    """Return whether all names say that they have answers, as ``pred_svm`` and ``rater2`` do."""
+    words = [words_of(re.sub(r"\d", " ", name)) for name in names]
+    return all(
+        ANSWERS.search(own) or SCORES.search(own) or any(map(is_model, own.split()))
+        for own in words
+    )
 
 
 def marks_right_answers(name: str) -> bool:

@@ -48,8 +48,8 @@ class ReadRequest(NamedTuple):
         match: finds the option in a text; None for :func:`poqi.match_option`.
         text_type: what free texts state, if the user says so.
         faults: f, if the user has chosen it; no more models than this can add a picture.
-        has_voters: True if the user refers to the models, by their weights or as liars, so that
-            none may be taken for something else.
+        voters: the names and numbers by which the user refers to models, for their weights or as
+            liars.  These may not be taken for something else.
         needs_table: True if the caller needs a place for every vote, whose number is limited.
         hashes: gives the hash of each input by its name, if the user gives the inputs.
     """
@@ -69,7 +69,7 @@ class ReadRequest(NamedTuple):
     match: Match | None = None
     text_type: str | None = None
     faults: int | None = None
-    has_voters: bool = False
+    voters: tuple[object, ...] = ()
     needs_table: bool = False
     hashes: Callable[[], Mapping[str, bytes]] | None = None
 
