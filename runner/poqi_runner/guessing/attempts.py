@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from poqi_runner.errors import AmbiguousKindError, DataError
 from poqi_runner.formats.coded import text_of
-from poqi_runner.guessing.evidence import checked
+from poqi_runner.guessing.evidence import checked, with_result_checked
 from poqi_runner.guessing.guess import understood
 from poqi_runner.guessing.layout import Choice, Hints, LayoutError
 from poqi_runner.guessing.plain import plain_schemas
@@ -107,6 +107,10 @@ def _inferred(
     found = Found(
         models, used, proposal.files, proposal.schemas, proposal.layouts, find_truth, unread
     )
-    is_said = request.usecols or len(own) > len(rest)
-    reading = assembled(found, request) if is_said else checked(found, request)
+    if len(own) > len(rest):
+        reading = assembled(found, request)
+    elif request.usecols:
+        reading = with_result_checked(found, assembled(found, request), request)
+    else:
+        reading = checked(found, request)
     return replace(reading, answers=reading.answers._replace(guess=understood(reading)))

@@ -1,7 +1,8 @@
 """The one check that every guess passes.
 
 A reading needs two models or more, samples that they share, answers that vary, evidence that its
-numbers are scores, and no likelier field left out.  Each test returns its doubt, or "".
+numbers are scores, and no likelier field left out.  Last, its votes are tested, in
+:mod:`.result`.
 """
 
 import re
@@ -18,6 +19,7 @@ from poqi_runner.formats.coded import Coded, Indices, objects_of, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Rows, Table, thinned
 from poqi_runner.guessing.layout import Doubt, LayoutError
+from poqi_runner.guessing.result import doubts_about
 from poqi_runner.guessing.samples import split_samples
 from poqi_runner.guessing.statistics import compete, constant_sum, kind_of_cells
 from poqi_runner.guessing.voters import (
@@ -84,7 +86,23 @@ def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
         return reading.with_warning(f"{table.path} has only one model, so nothing is voted on")
     if not request.parts[0].sample:
         warnings += _weighed(split_samples(found, reading.samples), table)
-    return reduce(LoadedAnswers.with_warning, warnings, reading)
+    return with_result_checked(
+        found, reduce(LoadedAnswers.with_warning, warnings, reading), request
+    )
+
+
+def with_result_checked(
+    found: Found, reading: LoadedAnswers, request: ReadRequest
+) -> LoadedAnswers:
+    """Test the votes that a guess has led to, and add the warnings about them.
+
+    Raises:
+        LayoutError: the votes speak against the guess.
+    """
+    table = next(table for table in found.files.tables if table.columns)
+    for doubt in doubts_about(found, reading, request):
+        reading = reduce(LoadedAnswers.with_warning, _weighed(doubt, table), reading)
+    return reading
 
 
 def _ask(doubt: str, table: Table) -> None:
