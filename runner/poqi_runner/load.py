@@ -17,9 +17,11 @@ from numpy.typing import ArrayLike
 from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import markers_among
 from poqi_runner.formats.csv import lines_in
+from poqi_runner.formats.json import table_of_document
 from poqi_runner.formats.table import Table
 from poqi_runner.guessing.attempts import guessed
 from poqi_runner.guessing.entries import descriptions_among, table_of_entries, voters_called_true
+from poqi_runner.guessing.label_studio import are_tasks
 from poqi_runner.guessing.parts import pattern_of, with_ignored
 from poqi_runner.kinds.assembly import Found, assembled, no_vote_for
 from poqi_runner.kinds.boxes.tables import has_boxes
@@ -30,9 +32,10 @@ from poqi_runner.kinds.pictures import GivenPictures
 from poqi_runner.kinds.registry import ANSWER_KINDS
 from poqi_runner.models.result import AskedModels
 from poqi_runner.models.tables import described, files_of
-from poqi_runner.reading.containers import by_model, table_of_all, tables_of_models
+from poqi_runner.reading.containers import ALL_MODELS, by_model, table_of_all, tables_of_models
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.files import GivenFiles, files_in, options_for, root_of
+from poqi_runner.reading.paths import with_counted_models
 from poqi_runner.reading.request import ReadProgress, ReadRequest, column_of_models, unwatched
 from poqi_runner.reading.schema import SCHEMA_FILE, GivenSchema, Schema, schemas_of
 
@@ -149,6 +152,8 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
     """Read answers that are in Python."""
     options = options_for(request.parts)
     table = table_of_all(source, request.parts[0], options)
+    if table is None and are_tasks(source):
+        table = table_of_document(Path(ALL_MODELS), source, options)._replace(given_names={})
     if table is not None:
         return _read_table(table, request)
     models, are_named = by_model(source)
@@ -200,6 +205,8 @@ def _with_files(schema: Schema, files: GivenFiles, request: ReadRequest) -> Sche
     """Fill into a user's schema what she has left to the folder: the files, and the true labels."""
     if not schema.model and (column := column_of_models(request.models_in)) is not None:
         schema = schema._replace(model=(column,))
+    if len(files.tables) == 1:
+        schema = with_counted_models(schema, files.tables[0])
     if files.truth is not None:
         schema = schema._replace(labels=files.place_of(files.truth.path))
     if schema.files or not files.folders:

@@ -6,9 +6,10 @@ from poqi_runner.errors import AmbiguousKindError, DataError
 from poqi_runner.formats.coded import text_of
 from poqi_runner.guessing.evidence import checked, with_result_checked
 from poqi_runner.guessing.guess import understood
+from poqi_runner.guessing.label_studio import proposed_for_exports
 from poqi_runner.guessing.layout import Choice, Hints, LayoutError
 from poqi_runner.guessing.plain import plain_schemas
-from poqi_runner.guessing.proposal import propose
+from poqi_runner.guessing.proposal import ProposedSchemas, propose
 from poqi_runner.guessing.questions import asked, asked_for_kind, with_way_forward
 from poqi_runner.guessing.truth import find_truth
 from poqi_runner.kinds.assembly import Found, assembled
@@ -26,6 +27,8 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
     Raises:
         DataError: no schema fits, or only the user can choose one.
     """
+    if (export := proposed_for_exports(files, request)) is not None:
+        return _exported(export, request)
     try:
         return _without_asking(files, request, unread)
     except LayoutError as question:
@@ -34,6 +37,17 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
         raise asked_for_kind(question, files) from None
     except DataError as error:
         raise error if request.kind else with_way_forward(error, files) from None
+
+
+def _exported(export: ProposedSchemas, request: ReadRequest) -> LoadedAnswers:
+    """Read what a known tool has exported.  Its fields are documented, so no check is needed."""
+    schemas, files, layouts = export
+    found = Found(*select(schemas, files.tables), files, schemas, layouts, find_truth)
+    reading = assembled(found, request)
+    if len(found.models) == 1:
+        path = files.tables[0].path
+        reading = reading.with_warning(f"{path} has only one annotator, so nothing is voted on")
+    return replace(reading, answers=reading.answers._replace(guess=understood(reading)))
 
 
 def _without_asking(files: GivenFiles, request: ReadRequest, unread: int) -> LoadedAnswers:

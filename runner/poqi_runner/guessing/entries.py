@@ -7,7 +7,7 @@ frame.  Wrong answers do not show a table, as any entry may be a liar's.
 from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import replace
-from math import comb
+from math import log
 from pathlib import Path
 from statistics import median_low
 
@@ -31,8 +31,11 @@ from poqi_runner.reading.names import (
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.spelling import series_of
 
-_RARE = 10
-"""What chance gives less than once in so many tries counts as a sign, beside a telling name."""
+_OUTVOTED = 0.1
+"""Share of the votes of two against one in which two models outvote the true labels."""
+
+_LIKELIER = 3
+"""Likelihood ratio from which the answers bear out a name that suggests true labels."""
 
 
 def _columns_of(models: Mapping[str, Table]) -> dict[str, Column]:
@@ -81,9 +84,10 @@ def _called_true(models: Mapping[str, Table], request: ReadRequest) -> list[str]
     """Return the entries that are called like true labels, and that the user takes for no model."""
     if not any(called_true([name]) for name in models) or _are_all_referred_to(models, request):
         return []
-    # Beside features that are called x and z, y has the true labels.
-    descriptions = [name for name in descriptions_among(models) if not called_true([name])]
-    true = called_true(without_letter_y([name for name in models if name not in descriptions]))
+    # Beside features that are called x and z, and have far more values, y has the true labels.
+    counts = {name: len(own) for name, own in _values(_columns_of(models)).items()}
+    usual = min(max(count, 2) for name, count in counts.items() if called_true([name]))
+    true = called_true(without_letter_y([name for name in models if counts[name] <= 2 * usual]))
     return [name for name in true if name not in request.voters]
 
 
@@ -114,10 +118,11 @@ def _is_hardly_outvoted(name: str, models: Mapping[str, Table]) -> bool:
     cells = {key: _cells(column) for key, column in _columns_of(models).items()}
     rows = [row for row in zip(cells.pop(name), *cells.values(), strict=True) if all(row)]
     split = [row for row in rows if len({*row}) == 2]
-    outvoted, count = sum(row.count(row[0]) == 1 for row in split), len(split)
+    outvoted = sum(row.count(row[0]) == 1 for row in split)
     # Of three models that are alike, each is the outvoted one in a third of these samples.
-    ways = sum(comb(count, times) * 2 ** (count - times) for times in range(outvoted + 1))
-    return bool(_RARE * ways < 3**count)
+    for_truth = outvoted * log(_OUTVOTED) + (len(split) - outvoted) * log(1 - _OUTVOTED)
+    for_model = outvoted * log(1 / 3) + (len(split) - outvoted) * log(2 / 3)
+    return for_truth - for_model > log(_LIKELIER)
 
 
 def voters_called_true(models: Mapping[str, Table], request: ReadRequest) -> list[str]:

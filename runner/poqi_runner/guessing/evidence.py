@@ -33,6 +33,7 @@ from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.classes.scores import ONE_NUMBER, looked_at, sum_to
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.answers import ModelAnswers, most
+from poqi_runner.reading.field_list import values_by_path
 from poqi_runner.reading.names import (
     ANSWERS,
     COSTS,
@@ -158,12 +159,20 @@ def _one_model(found: Found, table: Table) -> str:
     (model,), unused = found.models, _unused(found, table)
     if model.role == "answer":
         has_place = bool(unused) or (not table.has_names and len(table.columns) > 1)
+        has_place = has_place or _has_lists_below(table)
     else:
         # Of two fields whose values repeat, one could name the models and one have their answers.
         columns = (table.scalars[name].coded for name in unused if name in table.scalars)
         has_place = sum(1 < len(column.values) < table.rows for column in columns) > 1
         has_place |= any(has_lists(column) for column in table.columns if column.name in unused)
     return f"{table.path} seems to have only one model" if has_place else ""
+
+
+def _has_lists_below(table: Table) -> bool:
+    """Return whether a document has a value for each row in nested fields that are no columns."""
+    if not (table.is_file and table.document and isinstance(table.document(), dict)):
+        return False
+    return any("/" in path and len([*cells]) >= table.rows for path, cells in values_by_path(table))
 
 
 def _votes_as_scores(found: Found, table: Table) -> str:

@@ -42,6 +42,7 @@ from poqi_runner.guessing.wide import (
 )
 from poqi_runner.reading.answers import usual
 from poqi_runner.reading.names import (
+    are_called_voters,
     called_true,
     is_model,
     names_samples,
@@ -95,13 +96,25 @@ def chosen_layout(shared: SharedColumns) -> TableLayout:
         outcomes.setdefault(one.outcome, one)
     if not outcomes:
         raise _no_layout_error(first, shared)
-    best, *others = outcomes.values()
-    if others and others[0].hints == best.hints:
+    best = next(iter(outcomes.values()))
+    tied = [one for one in outcomes.values() if one.hints == best.hints]
+    if len(tied) > 1 and (called := _only_one_called_voters(tied)):
+        return called
+    if len(tied) > 1:
         layouts = sorted(
             outcomes.values(), key=lambda one: (-one.hints, one.models_in != "columns")
         )
         raise LayoutError(_several_ways(first, layouts), first, layouts[:4])
     return best
+
+
+def _only_one_called_voters(layouts: Sequence[TableLayout]) -> TableLayout | None:
+    """Choose among separate groups of columns, if only one has names such as ``pred_svm``."""
+    names = [name for one in layouts for name in one.voters]
+    if not all(one.voters for one in layouts) or len({*names}) < len(names):
+        return None
+    called = {name for name in names if are_called_voters([name])}
+    return next((one for one in layouts if {*one.voters} == called), None)
 
 
 def _several_ways(table: Table, layouts: Sequence[TableLayout]) -> str:

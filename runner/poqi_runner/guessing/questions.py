@@ -3,9 +3,8 @@
 No complete schema is offered.  Where the guess is in doubt, its candidates are mostly wrong too.
 """
 
-from itertools import islice
-
 from poqi_common.terminal import table as text_table
+from poqi_common.words import first_of
 from poqi_runner.arrays import TooLargeError
 from poqi_runner.errors import AmbiguousKindError, DataError, OneNumberError, setting
 from poqi_runner.formats.registry import stem_of
@@ -15,17 +14,19 @@ from poqi_runner.guessing.layout import LayoutError
 from poqi_runner.guessing.parts import pattern_of
 from poqi_runner.kinds.classes.scores import ONE_NUMBER
 from poqi_runner.reading.containers import value_column
+from poqi_runner.reading.field_list import values_by_path
 from poqi_runner.reading.files import GivenFiles
-from poqi_runner.reading.paths import values_by_path
+from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.schema import Schema
 
-_MOST_FIELDS = 40
+_MOST_FIELDS = 100
 """Maximum number of fields that a question lists."""
 
 _HINTS_FOR_ONE_TABLE = (
     '# For a column for each model, leave out model, and let answer be "{model}" or their list.',
     '# For a row for each model, let answer be "{sample}", and leave out sample.',
     '# For a list of votes in each cell, let answer be "FIELD/{model}".',
+    '# For the lists FIELD/ann, FIELD/bob and so on, let answer be "FIELD/{model}" too.',
 )
 """Lines below the schema that the user can fill in, if one table has all models."""
 
@@ -48,14 +49,33 @@ _KINDS = {
 
 def _fields(table: Table) -> list[str]:
     """List the fields of a table, each with its number of values and the first of them."""
-    fields = [*islice(values_by_path(table), _MOST_FIELDS + 1)]
+    fields = [*values_by_path(table)]
     rows = [["field", "values", "examples"]]
-    for path, values in fields[:_MOST_FIELDS]:
-        rows.append([path, f"{len(values):,}", ", ".join(map(shortened, values[:3]))])
-    if len(fields) > _MOST_FIELDS:
-        rows.append(["...", "", ""])
+    for number, (path, cells) in enumerate(fields):
+        # In a wide table, the answers are often the last columns.
+        if min(number, len(fields) - 1 - number) < _MOST_FIELDS // 2:
+            values = [*dict.fromkeys(cells)]
+            rows.append([path, f"{len(values):,}", ", ".join(map(shortened, values[:3]))])
+        elif number == _MOST_FIELDS // 2:
+            rows.append([f"... {len(fields) - _MOST_FIELDS:,} more", "", ""])
     lines = text_table(rows).splitlines()
     return ["", *(f"  {line}".rstrip() for line in lines), ""] if fields else []
+
+
+def _about_tags(table: Table) -> list[str]:
+    """Name the kind of answers that lists of labels can be."""
+    lists = [
+        path_of(column.name)
+        for column in table.columns
+        if (column.is_nested and not column.problem and any(column.coded.values))
+        or (len(column.shape) == 2 and column.cells.dtype.kind == "U")
+    ]
+    if not lists:
+        return []
+    return [
+        f"If the lists in {first_of(lists, 3)} are tags, of which a sample can have several, use "
+        f"{setting('kind', 'multilabel')}."
+    ]
 
 
 def asked(doubt: str, table: Table, files: GivenFiles) -> DataError:
@@ -72,6 +92,7 @@ def asked(doubt: str, table: Table, files: GivenFiles) -> DataError:
         blank = blank._replace(files=(place,))
     lines = [
         f"{doubt}.",
+        *_about_tags(table),
         *_fields(table),
         f"Fill in this schema, and {how_to_give()}:",
         "",

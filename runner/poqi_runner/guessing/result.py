@@ -18,7 +18,6 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Coded, Indices, are_distinct, occurrences, texts_of
-from poqi_runner.formats.table import Table
 from poqi_runner.guessing.layout import Doubt
 from poqi_runner.guessing.statistics import argmax_of
 from poqi_runner.kinds.assembly import Found, assembled
@@ -124,17 +123,15 @@ def _steady_voters(found: Found, votes: dict[str, Indices]) -> Iterator[Doubt]:
     steady = [name for name, share in shares.items() if not share]
     if 2 * len(steady) <= len(votes):
         return
-    are_columns = len(found.files.models) == 1 and not found.schemas[0].model
-    if (are_columns and max(shares.values()) > _RARE) or _has_other_answers(found):
+    is_wide = len(found.files.models) == 1 and not found.schemas[0].model
+    is_outvoted = is_wide and (max(shares.values()) > _RARE or _has_unused_lists(found))
+    if is_outvoted or _has_unused_votes(found):
         yield Doubt(f"most voters never vary: {first_of(steady, 5)}; they may not be models")
 
 
-def _has_other_answers(found: Found) -> bool:
-    """Return whether unused fields can have votes: in lists, or in a column for each model."""
+def _has_unused_votes(found: Found) -> bool:
+    """Return whether unused fields vary and agree, as the votes of models do."""
     unused = [name for name, key in found.used.items() if not key]
-    table = next(table for table in found.files.tables if table.columns)
-    if _has_records(table) or any(one.is_nested for one in table.columns if one.name in unused):
-        return True
     # In one table, several columns would have the votes.  Otherwise each model has its own cells.
     models = [model for model in found.models if not model.fault][:_KEY_MODELS]
     columns = {
@@ -149,14 +146,12 @@ def _has_other_answers(found: Found) -> bool:
     return any(_do_agree(*pair) for pair in combinations(others, 2))
 
 
-def _has_records(table: Table) -> bool:
-    """Return whether the rows of a table have lists of several records, as of annotations."""
-    rows = table.document() if table.document and table.is_file else None
-    return isinstance(rows, list) and any(
-        isinstance(cell, list) and len(cell) > 1 and isinstance(cell[0], dict)
-        for row in rows[:100]
-        if isinstance(row, dict)
-        for cell in row.values()
+def _has_unused_lists(found: Found) -> bool:
+    """Return whether a table has lists of records, as of annotations, that are not used."""
+    return any(
+        column.is_nested and column.problem and not found.used.get(column.name)
+        for table in found.files.tables
+        for column in table.columns
     )
 
 

@@ -135,7 +135,12 @@ class LoadedAnswers:
         is_wide = all(
             len(schema.scores) > 1 or "/" not in "".join(schema.scores) for schema in self.schemas
         )
+        # A column can also have all scores of a model, such as those of the second of two classes.
+        models = {*self.names, *self.aliases.values()}
+        is_wide = is_wide and not any("{model}" in "".join(one.scores) for one in self.schemas)
         for name, key in self.used.items():
+            if key == "scores" and name in models:
+                continue
             if key in _ROLES:
                 roles[name] = _ROLES[key]
             elif key == "scores" and name and is_wide and not (roles and self.answers.classes):

@@ -1,8 +1,10 @@
 """Take the answers of each model out of tables, as a schema says.  Nothing here is a guess."""
 
+import json
 import re
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cache, cached_property
 from itertools import accumulate, chain
@@ -12,7 +14,7 @@ import numpy as np
 
 from poqi_common.words import first_of
 from poqi_runner.arrays import AnyArray, rows_in_order, side_by_side, zeros
-from poqi_runner.errors import DataError
+from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import as_numbers, is_missing, is_number_or_missing, not_a_number
 from poqi_runner.formats.coded import (
     Coded,
@@ -28,8 +30,10 @@ from poqi_runner.formats.nested import elements_in, with_one_cell_in_a_row
 from poqi_runner.formats.registry import stem_of
 from poqi_runner.formats.table import Column, Table
 from poqi_runner.reading.answers import ModelAnswers
+from poqi_runner.reading.field_list import values_by_path
 from poqi_runner.reading.paths import (
     ROW,
+    WHOLE,
     Captured,
     MatchedField,
     captured,
@@ -38,7 +42,6 @@ from poqi_runner.reading.paths import (
     fields_at,
     names_beside,
     path_of,
-    paths_in,
     unfolded,
 )
 from poqi_runner.reading.replies import Extracted, extracted, part_of
@@ -50,7 +53,7 @@ _MOST_PADDED = 1 << 27
 Beyond it, the model votes for its best class and its scores are dropped.
 """
 
-_SHOWN = 30
+_SHOWN = 60
 """Maximum number of paths that an error lists."""
 
 
@@ -391,7 +394,11 @@ class _Reader:
         found = self._with_records(found)
         if found.role == "answer" and first.labels is None:
             if first.is_nested:
-                problem = first.problem or "has lists or sets of labels where one answer must be"
+                problem = first.problem or (
+                    "has lists or sets of labels where one answer must be; if they are tags, of "
+                    f"which a sample can have several, use {setting('kind', 'multilabel')}, or "
+                    "tags in place of answer in a schema"
+                )
                 raise DataError(f"{self._table.path} {problem}")
             return replace(found, values=self._votes(first))
         classes = self._key("class", first.shape[0])
@@ -527,6 +534,8 @@ class _Reader:
             return None
 
         def tags(cell: Hashable) -> frozenset[Hashable] | None:
+            if field := self._schema.json_field:
+                cell = _list_in(cell, field)
             if isinstance(cell, tuple | frozenset):
                 return frozenset(cell)
             if column.is_nested or (text_of(cell) and self._is_missing(cell)):
@@ -566,20 +575,17 @@ class _Reader:
         return array, problem
 
 
+def _list_in(cell: Hashable, field: str) -> Hashable:
+    """Return the list that a text in JSON has in a field; any other cell is one tag."""
+    with suppress(ValueError, TypeError, KeyError, RecursionError):
+        if isinstance(tags := json.loads(text_of(cell))[field], list):
+            return tuple(map(text_of, tags))
+    return cell
+
+
 def known(table: Table) -> str:
     """List the paths that a schema can use in a table."""
-    paths = [*(path_of(one.name) for one in table.columns), *map(path_of, table.skipped)]
-    document = (
-        table.document
-        and table.is_file
-        and table.path.suffix.startswith(".json")
-        and table.document()
-    )
-    if isinstance(document, list | dict):
-        paths = [
-            *filter(None, paths_in(document[0] if isinstance(document, list) else document))
-        ] or paths
-    return first_of(paths, _SHOWN)
+    return first_of([path for path, _ in values_by_path(table)] or [WHOLE], _SHOWN)
 
 
 def _side_by_side(arrays: Sequence[AnyArray]) -> AnyArray:

@@ -3,16 +3,15 @@
 import re
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache, reduce
-from itertools import islice
 from typing import NamedTuple, TypeAlias
 
 import numpy as np
 
 from poqi_runner.errors import DataError
-from poqi_runner.formats.coded import Coded
+from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.header import is_unnamed, name_by_index
 from poqi_runner.formats.json import excess_of
-from poqi_runner.formats.nested import column_of_objects
+from poqi_runner.formats.nested import column_of_objects, is_scalar
 from poqi_runner.formats.table import Column, Table
 from poqi_runner.reading.schema import Schema
 
@@ -27,8 +26,8 @@ ROW = "{row}"
 
 _WILD = re.compile(r"(\{(?:model|sample|class)\}|\*\*/|\*)")
 
-_SHOWN_NUMBERS = 8
-"""Number of the first elements by which lists in cells are shown and told apart."""
+_CONDITION = re.compile(r"\*\[([^=!\]]+)(!?)=(.*)\]")
+"""Pattern for a step such as ``*[type=choices]``: the elements whose field has this value."""
 
 _NOTHING = object()
 """Stands for the value at a path that does not exist."""
@@ -127,7 +126,7 @@ def use_of(schema: Schema, name: str) -> str:
         return "texts"
     if not any(map(reaches, schema.values)):
         return ""
-    is_in_text = schema.role == "number" and schema.has_replies
+    is_in_text = schema.role in ("number", "tags") and schema.has_replies
     return "texts" if schema.role == "answer" or is_in_text else "numbers"
 
 
@@ -244,8 +243,12 @@ def _walk(match: _Match, steps: Sequence[str], at: str, schema: Schema) -> Itera
             inner = _Match((*match.nodes, child), match.captured)
             yield from _walk(inner, steps[1:], f"{at}{step}/", schema)
         return
+    if condition := _CONDITION.fullmatch(step):
+        step = "*"
     keys, is_whole = schema.keys, _WILD.fullmatch(step) is not None
     for key, child in _children(node):
+        if condition and not _fulfils(child, *condition.groups()):
+            continue
         # A placeholder that is a whole key keeps the key's type, such as a number.
         parts = {step[1:-1]: key} if is_whole else captured(step, str(key))
         path = f"{at}{key}"
@@ -256,6 +259,12 @@ def _walk(match: _Match, steps: Sequence[str], at: str, schema: Schema) -> Itera
         ):
             inner = _Match((*match.nodes, child), {**match.captured, **parts})
             yield from _walk(inner, steps[1:], f"{path}/", schema)
+
+
+def _fulfils(node: object, field: str, negation: str, wanted: str) -> bool:
+    value = _child(node, field)
+    text = str(value).lower() if isinstance(value, bool) else text_of(value)
+    return (text == wanted) != bool(negation)
 
 
 def unfolded(table: Table, schema: Schema) -> Table:
@@ -270,6 +279,8 @@ def unfolded(table: Table, schema: Schema) -> Table:
     # Only one path is walked, so the others would be read only where that one has a value.
     if len(schema.values) > 1 and not table.columns and (excess := excess_of(document)):
         raise DataError(f"{table.path} {excess}")
+    if isinstance(document, Mapping) and (lists := _lists_as_columns(document, table, schema)):
+        return table._replace(columns=lists, document=None)
     steps = max(schema.values, key=is_pattern).split("/")
     rows = [*_matches(document, steps, schema)]
     columns = _columns_of_matches([match for _, match in rows], steps, schema)
@@ -280,6 +291,61 @@ def unfolded(table: Table, schema: Schema) -> Table:
         columns.append(Column(ROW, np.array([number for number, _ in rows])))
         skipped = _unreached(table, schema)
     return table._replace(columns=tuple(columns), skipped=skipped, document=None)
+
+
+def with_counted_models(schema: Schema, table: Table) -> Schema:
+    """Count the elements of a list as models, if a lone table has no other place for them.
+
+    So ``annotations/*/label`` becomes ``annotations/{model}/label``.
+    """
+    if len(schema.answer) != 1 or schema.role != "answer" or schema.model or not table.document:
+        return schema
+    outer, star, inner = f"{schema.answer[0]}/".partition("/*/")
+    if not star or "{" in outer + inner or any(map(is_pattern, (outer, *schema.keys))):
+        return schema
+    records = table.document()
+    lists = (reduce(_child, outer.split("/"), record) for _, record in _children(records))
+    if isinstance(records, list) and any(isinstance(one, list) and len(one) > 1 for one in lists):
+        return schema._replace(answer=(f"{outer}/{{model}}/{inner}".removesuffix("/"),))
+    return schema
+
+
+def _lists_as_columns(
+    document: Mapping[object, object], table: Table, schema: Schema
+) -> tuple[Column, ...]:
+    """Return columns if each model has one list in the document, with a cell for each sample.
+
+    Raises:
+        DataError: a list of the samples' names does not fit those of the answers.
+    """
+    paths = (*schema.values, *schema.keys)
+    if schema.kind == "masks" or any(is_pattern(one.replace("{model}", "")) for one in paths):
+        return ()
+    found: dict[str, list[object]] = {}
+    for path in paths:
+        steps = path.split("/")
+        for match in _walk(_Match((document,), {}), steps, "", schema):
+            name = path.replace("{model}", str(match.captured.get("model")))
+            cells = match.nodes[-1]
+            if isinstance(cells, list | tuple | np.ndarray) and len(cells):
+                if path in schema.values and not _is_cell(cells[0], schema):
+                    return ()
+                found[name] = [*cells]
+            elif path in schema.values:
+                return ()
+    if not found:
+        return ()
+    rows = len(next(iter(found.values())))
+    odd = next((name for name, cells in found.items() if len(cells) != rows), None)
+    if odd is not None and (schema.sample or schema.model):
+        raise DataError(f"{table.path} has {len(found[odd])} cells in {odd}, and {rows} elsewhere")
+    beside = [one for one in table.columns if one.shape[0] == rows and one.name not in found]
+    return (*(column_of_objects(name, cells) for name, cells in found.items()), *beside)
+
+
+def _is_cell(node: object, schema: Schema) -> bool:
+    """Return whether something is one sample's answer: a list for scores and tags, else a value."""
+    return is_scalar(node) != (schema.role in ("scores", "tags"))
 
 
 def _matches(
@@ -359,37 +425,3 @@ def _beside(match: _Match, steps: Sequence[str], own: Sequence[str]) -> object:
     for step in own[shared:]:
         node = _child(node, match.captured.get(step[1:-1], step) if _WILD.fullmatch(step) else step)
     return node
-
-
-def values_by_path(table: Table) -> Iterator[tuple[str, list[str]]]:
-    """Yield each path that a schema can use in a table, with the distinct values there."""
-    records = table.document() if table.document else None
-    if isinstance(records, list) and records and isinstance(records[0], Mapping):
-        for path in filter(None, paths_in(records[0])):
-            nodes = (reduce(_child, path.split("/"), record) for record in records)
-            texts = (str(node) for node in nodes if node is not _NOTHING and node is not None)
-            yield path, [*filter(None, dict.fromkeys(texts))]
-        return
-    for column in table.columns:
-        if len(column.shape) == 1:
-            yield path_of(column.name), [*filter(None, map(str, column.texts.values))]
-        elif column.labels is not None:
-            pairs = (
-                zip(*row, strict=True) for row in zip(column.labels, column.cells, strict=True)
-            )
-            cells = (" ".join(f"{label}:{score:g}" for label, score in row) for row in pairs)
-            yield path_of(column.name), [*dict.fromkeys(cells)]
-        elif column.name:
-            rows = column.cells.reshape(column.shape[0], -1)[:, :_SHOWN_NUMBERS].tolist()
-            yield column.name, [*dict.fromkeys(map(str, rows))]
-
-
-def paths_in(node: object, at: str = "") -> Iterator[str]:
-    """Yield paths that lead to the values in nested data, following each list's first element."""
-    children = [*islice(_children(node), 50)]
-    if not isinstance(node, Mapping):
-        children = [one for one in children[:1] if isinstance(one[1], Mapping)]
-    if not children:
-        yield at.rstrip("/")
-    for key, child in children:
-        yield from paths_in(child, f"{at}{key}/")

@@ -100,7 +100,7 @@ def test_true_labels_are_not_offered_as_answers_in_any_order_of_rows(tmp_path: P
         (tmp_path / f"{name}.jsonl").write_text("\n".join(map(json.dumps, records)))
     question = question_about(tmp_path, "which may be the true labels")
     assert "'answer': 'label'" not in question
-    assert re.search(r"runs/0/said +3 ", question)
+    assert re.search(r"runs/\*/said +3 ", question)
 
 
 def test_numbers_whose_order_never_changes_are_no_scores(tmp_path: Path) -> None:
@@ -139,8 +139,12 @@ def test_one_file_has_one_vote_beside_others(
     for name in MODELS:
         (tmp_path / f"{name}.csv").unlink()
     pd.DataFrame({"id": IDS, "answer": PETS[VOTES[0]]}).to_csv(tmp_path / "ann.csv", index=False)
+    for lies in [VOTES[1]] * 3, (VOTES[1:] + 1) % 3:
+        file_of(tmp_path, **dict(zip("uvw", PETS[lies], strict=True)))
+        question_about(tmp_path, "all.csv would have 3 of the 4 votes")
     file_of(tmp_path, **dict(zip("uvw", PETS[VOTES[1:]], strict=True)))
-    question_about(tmp_path, "all.csv would have 3 of the 4 votes")
+    with pytest.warns(UserWarning, match="all.csv has 3 of the 4 votes"):
+        assert len(poqi.agree(tmp_path).nodes) == 4
 
 
 @pytest.mark.slow

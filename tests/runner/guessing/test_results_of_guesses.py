@@ -49,7 +49,7 @@ def test_counters_do_not_outvote_the_models(seed: int, tmp_path: Path) -> None:
     votes, truth = drawn(random, random.randint(2, 4), 40)
     counters = {word(random): [truth[0]] * 40 for _ in range(len(votes) + random.randint(1, 3))}
     for given in saved(votes | counters, tmp_path / "a.csv"), pd.DataFrame(counters | votes):
-        with pytest.raises(ValueError, match="most voters never vary|several ways"):
+        with pytest.raises(ValueError, match=r"most voters never vary|several ways"):
             vote_on(given)
 
 
