@@ -242,8 +242,8 @@ class _FullExport:
         for name, results in found.items():
             answers = [values for _, values in results]
             kind, path = _kind_and_path(results[0][0], answers)
-            result = "*" if len(found) == 1 else f"*[from_name={name}]"
-            paths = (f"{self._list}/result/{result}/value/{path}",)
+            step = "*" if len(found) == 1 else f"*[from_name={name}]"
+            paths = (f"{self._list}/result/{step}/value/{path}",)
             role = {"choices": "tags", "number": "number"}.get(path, "answer")
             keys = Schema().with_values(role, paths)
             if path == _VOTES["choices"]:
@@ -315,7 +315,8 @@ class _FlatExport:
     def controls(self, sample: Schema) -> list[_Control]:
         """Return the columns that can be controls, since they do not merely describe a task."""
         keys = [_sample_of(one, sample) for one in self.annotations]
-        differing, steady = [], []
+        differing: list[_Control] = []
+        steady: list[_Control] = []
         for name in dict.fromkeys(name for one in self.annotations for name in one.fields):
             cells = [one.fields.get(name) for one in self.annotations]
             texts = [*map(text_of, cells)]

@@ -345,7 +345,8 @@ def _is_sorted_by(model: ModelAnswers, key: Coded) -> bool:
     if model.role == "number":
         return bool(len({*np.sign(np.diff(answers[:, 0])).tolist()} & {-1, 1}) < 2)
     labels = answers[:, 0] if isinstance(model.values, Coded) else argmax_of(answers)
-    return 1 < len(np.unique(labels)) == 1 + np.count_nonzero(np.diff(labels)) <= len(labels) / 2
+    runs = 1 + int(np.count_nonzero(np.diff(labels)))
+    return 1 < runs <= len(labels) / 2 and runs == len(np.unique(labels))
 
 
 def _is_far_better(one: tuple[float, float], other: tuple[float, float]) -> bool:

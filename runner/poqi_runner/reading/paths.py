@@ -303,6 +303,8 @@ def with_counted_models(schema: Schema, table: Table) -> Schema:
     outer, star, inner = f"{schema.answer[0]}/".partition("/*/")
     if not star or "{" in outer + inner or any(map(is_pattern, (outer, *schema.keys))):
         return schema
+    if fields_at(table, schema.answer[0], schema):
+        return schema  # The lists are an array, whose columns are models already.
     records = table.document()
     lists = (reduce(_child, outer.split("/"), record) for _, record in _children(records))
     if isinstance(records, list) and any(isinstance(one, list) and len(one) > 1 for one in lists):
