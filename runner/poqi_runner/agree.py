@@ -1,6 +1,6 @@
 """Function :func:`poqi.agree`: its arguments, and dispatch on the kind of answers."""
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence, Sized
 from operator import index
 from typing import Literal, Unpack, cast, overload
 from warnings import warn
@@ -229,7 +229,8 @@ def _weighted(weights: GivenWeights | None) -> Iterable[object]:
     """Return the names or numbers of the models that have a weight."""
     if hasattr(weights, "keys"):  # Also a series of pandas.
         return map(str, cast("Mapping[object, float]", weights).keys())
-    return () if isinstance(weights, str | None) else range(np.size(cast("list[float]", weights)))
+    is_list = isinstance(weights, Sized) and getattr(weights, "ndim", 1) > 0
+    return range(len(cast("Sized", weights))) if is_list and not isinstance(weights, str) else ()
 
 
 def _faulty_numbers(faulty: Iterable[int | str], names: Sequence[str]) -> tuple[int, ...]:

@@ -18,7 +18,7 @@ from poqi_runner.formats.cells import are_integers, as_numbers, decimals
 from poqi_runner.formats.coded import Coded, Indices, objects_of, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Rows, Table, thinned
-from poqi_runner.guessing.layout import Doubt, LayoutError
+from poqi_runner.guessing.layout import LayoutError, Objection
 from poqi_runner.guessing.result import doubts_about
 from poqi_runner.guessing.samples import split_samples
 from poqi_runner.guessing.statistics import compete, constant_sum, kind_of_cells
@@ -111,7 +111,7 @@ def _ask(doubt: str, table: Table) -> None:
         raise LayoutError(doubt, table)
 
 
-def _weighed(doubt: Doubt | None, table: Table) -> list[str]:
+def _weighed(doubt: Objection | None, table: Table) -> list[str]:
     """Ask about a doubt that is sure, and return the warning for another."""
     if doubt and doubt.is_sure:
         _ask(doubt.reason, table)

@@ -127,7 +127,7 @@ class LayoutError(DataError):
         self.layouts = layouts
 
 
-class Doubt(NamedTuple):
+class Objection(NamedTuple):
     """Reason to doubt a reading.  PoQI asks if it ``is_sure``, and otherwise warns."""
 
     reason: str

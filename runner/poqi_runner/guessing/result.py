@@ -18,7 +18,7 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import Coded, Indices, are_distinct, occurrences, texts_of
-from poqi_runner.guessing.layout import Doubt
+from poqi_runner.guessing.layout import Objection
 from poqi_runner.guessing.statistics import argmax_of
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.checks import SIGNIFICANT, compared_samples
@@ -56,7 +56,7 @@ _KEY_MODELS = 7
 """Number of models, those with the most rows, for which another key is tried."""
 
 
-def doubts_about(found: Found, reading: LoadedAnswers, request: ReadRequest) -> Iterator[Doubt]:
+def doubts_about(found: Found, reading: LoadedAnswers, request: ReadRequest) -> Iterator[Objection]:
     """Yield what speaks against a guess, as far as the user has not said it herself."""
     votes = _votes_of(reading)
     if len(votes) < 2:
@@ -114,7 +114,7 @@ def _share_of_others(votes: Indices) -> float:
     return float(1 - counts.max() / counts.sum())
 
 
-def _steady_voters(found: Found, votes: dict[str, Indices]) -> Iterator[Doubt]:
+def _steady_voters(found: Found, votes: dict[str, Indices]) -> Iterator[Objection]:
     """Doubt voters of which most never vary, if the data has something else that does.
 
     Models can well be unanimous on all samples, or all but miss a rare class.
@@ -126,7 +126,7 @@ def _steady_voters(found: Found, votes: dict[str, Indices]) -> Iterator[Doubt]:
     is_wide = len(found.files.models) == 1 and not found.schemas[0].model
     is_outvoted = is_wide and (max(shares.values()) > _RARE or _has_unused_lists(found))
     if is_outvoted or _has_unused_votes(found):
-        yield Doubt(f"most voters never vary: {first_of(steady, 5)}; they may not be models")
+        yield Objection(f"most voters never vary: {first_of(steady, 5)}; they may not be models")
 
 
 def _has_unused_votes(found: Found) -> bool:
@@ -176,7 +176,9 @@ def _do_agree(one: Indices, other: Indices, deviations: float = SIGNIFICANT) -> 
     return kappa > 0.1 and kappa**2 > deviations**2 * variance
 
 
-def _twin_voters(found: Found, votes: dict[str, Indices], request: ReadRequest) -> Iterator[Doubt]:
+def _twin_voters(
+    found: Found, votes: dict[str, Indices], request: ReadRequest
+) -> Iterator[Objection]:
     """Doubt columns of one file that are one model: copies, or functions of each other.
 
     Perfect models are equal too, but they share no mistakes.  Liars in collusion are equal, but
@@ -209,14 +211,14 @@ def _twin_voters(found: Found, votes: dict[str, Indices], request: ReadRequest) 
             yield _about_twins([family], is_sure=is_ordinary and is_too_large and not can_be_liars)
 
 
-def _about_twins(twins: Sequence[Sequence[str]], *, is_sure: bool) -> Doubt:
+def _about_twins(twins: Sequence[Sequence[str]], *, is_sure: bool) -> Objection:
     shown = "; ".join(joined(family[:5]) for family in twins[:3])
     doubt = (
         f"one model may vote several times, since these voters are copies or functions of each "
         f"other: {shown}"
     )
     advice = f"list the models with {setting('answer')}"
-    return Doubt(doubt) if is_sure else Doubt(f"{doubt}; if so, {advice}", is_sure=False)
+    return Objection(doubt) if is_sure else Objection(f"{doubt}; if so, {advice}", is_sure=False)
 
 
 def _families(
@@ -294,7 +296,9 @@ def _times_outvoted(table: Indices) -> Indices:
     return np.asarray((is_alone & has_voted).sum(axis=1))
 
 
-def _better_keys(found: Found, votes: dict[str, Indices], request: ReadRequest) -> Iterator[Doubt]:
+def _better_keys(
+    found: Found, votes: dict[str, Indices], request: ReadRequest
+) -> Iterator[Objection]:
     """Doubt how rows are matched, if a voter agrees far better with most others by another key."""
     if len(found.files.models) == 1 and not found.schemas[0].model:
         return
@@ -318,7 +322,7 @@ def _better_keys(found: Found, votes: dict[str, Indices], request: ReadRequest) 
             for one in rival
         ):
             chosen = ", ".join(found.schemas[0].sample) or "the order of the rows"
-            yield Doubt(
+            yield Objection(
                 f"the models agree far better if {name} names the samples, and not {chosen}"
             )
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from poqi_runner.formats.coded import are_distinct, texts_of
-from poqi_runner.guessing.layout import Doubt
+from poqi_runner.guessing.layout import Objection
 from poqi_runner.guessing.statistics import agreement_of_models, scores_of
 from poqi_runner.kinds.assembly import Found
 from poqi_runner.kinds.checks import SIGNIFICANT
@@ -27,7 +27,7 @@ _ROWS = 2000
 _POSITION = "the order of the rows"
 
 
-def split_samples(found: Found, samples: int) -> Doubt | None:
+def split_samples(found: Found, samples: int) -> Objection | None:
     """Look for rows that are one sample by their order or by another field, but not by the key.
 
     ``samples`` is the number of samples that the key gives.
@@ -52,9 +52,11 @@ def split_samples(found: Found, samples: int) -> Doubt | None:
         )
         # One pair of many can agree by chance, so the bar is higher than for one test.
         if max(_agreement(*pair) for pair in pairs) > 1.5 * SIGNIFICANT:
-            return Doubt(doubt)
+            return Objection(doubt)
         if not is_meant:
-            unsure = unsure or Doubt(f"{doubt}; if they are, give a schema without this key", False)
+            unsure = unsure or Objection(
+                f"{doubt}; if they are, give a schema without this key", False
+            )
     return unsure
 
 

@@ -10,7 +10,7 @@ from poqi_common.words import first_of
 from poqi_runner.errors import setting
 from poqi_runner.formats.coded import Coded, are_distinct, text_of, texts_of
 from poqi_runner.formats.table import Column, Table
-from poqi_runner.guessing.layout import Doubt
+from poqi_runner.guessing.layout import Objection
 from poqi_runner.guessing.statistics import agreement_of_models, argmax_of, kind_of_cells, one_hot
 from poqi_runner.guessing.votes import are_shared, columns_that_vote, votes_in
 from poqi_runner.kinds.assembly import Found
@@ -38,7 +38,7 @@ _FEW_LABELS = 20
 """Number of distinct words up to which cells such as ``a,b,a`` are votes, and not sentences."""
 
 
-def voters_left_out(found: Found, table: Table, truth: str | None) -> Doubt | None:
+def voters_left_out(found: Found, table: Table, truth: str | None) -> Objection | None:
     """Doubt the models of a table if more of its columns could vote, and are left out.
 
     A few liars can agree better than the honest models, so no score may settle this.  What liars
@@ -84,8 +84,8 @@ def voters_left_out(found: Found, table: Table, truth: str | None) -> Doubt | No
     # Three columns that vote alike, beside features with other names, are an ordinary test set.
     are_alike = {*map(series_of, chosen)} & {*map(series_of, left_out)}
     if len(models) < _FEWEST_MODELS or are_alike or are_called_voters(left_out):
-        return Doubt(doubt)
-    return Doubt(f"{doubt}; if so, list all with {setting('answer')}", is_sure=False)
+        return Objection(doubt)
+    return Objection(f"{doubt}; if so, list all with {setting('answer')}", is_sure=False)
 
 
 def _true_labels(found: Found, table: Table, truth: str | None) -> list[set[str]]:
@@ -199,7 +199,7 @@ def _first_cells(column: Column) -> Coded:
     return Coded.of(held[:_COMPARED_ROWS])
 
 
-def several_voters_in_a_file(found: Found) -> Doubt | None:
+def several_voters_in_a_file(found: Found) -> Objection | None:
     """Doubt a file with several models, if as many other files have one each.
 
     Otherwise a single liar could outvote all others by writing more columns.  If each of them
@@ -216,12 +216,12 @@ def several_voters_in_a_file(found: Found) -> Doubt | None:
     outside = [_answers_by_sample(model) for model in models if model.path != path][:_NARROW]
     are_own = all(one != other for one, other in combinations(inside, 2))
     if are_own and all(any(_agree(one, other) for other in outside) for one in inside):
-        return Doubt(
+        return Objection(
             f"{path} has {count} of the {len(found.models)} votes, and other files one each; the "
             "guarantees count each as a model of its own",
             is_sure=False,
         )
-    return Doubt(f"{doubt}; if it has so many models, give it a part of its own in the schema")
+    return Objection(f"{doubt}; if it has so many models, give it a part of its own in the schema")
 
 
 def _answers_by_sample(model: ModelAnswers) -> dict[str, str]:
