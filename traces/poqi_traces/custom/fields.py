@@ -40,7 +40,8 @@ def slots_of(kind: type) -> tuple[str, ...]:
 
 def fields_of(value: object) -> dict[str, object]:
     """Return the fields of an object by name, without calling its ``__getattr__``."""
-    kind, held = type(value), dict[str, object]()
+    kind = type(value)
+    held: dict[str, object] = {}
     for name in slots_of(kind):
         with suppress(AttributeError):
             held[name] = object.__getattribute__(value, name)

@@ -41,6 +41,7 @@ from poqi_checker.actors.processes.frozen import (
     Outside,
     Recipe,
     Shared,
+    is_immutable,
     is_open,
     sorting_text,
 )
@@ -252,7 +253,9 @@ class _Freezing:
         held = fields_of(value)
         for name in _class(type(value)).cached:
             held.pop(name, None)
-        return tuple(zip(held, self.freeze_all(held.values()), strict=True))
+        return tuple(
+            [(name, it if type(it) in PLAIN else self.freeze(it)) for name, it in held.items()]
+        )
 
 
 class _Sketching(_Freezing):
@@ -374,7 +377,8 @@ def freeze_together(
         UncopyableError: an object cannot be copied.
         ModelError: the objects are nested too deeply, or a constant has changed.
     """
-    first, found, rebound = _Freezing(owner), list[Hashable](), len(_rebound)
+    first, rebound = _Freezing(owner), len(_rebound)
+    found: list[Hashable] = []
     try:
         for value, first.in_order in zip(values, in_order or repeat(True), strict=False):
             found.append(value if type(value) in PLAIN else first.freeze(value))
@@ -486,15 +490,9 @@ def _freeze_constant_record(value: Hashable, freezing: _Freezing) -> Hashable:
         return Frozen(type(value), (), None, attributes)
     if all(part is getattr(value, name) for name, part in attributes):
         return value
-    if not any(_needs_thawing(part) for _, part in attributes):  # It has a reversed set.
+    if is_immutable(attributes):  # It has a reversed set.
         return with_attributes(value, attributes)
     return Frozen(type(value), (), None, attributes)
-
-
-def _needs_thawing(frozen: object) -> bool:
-    if isinstance(frozen, Frozen | Shared | Link | Outside):
-        return True
-    return isinstance(frozen, tuple | frozenset) and any(map(_needs_thawing, frozen))
 
 
 def _freeze_ordinary(value: object, freezing: _Freezing) -> Hashable:

@@ -6,7 +6,7 @@ attribute can be thawed without the others.  Only within a cycle is each object 
 then referred to by a :class:`Link`.
 """
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 from typing import NamedTuple
 
 PLAIN = frozenset({int, str, bool, float, type(None), bytes})
@@ -90,9 +90,23 @@ OWNER = Outside("self", 0, None, is_of_process=True)
 """Stands for the process in its own attributes, as in the bound method ``self.send``."""
 
 
+_STAND_INS = frozenset({Frozen, Shared, Link, Outside})
+
+
 def is_left_out(value: object) -> bool:
     """Return whether a value stands for an attribute that the user leaves out of the state."""
     return type(value) is Outside and value.is_of_process and value is not OWNER
+
+
+def is_immutable(parts: Iterable[object]) -> bool:
+    """Return whether some frozen values stand for themselves, so that they need no thawing."""
+    for part in parts:
+        kind = type(part)
+        if kind not in PLAIN and (
+            kind in _STAND_INS or (isinstance(part, tuple | frozenset) and not is_immutable(part))
+        ):
+            return False
+    return True
 
 
 def has_shared(frozen: object) -> bool:

@@ -5,7 +5,7 @@ A mutable object is created empty and filled afterwards, so that its parts can r
 
 from array import array
 from collections import OrderedDict, defaultdict, deque
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from copy import copy
 from dataclasses import fields
 from functools import partial
@@ -28,6 +28,7 @@ from poqi_checker.actors.processes.frozen import (
     Outside,
     Recipe,
     Shared,
+    is_immutable,
     is_open,
     sorting_text,
 )
@@ -178,8 +179,8 @@ def _thawed(
     if number is None:
         if kind is list:
             return _all_thawed(content, shared, shuffle)
-        if kind is set and shuffle is None and PLAIN.issuperset(map(type, content)):
-            return set(list(content))  # noqa: C414 (a copy of a set can have another order)
+        if kind is set and is_immutable(content):
+            return _set_of_immutables(content, shared, shuffle)
     if kind is CellType:
         return _thawed_cell(frozen, shared, shuffle, number)
     base = _base_of(kind)
@@ -281,6 +282,18 @@ def _thawed_cell(
         shared[number] = cell
     (cell.cell_contents,) = _all_thawed(frozen.content, shared, shuffle)
     return cell
+
+
+def _set_of_immutables(
+    content: Collection[Hashable], shared: Memo, shuffle: Shuffle | None
+) -> set[object]:
+    if shuffle is None:
+        return set(iter(content))  # A direct copy of a set can have another order.
+    parts = _all_thawed(content, shared, shuffle)
+    if not has_unsteady_order(content):
+        return set(parts)
+    shuffle.has_sets = True
+    return ReversedSet(parts)
 
 
 def _thawed_set(
