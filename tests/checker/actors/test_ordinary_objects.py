@@ -212,6 +212,27 @@ def test_a_message_that_only_changes_which_objects_are_one_has_an_effect() -> No
     counterexample(Protocol([Node], never=never))
 
 
+@pytest.mark.slow
+def test_a_liar_changes_a_field_of_a_cycle_and_its_run_replays() -> None:
+    class Speaker(Process):
+        def start(self):
+            self.send(1, (Note(number=1), Note(number=2), LEADER))
+
+    class Listener(Process):
+        def start(self):
+            self.heard = None
+
+        def receive(self, sender, message):
+            self.heard = self.heard or (message[0].read(), message[1].read(), message[2] is LEADER)
+
+    def protocol():
+        never = {"bad": lambda all: all[-1].heard == (1, 3, True)}
+        return Protocol([Speaker, Listener], liars=1, may_lie=Speaker, never=never)
+
+    for found in protocol().check("full").results[0], protocol().simulate(2_000)[0]:
+        protocol().replay(found.run, "bad")
+
+
 def test_objects_of_the_standard_library_are_copied() -> None:
     def start(self):
         self.core = Thing(random=Random(1), log=logging.getLogger("core"), last=iter([5, 6]))
