@@ -39,7 +39,7 @@ from poqi_checker.actors.processes.frozen import (
     Frozen,
     Link,
     Outside,
-    Recipe,
+    PickleRecipe,
     Shared,
     is_immutable,
     is_open,
@@ -51,7 +51,7 @@ from poqi_checker.actors.processes.thaw import (
     METHODS,
     PRIMITIVES,
     SEQUENCES,
-    Call,
+    AnyCall,
     maker_of,
     thaw,
     with_attributes,
@@ -161,7 +161,7 @@ _IN_PYTHON, _ONLY_IN_C = 1 << 9, 1 << 7 | 1 << 8
 Instances of C classes can hold data outside their attributes, and a copy would miss that data.
 """
 
-_Reduced: TypeAlias = tuple[Call, tuple[object, ...], *tuple[object, ...]]
+_Reduced: TypeAlias = tuple[AnyCall, tuple[object, ...], *tuple[object, ...]]
 """What ``__reduce_ex__`` returns: a function, its arguments, and perhaps a state and more."""
 
 _Freezer: TypeAlias = Callable[[object, "_Freezing"], Hashable]
@@ -510,14 +510,14 @@ def _freeze_by_recipe(value: object, freezing: _Freezing) -> Hashable:
         function, arguments, *rest = cast("_Reduced", value.__reduce_ex__(4))
         if isinstance(value, BaseException) and isinstance(type(value).__init__, FunctionType):
             # Its own constructor takes other arguments than those that it passes on.
-            function, arguments = cast("Call", type(value).__new__), (type(value), *value.args)
+            function, arguments = cast("AnyCall", type(value).__new__), (type(value), *value.args)
         function(*arguments)
     except Exception:
         return _refuse(value, freezing)
     state, *more = rest or [None]
     # Without that method the state is the attributes, and they are copied anyway.
     has_state = hasattr(value, "__setstate__") and state is not getattr(value, "__dict__", None)
-    recipe = Recipe(*freezing.freeze_all([function, arguments, state if has_state else None]))
+    recipe = PickleRecipe(*freezing.freeze_all([function, arguments, state if has_state else None]))
     if any(more) or (isinstance(freezing, _Sharing) and is_open(recipe)):
         raise UncopyableError([value])
     return Frozen(type(value), (), recipe, freezing.attributes(value))

@@ -14,7 +14,7 @@ from enum import Enum
 from typing import cast
 
 from poqi_checker.actors.processes.freeze import freeze, is_record
-from poqi_checker.actors.processes.frozen import PLAIN, Frozen, Link, Outside, Recipe
+from poqi_checker.actors.processes.frozen import PLAIN, Frozen, Link, Outside, PickleRecipe
 from poqi_checker.actors.processes.process import Process, Signed
 from poqi_checker.actors.processes.thaw import METHODS, thaw
 from poqi_traces.custom.fields import equals_only_itself, fields_of, without_addresses
@@ -33,7 +33,7 @@ def literal(message: Hashable) -> str:
 
 def _stays_frozen(frozen: object) -> bool:
     """Return whether only its frozen form can describe a value, as for a cycle or a method."""
-    if isinstance(frozen, Link | Outside | Recipe):
+    if isinstance(frozen, Link | Outside | PickleRecipe):
         return True
     if isinstance(frozen, Frozen) and frozen.kind in METHODS:
         return True
@@ -111,7 +111,7 @@ class Reader:
         near = [one for kind in dict.fromkeys(kinds) for one in _classes_near(kind)]
         classes = [*_COLLECTIONS, Signed, *near, *map(type, parts)]
         # Thawing a recipe calls a function, which a file must not bring about.
-        self._classes = {one.__name__: one for one in classes if one is not Recipe}
+        self._classes = {one.__name__: one for one in classes if one is not PickleRecipe}
         self._examples = {type(part): part for part in parts}
         self._known = {_written(part): part for part in parts if type(part) not in PLAIN}
 

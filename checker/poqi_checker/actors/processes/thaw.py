@@ -26,7 +26,7 @@ from poqi_checker.actors.processes.frozen import (
     Frozen,
     Link,
     Outside,
-    Recipe,
+    PickleRecipe,
     Shared,
     is_immutable,
     is_open,
@@ -74,23 +74,23 @@ Each call of the enclosing method creates a new function object; the first one r
 """
 
 
-class Call(Protocol):
+class AnyCall(Protocol):
     """The type of a function or a class that can be called with any arguments."""
 
     def __call__(self, *arguments: object, **named: object) -> object:
         """Call it."""
 
 
-_Partial: TypeAlias = tuple[Call, tuple[object, ...], dict[str, object]]
+_Partial: TypeAlias = tuple[AnyCall, tuple[object, ...], dict[str, object]]
 """The ``(func, args, keywords)`` of a ``functools.partial``."""
 
 
-def maker_of(value: object) -> Call:
+def maker_of(value: object) -> AnyCall:
     """Return a function that turns an iterable into an object of the same type as ``value``.
 
     ``value`` is a tuple, a named tuple or a set.
     """
-    return cast("Call", getattr(value, "_make", type(value)))
+    return cast("AnyCall", getattr(value, "_make", type(value)))
 
 
 def with_attributes(record: Value, attributes: Iterable[tuple[str, object]]) -> Value:
@@ -193,8 +193,8 @@ def _thawed(
     argument = (
         None if made_with is None or base is defaultdict else thaw(made_with, shared, shuffle)
     )
-    if type(made_with) is Recipe:
-        one = _cooked(cast("Recipe", argument))
+    if type(made_with) is PickleRecipe:
+        one = _cooked(cast("PickleRecipe", argument))
     else:
         one = _blank(WATCHED[kind] if is_watched else kind, base, argument)
     if number is not None:
@@ -208,7 +208,7 @@ def _thawed(
             parts, on_read = shuffle.arranged(frozen, parts)
             object.__setattr__(one, "on_read", on_read)
         if base in SEQUENCES:
-            cast("Call", vars(base)["extend"])(one, parts)
+            cast("AnyCall", vars(base)["extend"])(one, parts)
         elif _must_wait((item[0] for item in cast("Iterable[tuple[object]]", content)), shared):
             cast("list[object]", shared[_WAITING_KEY]).append(partial(_put, one, base, parts))
         else:
@@ -247,17 +247,17 @@ def _base_of(kind: type) -> type | None:
 
 def _blank(kind: type, base: type, made_with: object) -> object:
     """Create an instance without elements and attributes; see :attr:`.Frozen.made_with`."""
-    new = cast("Call", base.__new__)
+    new = cast("AnyCall", base.__new__)
     if made_with is not None and (base is array or base in PRIMITIVES):
         return new(kind, made_with)
     one = new(kind)
     if base is deque:
-        cast("Call", deque.__init__)(one, (), made_with)
+        cast("AnyCall", deque.__init__)(one, (), made_with)
     return one
 
 
-def _cooked(recipe: Recipe) -> object:
-    one = cast("Call", recipe.function)(*cast("tuple[object, ...]", recipe.arguments))
+def _cooked(recipe: PickleRecipe) -> object:
+    one = cast("AnyCall", recipe.function)(*cast("tuple[object, ...]", recipe.arguments))
     if recipe.state is not None:
         one.__setstate__(recipe.state)  # type: ignore[attr-defined]
     return one
@@ -269,7 +269,7 @@ def _must_wait(keys: Iterable[object], shared: Memo) -> bool:
 
 
 def _put(one: object, base: type, items: Iterable[object]) -> None:
-    put = cast("Call", vars(base).get("__setitem__", dict.__setitem__))
+    put = cast("AnyCall", vars(base).get("__setitem__", dict.__setitem__))
     for key, part in cast("Iterable[tuple[object, object]]", items):
         put(one, key, part)
 
@@ -335,7 +335,7 @@ def _built_at_once(frozen: Frozen, shared: Memo, shuffle: Shuffle | None) -> obj
     kind, content, made_with, _ = frozen
     parts = _all_thawed(content, shared, shuffle)
     if kind is MethodType:
-        return MethodType(cast("Call", parts[0]), parts[1])
+        return MethodType(cast("AnyCall", parts[0]), parts[1])
     if kind in METHODS:
         return getattr(parts[0], cast("str", made_with))
     if kind is FunctionType:
@@ -354,7 +354,7 @@ def _built_at_once(frozen: Frozen, shared: Memo, shuffle: Shuffle | None) -> obj
         shuffle.has_sets = True
         return ReversedFrozenSet(frozenset(parts))
     function, arguments, keywords = cast("_Partial", thaw(made_with, shared, shuffle))
-    return cast("Call", kind)(function, *arguments, **keywords)
+    return cast("AnyCall", kind)(function, *arguments, **keywords)
 
 
 def _sorted(values: Iterable[Hashable]) -> Sequence[Hashable]:
