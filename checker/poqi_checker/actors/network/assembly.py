@@ -40,7 +40,7 @@ class TooManyLiesError(Exception):
     """Liars can put together more messages than are tried."""
 
 
-class Leaf(NamedTuple):
+class MessageField(NamedTuple):
     """A plain value in a message, or the message itself if it is one.
 
     Attributes:
@@ -143,26 +143,28 @@ class Assembly:
         if not self._values:
             self._note(self.whole, (), Kinds(map(_unsigned, self.whole)))
 
-    def fields(self, message: Term) -> Iterator[Leaf]:
+    def fields(self, message: Term) -> Iterator[MessageField]:
         """Yield the plain values in one of the :attr:`whole` messages, at any depth."""
 
-        def inside(term: Term, place: _Place, path: tuple[int, ...]) -> Iterator[Leaf]:
+        def inside(term: Term, place: _Place, path: tuple[int, ...]) -> Iterator[MessageField]:
             tag, kinds = self._tags.get((term.kind, place), (None, {}))
             for index, (part, its_place, keys) in enumerate(self._parts(term, place)):
                 if part.parts:
                     yield from inside(part, its_place, (*path, index))
                 elif kinds and term.head.names[index] == tag:
-                    yield Leaf((*path, index), part, kinds, is_tag=True)
+                    yield MessageField((*path, index), part, kinds, is_tag=True)
                 else:
                     values = {it for key in keys for it in self._values[key]}
                     # A signed tuple usually begins with its kind, as a message does.
                     is_first = place[-2:] == _SIGNED and term.head.names[index:][:2] == (0, 1)
-                    yield Leaf((*path, index), part, values, is_tag=is_first and part.is_text)
+                    yield MessageField(
+                        (*path, index), part, values, is_tag=is_first and part.is_text
+                    )
 
         self._note_all()
         if not message.parts:
             alike = {it for it in self.whole if not it.parts and it.kind is message.kind}
-            yield Leaf((), message, alike, is_tag=True)
+            yield MessageField((), message, alike, is_tag=True)
         yield from inside(message, (), ())
 
     def _kind_of(self, message: Term) -> Hashable:

@@ -13,7 +13,7 @@ from itertools import pairwise
 from types import CodeType, FunctionType
 from typing import NamedTuple, cast
 
-from poqi_checker.actors.network.assembly import Assembly, Leaf
+from poqi_checker.actors.network.assembly import Assembly, MessageField
 from poqi_checker.actors.network.terms import Form, Term, Terms
 from poqi_checker.actors.processes.lint import is_encoded
 from poqi_checker.actors.processes.process import Process
@@ -114,12 +114,12 @@ class WordInventor:
                     )
                     yield from filter(self._assembly.is_unforged, lies)
 
-    def _with(self, term: Term, field: Leaf, word: Term) -> Term:
+    def _with(self, term: Term, field: MessageField, word: Term) -> Term:
         if not term.parts:
             return word if term is field.value else term
         return self._terms.made(term.head, [self._with(it, field, word) for it in term.parts])
 
-    def _others(self, field: Leaf) -> list[Term]:
+    def _others(self, field: MessageField) -> list[Term]:
         """Return the words that a liar tries in a field."""
         kind, value = field.value.head.kind, field.value.value
         words: Iterable[Hashable] = ()
@@ -132,7 +132,7 @@ class WordInventor:
         lacking = self._known if field.is_tag and kind is not bool else field.values
         return [word for word in map(self._terms.of, words) if word not in lacking]
 
-    def _other_texts(self, field: Leaf) -> list[Term]:
+    def _other_texts(self, field: MessageField) -> list[Term]:
         kind, is_single = field.value.head.kind, len(field.values) == 1
         if not (is_single or field.is_tag):
             return []
@@ -161,7 +161,7 @@ class WordInventor:
         return SingleValues(tuple(sorted(kept)), tuple(sorted(guessed - kept)))
 
 
-def _name(message: Term, field: Leaf, fields: Iterable[Leaf]) -> str:
+def _name(message: Term, field: MessageField, fields: Iterable[MessageField]) -> str:
     """Return the name of a field, such as ``Reply.access`` or ``reply[1]``."""
     if not field.path:
         return f"the message {value_as_text(field.value.value):.30}"

@@ -20,8 +20,8 @@ class Frozen(NamedTuple):
         content: the elements of a container, or the items of a dictionary.  A set has a tuple here
             if two elements have equal fields, or are part of a cycle.
         made_with: an extra argument that is needed to rebuild the object, such as the factory of a
-            ``defaultdict``, the ``maxlen`` of a ``deque`` or a :class:`PickleRecipe`.  If the object's
-            class extends an immutable type such as ``int``, it is the underlying value, such as 5.
+            ``defaultdict``, the ``maxlen`` of a ``deque`` or a :class:`PickleRecipe`.  If the
+            object's class extends an immutable type such as ``int``, it is the underlying value.
         attributes: the instance attributes, as ``(name, frozen value)`` pairs.
     """
 
