@@ -62,8 +62,6 @@ ORDER = {
 """The folders of each package, and some modules beside them.  Each imports only earlier ones."""
 
 BACKWARDS = {
-    "poqi_checker.actors.effort.turns": {"saving"},  # A search is given its checkpoint.
-    "poqi_checker.actors.search.explore": {"saving"},
     "poqi_core.node.state": {"protocols"},  # A state begins with the first rewards.
     "poqi_traces.itf.file": {"text", "custom"},  # A file has either kind of trace, and its story.
 }

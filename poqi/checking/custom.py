@@ -115,6 +115,8 @@ def _progress(findings: Findings) -> str:
     """Say how far a search got; empty if it has not stopped early."""
     if findings.exhausted is None:
         return ""
+    if findings.finished == findings.instances:  # What has stopped was not the search of a case.
+        return f"stopped when {STOP_REASONS[findings.exhausted]}"
     cases = f"{findings.finished} of {counted(findings.instances, 'case')}"
     return f"{cases} finished when {STOP_REASONS[findings.exhausted]}"
 

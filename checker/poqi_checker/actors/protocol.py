@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Generic, cast
 
 from poqi_checker.actors.effort.invented_numbers import with_invented_numbers
-from poqi_checker.actors.effort.turns import ONLY_WHOLE, Sweep, explore_every_choice
+from poqi_checker.actors.effort.sweep import Sweep
+from poqi_checker.actors.effort.turns import ONLY_WHOLE, CheckTurns
 from poqi_checker.actors.fuzzing.fuzzer import Target
 from poqi_checker.actors.fuzzing.series import CheckRuns, SimulatedRuns
 from poqi_checker.actors.network.byzantine import Lies, LiesWithNumbers, LiesWithWords
@@ -39,7 +40,7 @@ from poqi_checker.actors.processes.lint import (
 from poqi_checker.actors.processes.literals import Reader, UnreadableError
 from poqi_checker.actors.processes.process import Process
 from poqi_checker.actors.properties.history import Histories, history_rule
-from poqi_checker.actors.properties.refinement import abstraction_of
+from poqi_checker.actors.properties.refinement import Abstraction, abstraction_of
 from poqi_checker.actors.properties.safety import Condition, Conditions, Kind
 from poqi_checker.actors.regression import Fate, Follower, with_fields_swapped
 from poqi_checker.actors.runs.reachability import reversed_result
@@ -241,6 +242,13 @@ class Protocol(Runnable, Generic[Kind]):
             lambda faults: self._runs_with(faults, Lies(assembles=False)).run_setup,
         )
 
+    def _apart(self) -> "Protocol[Kind]":
+        """Return a copy whose rules learn by themselves, so that it can run in another process."""
+        apart, abstract = copy(self), self.refines
+        apart.history = {name: copy(rule) for name, rule in self.history.items()}
+        apart.refines = abstract and Abstraction(abstract.kind, abstract.mapping)
+        return apart
+
     def _run_source(self, steps: int) -> RunSource[ToldRun]:
         asked = self if len(self.properties) == 1 else self.without_sometimes()
         return SimulatedRuns(asked._target(), steps)
@@ -287,16 +295,12 @@ class Protocol(Runnable, Generic[Kind]):
         def with_whole() -> Sweep[Kind]:
             return Sweep(self._runs(tested, Lies(assembles=False)), engine, budget)
 
-        random = CheckRuns(self._target(), budget.violated)
+        random = CheckRuns(self._apart()._target())
         with method_timeout(), self._saving(save) as folder:
             sweep = Sweep(self._runs(tested), engine, budget, folder)
-            found = explore_every_choice(
-                sweep,
-                with_whole if self._lies_asked == "auto" else None,
-                budget,
-                random.pieces(len(self._lies)),
-            )
-            found, searched = self._with_invented(found, engine, budget, bool(random.runs))
+            whole = with_whole if self._lies_asked == "auto" else None
+            found = CheckTurns(sweep, whole, random, budget).findings()
+            found, searched = self._with_invented(found, engine, budget, bool(random.last.number))
         scope = scope_of_search(
             len(self._prototypes),
             self.crashes,

@@ -71,6 +71,7 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         alike: Alike[Message] | None = None,
         coupling: Coupling[State, Event, Message, Shown, Seen] | None = None,
         compiles: bool = True,
+        until: str | None = None,
     ) -> None:
         """Prepare a search.
 
@@ -83,13 +84,18 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
                 symmetry reduction.
             coupling: the cells between the processes; None if there are none.
             compiles: False to stay in plain Python.
+            until: a name that the observer reports; the search does not go on from the states with
+                it, and stays in plain Python.
         """
         self._saved, self._alike, self._compiles = saved, alike, compiles
         self._for_liveness, self._has_cells = for_liveness, coupling is not None
-        network = Interleavings(tables, observer, coupling)
-        self.processes = network.processes
-        self._plain = Search(network)
-        self._was_beyond = self._is_large = False
+        self._network = Interleavings(tables, observer, coupling, until)
+        self.processes, self._until = self._network.processes, until
+        self._plain = Search(self._network)
+        self._was_beyond = False
+        self._work: LevelWork[State, Event, Message, Shown, Seen] | None = None
+        self._chosen: dict[str, ViolatingRun[Event]] = {}
+        """The counterexamples that were found in plain Python."""
         self._compiled: FastEngine[State, Event, Message, Shown, Seen] | None = None
 
     @property
@@ -103,27 +109,34 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         limits: Mapping[str, int],
         on_violation: Callable[[ViolatingRun[Event]], object] = lambda found: None,
     ) -> Exploration[Event]:
-        """Explore all interleavings; the arguments are those of :meth:`.Search.explore`."""
-        work = LevelWork(self.processes, budget, for_liveness=self._for_liveness)
-        try:
-            return self._explored(budget, limits, on_violation, work)
-        finally:
-            self._is_large, budget.counts_work = work.is_large, True
+        """Explore all interleavings, or go on after the end of a turn (:meth:`.Search.explore`)."""
+        saved = self._saved if self._work is None else None
+        if self._work is None:
+            self._work = LevelWork(self.processes, budget, for_liveness=self._for_liveness)
+        with self._work.counting(budget):
+            if self._compiled is not None:
+                found = self._compiled.go_on(budget, limits, on_violation, self._work)
+            else:
+                loaded = (
+                    None if saved is None else saved.load(self.processes, compiles=self._compiles)
+                )
+                found = self._explored(loaded, budget, limits, on_violation, self._work)
+        return found._replace(counterexamples={**self._chosen, **found.counterexamples})
 
     @property
     def is_large(self) -> bool:
         """True if the search had enough states for compiled code, whether or not that was used."""
-        return self._is_large
+        return self._work is not None and self._work.is_large
 
     def _explored(
         self,
+        unfinished: UnfinishedSearch | None,
         budget: Budget,
         limits: Mapping[str, int],
         on_violation: Callable[[ViolatingRun[Event]], object],
         work: LevelWork[State, Event, Message, Shown, Seen],
     ) -> Exploration[Event]:
-        saved, plain = self._saved, self._plain
-        unfinished = None if saved is None else saved.load(self.processes, compiles=self._compiles)
+        saved, plain, chosen = self._saved, self._plain, self._chosen
         if unfinished is not None:
             states = sum(unfinished.sizes)
             is_large = states >= max(_MOST_TO_RESUME, _STATES_A_LEVEL * len(unfinished.sizes))
@@ -133,9 +146,10 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
             levels = [_vectors(unfinished, depth) for depth in range(len(unfinished.sizes))]
             plain.resume(levels, unfinished.transitions)
             self._was_beyond = unfinished.beyond
-        chosen: dict[str, ViolatingRun[Event]] = {}
 
         def is_worth_compiling(waiting: int) -> bool:
+            if self._until is not None:
+                return False
             if saved is not None and saved.is_due():
                 saved.save(self.processes, self._unfinished())
             frontier = self._plain.levels[-1]
@@ -160,8 +174,7 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         unfinished = self._unfinished()
         del self._plain, plain
         known = {name: len(run.deliveries) for name, run in found.counterexamples.items()}
-        rest = self._go_on(unfinished, budget, {**limits, **known}, on_violation, work)
-        return rest._replace(counterexamples={**found.counterexamples, **rest.counterexamples})
+        return self._go_on(unfinished, budget, {**limits, **known}, on_violation, work)
 
     def _first_run(self, found: ViolatingRun[Event]) -> ViolatingRun[Event]:
         """Return the counterexample that compiled code would have found instead of ``found``."""
@@ -223,4 +236,6 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         # Lazy import: NumPy is slow to load, and most searches do not need it.
         from poqi_checker.engine.state_graph import PlainStateGraph
 
-        return PlainStateGraph(self._plain.levels, self.processes, occurs_finitely)
+        return PlainStateGraph(
+            self._plain.levels, self.processes, occurs_finitely, self._network.is_last
+        )

@@ -18,7 +18,10 @@ class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Sh
         tables: Tables[State, Event, Message, Shown],
         observer: Observer[Shown, Seen],
         coupling: Coupling[State, Event, Message, Shown, Seen] | None = None,
+        until: str | None = None,
     ) -> None:
+        """Define the space; it has no steps from states in which ``until`` is reported broken."""
+        self._until = until
         self.processes = processes_of(tables, observer, coupling)
         self._end_states = [EndStates(automaton) for automaton in self.processes.automata]
         self._beyond = False
@@ -46,8 +49,14 @@ class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Sh
         """
         if not events:
             return Successors((), more=True)
+        if self._until is not None and self.is_last(vector):
+            return Successors((), more=False)
         self._beyond = self._beyond or not self.processes.in_scope(vector)
         return Successors(self.processes.successors(vector), more=False)
+
+    def is_last(self, vector: Vector) -> bool:
+        """Return whether the steps from the state ``vector`` are left out."""
+        return self._until is not None and self._until in self.processes.broken(vector).always
 
     def violations(
         self, vector: Vector, cost: int, bounds: Mapping[str, int]

@@ -39,6 +39,9 @@ class UnfinishedSearch(NamedTuple):
 class SavedStates(ABC, Generic[State, Event, Message, Shown, Seen]):
     """The interface for checkpointing a search, so that it can resume after a crash."""
 
+    is_resumed = False
+    """True if the search has not begun in its initial states."""
+
     @abstractmethod
     def is_due(self) -> bool:
         """Return whether enough time has passed to save the search again."""

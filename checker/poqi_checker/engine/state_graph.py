@@ -247,8 +247,11 @@ class PlainStateGraph(StateGraph[State, Event, Message, Shown, Seen]):
         levels: Sequence[Sequence[Vector]],
         processes: Processes[State, Event, Message, Shown, Seen],
         occurs_finitely: Callable[[Event], bool],
+        is_last: Condition = lambda vector: False,
     ) -> None:
         """Build the graph; ``levels`` has the states at each distance from the initial states.
+
+        ``is_last`` tells whether the search has left out the steps from a state.
 
         Raises:
             ExhaustedError: the budget is exhausted.
@@ -260,9 +263,10 @@ class PlainStateGraph(StateGraph[State, Event, Message, Shown, Seen]):
             cache(self._label),
         )
         first, targets, labels = array("q", [0]), array("i"), array("i")
+        moves = processes.moves
         for vector in states:
             check_budget()
-            for index, event, _, progress, target in processes.moves(vector):
+            for index, event, _, progress, target in () if is_last(vector) else moves(vector):
                 if target != vector:
                     targets.append(numbers[target])
                     labels.append(label(index, event, progress))

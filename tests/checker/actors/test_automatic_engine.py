@@ -9,6 +9,7 @@ from poqi import Process, Protocol, timer
 from poqi_checker import budget
 from poqi_checker.actors.search import engines
 from poqi_checker.budget import Budget
+from poqi_checker.shares import Shares
 
 
 @pytest.fixture(params=["with numba", "without numba"])
@@ -113,7 +114,5 @@ def test_no_step_is_lost_wherever_the_engine_reduced_is_interrupted(
     protocol = Protocol([Item, Client, Client], never={"late": lambda all: all[0].round > 5})
     expected = {protocol.check(engine).states for engine in ("reduced", "full")}
     monkeypatch.setattr(budget, "_WORK_BETWEEN_CHECKS", 0)
-    monkeypatch.setattr(engines, "_FIRST_TRY", 300 * looks)
-    monkeypatch.setattr(engines, "_SECOND_TRY", 0)
-    monkeypatch.setattr(engines, "_SHARE", 10)
-    assert protocol.check().states in expected
+    shares = Shares(reduced_first=300 * looks, reduced_after=0, reduced=10)
+    assert protocol.check(budget=Budget(shares=shares)).states in expected

@@ -3,12 +3,12 @@
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors.search import explore
+from poqi_checker.budget import Budget
+from poqi_checker.shares import Shares
 
 
-@pytest.fixture(autouse=True)
-def drops_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(explore, "_STATES_BEFORE_DROPPING", 0)
+def at_once() -> Budget:
+    return Budget(shares=Shares(dropping_after=0))
 
 
 class Witness(Process):
@@ -64,7 +64,7 @@ def court(judge: type[Judge], network: str) -> Protocol:
 
 @pytest.mark.parametrize("network", ["repeats", "once", "fifo"])
 def test_messages_without_a_future_are_dropped(network: str) -> None:
-    reduced, whole = (court(Judge, network).check(engine) for engine in ("fast", "full"))
+    reduced, whole = (court(Judge, network).check(engine, at_once()) for engine in ("fast", "full"))
     assert reduced.verdict.value == whole.verdict.value == "holds"
     # Before the verdict each witness is silent or has one of two words on the way; after it, all
     # that is left of a witness is whether it has spoken, which one has.
@@ -73,22 +73,18 @@ def test_messages_without_a_future_are_dropped(network: str) -> None:
 
 @pytest.mark.parametrize("network", ["repeats", "once", "fifo"])
 def test_a_message_that_is_ignored_only_for_now_stays(network: str) -> None:
-    (result,) = court(Doubter, network).check("fast").results
+    (result,) = court(Doubter, network).check("fast", at_once()).results
     assert result.length == 5
 
 
-def test_nothing_is_dropped_if_the_future_is_not_known(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(explore, "_STATES_BEFORE_DROPPING", 20)
-    monkeypatch.setattr(explore, "_WORK_TO_FIND_DEAD", 10_000)
+def test_nothing_is_dropped_if_the_future_is_not_known() -> None:
     protocol = court(Counting, "once")
-    assert protocol.check("fast").states == protocol.check("full").states
+    budget = Budget(shares=Shares(dropping_after=20, dropping_work=10_000))
+    assert protocol.check("fast", budget).states == protocol.check("full").states
 
 
 @pytest.mark.parametrize(("gain", "states"), [(1, 3**3 + 2 * (2**3 - 1)), (16, 3**3 + 2 * 19)])
-def test_a_search_without_channels_gets_them_only_for_a_gain(
-    gain: int, states: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(explore, "_STATES_BEFORE_CHANNELS", 50)
-    monkeypatch.setattr(explore, "_LEAST_GAIN", gain)
+def test_a_search_without_channels_gets_them_only_for_a_gain(gain: int, states: int) -> None:
     protocol = Protocol([Judge, *[Witness] * 3], never={"maybe": lambda all: all[0].believes == 1})
-    assert protocol.check("fast").states == states
+    budget = Budget(shares=Shares(channels_after=50, channels_gain=gain))
+    assert protocol.check("fast", budget).states == states

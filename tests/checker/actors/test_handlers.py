@@ -12,8 +12,9 @@ from typing import NamedTuple
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors.search import engines
+from poqi_checker.budget import Budget
 from poqi_checker.model import Findings, ModelError
+from poqi_checker.shares import Shares
 
 
 def verdicts(found: Findings) -> dict[str, str]:
@@ -411,9 +412,8 @@ class Link(Process):
 @pytest.mark.parametrize("first_engine_work", [10_000, 10**8])
 @pytest.mark.parametrize("kind_of_property", ["never", "in_the_end"])
 def test_receive_is_never_called_with_a_message_from_much_later_in_the_run(
-    kind_of_property: str, first_engine_work: float, monkeypatch: pytest.MonkeyPatch
+    kind_of_property: str, first_engine_work: float
 ) -> None:
-    monkeypatch.setattr(engines, "_FIRST_TRY", first_engine_work)
     early = []
 
     class Follower(Process):
@@ -428,7 +428,8 @@ def test_receive_is_never_called_with_a_message_from_much_later_in_the_run(
                 self.send(sender, number + 1)
 
     is_late = {"late": lambda all: all[0].count > 199}
-    Protocol([Link, Follower], **{kind_of_property: is_late}).check()
+    budget = Budget(shares=Shares(reduced_first=first_engine_work))
+    Protocol([Link, Follower], **{kind_of_property: is_late}).check(budget=budget)
     assert not early
 
 

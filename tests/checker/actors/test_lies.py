@@ -5,10 +5,11 @@ from pathlib import Path
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors.effort import turns
+from poqi_checker.actors.effort.sweep import TOO_MANY_LIES
 from poqi_checker.actors.network import byzantine
 from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError
+from poqi_checker.shares import Shares
 
 BROADCAST = """
 from poqi import Process, Protocol, timer
@@ -211,14 +212,14 @@ def test_a_liar_whose_lies_grow_does_not_keep_the_last_from_its_turn(engine: str
     assert [step.liars for step in result.run.steps] == [("relay 2",)]
 
 
-def test_a_search_without_end_does_not_keep_the_last_liar_from_its_turn(monkeypatch) -> None:
-    monkeypatch.setattr(turns, "_FIRST_TURN", 20_000)
+def test_a_search_without_end_does_not_keep_the_last_liar_from_its_turn() -> None:
     protocol = Protocol(
         [Relay, Spinner],
         liars=1,
         never={"it": lambda all: len(all) == 1 and all[0].me == 0 and all[0].has_spoken},
     )
-    assert protocol.check("full", Budget(first=True)).verdict.value == "violated"
+    shares = Shares(first_turn=20_000).only("searches")
+    assert protocol.check("full", Budget(first=True, shares=shares)).verdict.value == "violated"
 
 
 def test_the_answer_says_that_lies_grow() -> None:
@@ -262,13 +263,11 @@ class Adder(Process):
             self.send(self.others, ("count", round + 1, total + 1))
 
 
-@pytest.mark.parametrize(
-    "limit", [(byzantine, "_MOST_LIES", 20), (turns, "_WORK_BEFORE_WHOLE", 50_000)]
-)
-def test_lies_without_end_leave_the_verdict_for_whole_messages(limit, monkeypatch) -> None:
-    monkeypatch.setattr(*limit)
-    monkeypatch.setattr(turns, "_PATIENCE", 1)
-    found = Protocol([Adder] * 2, liars=1, never={"it": lambda all: False}).check("full")
+@pytest.mark.parametrize(("lies", "work"), [(20, 20_000_000), (50_000, 50_000)])
+def test_lies_without_end_leave_the_verdict_for_whole_messages(lies, work, monkeypatch) -> None:
+    monkeypatch.setattr(byzantine, "_MOST_LIES", lies)
+    budget = Budget(shares=Shares(whole_after=work, whole_patience=1))
+    found = Protocol([Adder] * 2, liars=1, never={"it": lambda all: False}).check("full", budget)
     assert found.verdict.value == "holds"
     assert "only whole messages" in found.scope
     assert "did not end" in found.notes[0]
@@ -278,4 +277,4 @@ def test_assembled_lies_without_end_leave_no_verdict_if_they_were_asked_for(monk
     monkeypatch.setattr(byzantine, "_MOST_LIES", 20)
     protocol = Protocol([Adder] * 2, liars=1, never={"it": lambda all: False}, lies="assembled")
     (result,) = protocol.check("full").results
-    assert (result.verdict.value, result.reason) == ("undetermined", turns.TOO_MANY_LIES)
+    assert (result.verdict.value, result.reason) == ("undetermined", TOO_MANY_LIES)

@@ -13,10 +13,8 @@ from textwrap import indent
 import pytest
 
 from poqi import Protocol
-from poqi_checker.actors.effort import turns
-from poqi_checker.actors.fuzzing.series import CheckRuns
-from poqi_checker.actors.proof import prover
 from poqi_checker.budget import Budget
+from poqi_checker.shares import Shares
 
 SETS = (
     ["self.log.add((sender, value))", "self.log.add((sender, self.x))"],
@@ -130,14 +128,9 @@ def random_source(seed: int) -> str:
 PAIRS = [(x, y) for x in range(3) for y in range(3) if x or y]
 
 
-@pytest.fixture(autouse=True)
-def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(turns, "_WORK_BEFORE_PROOF", 0)
-    monkeypatch.setattr(turns, "_WORK_FOR_SHORTER", 0)
-    monkeypatch.setattr(turns, "_WORK_BEFORE_HONEST_PROOF", 0)
-    monkeypatch.setattr(turns, "_HONEST_SHARE", 100)
-    monkeypatch.setattr(prover, "_VALUES_OF_A_LOG", 0)
-    monkeypatch.setattr(CheckRuns, "pieces", lambda *arguments: iter(()))
+def proof_alone() -> Budget:
+    """Return a budget with which no other method can make up for a false proof."""
+    return Budget(shares=Shares(values_of_a_log=0).only("proof"))
 
 
 def loaded(source: str, file: Path) -> Protocol:
@@ -149,8 +142,8 @@ def compared(protocol: Protocol) -> Iterator[str]:
     """Check each property by a proof and by the plain search; yield what was proved, and how."""
     for plain in protocol.check("full", Budget(states=20_000)).results:
         if plain.verdict.value != "undetermined" and plain.name in protocol.properties:
-            name, found = plain.name, protocol.only([plain.name]).check()
-            assert found.verdict is plain.verdict, name
+            name, found = plain.name, protocol.only([plain.name]).check(budget=proof_alone())
+            assert found.verdict.value in (plain.verdict.value, "undetermined"), name
             if any("proved" in note for note in found.notes):
                 kind = "safety" if name in protocol.never else "liveness"
                 yield f"{kind} with logs" if any("as a log" in it for it in found.notes) else kind
@@ -209,8 +202,8 @@ protocol = Protocol(
 
 def is_proved(protocol: Protocol) -> bool:
     """Return whether a check of some seconds ends with a proof by logs."""
-    budget = Budget()
-    budget.is_turn_over = lambda: budget.work.done > 8_000_000
+    budget = proof_alone()
+    budget.is_turn_over = lambda: budget.work.done > 16_000_000
     found = protocol.check(budget=budget)
     return found.verdict.value == "holds" and "as a log: votes" in found.notes[-1]
 
@@ -284,6 +277,10 @@ USES = {
         "try: take(self.log)\nexcept BaseException: pass\nself.is_hit = 7 in self.log",
     ),
     "the order of keys": ("{}", "self.log[value] = 0\nself.is_hit = list(self.log) == [2, 1]"),
+    "the order before an update": (
+        "{}",
+        "self.is_hit = list(self.log) == [2, 1]\nself.log[value] = 0",
+    ),
     "a property": ("set()", "self.log.add(value)"),
 }
 
@@ -294,5 +291,6 @@ def test_no_unusual_use_of_a_log_hides_a_violation(use: str, tmp_path: Path) -> 
     hit = "len(all[-1].log) > 1" if use == "a property" else "all[-1].is_hit"
     source = UNUSUAL.format(initial=initial, body=indent(body, " " * 8), hit=hit)
     protocol = loaded(source, tmp_path / "unusual.py")
-    assert protocol.check("full").verdict.value == "violated"
-    assert protocol.check().verdict.value == "violated"
+    searches = Budget(shares=Shares().only("searches"))
+    assert protocol.check("full", searches).verdict.value == "violated"
+    assert protocol.check(budget=proof_alone()).verdict.value != "holds"

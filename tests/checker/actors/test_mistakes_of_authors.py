@@ -21,6 +21,7 @@ import pytest
 from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError
+from poqi_checker.shares import Shares
 
 
 class Counter(Process):
@@ -640,8 +641,7 @@ def test_a_method_that_never_returns_is_ended_and_reported(monkeypatch: pytest.M
     with pytest.raises(ModelError, match=r"the property 'waits' raises TimeoutError: .*, line"):
         Protocol([Counter], never={"waits": waits_for_ever}).check()
     # Without random runs, which would get to the call before the search begins.
-    monkeypatch.setattr("poqi_checker.actors.fuzzing.series.CheckRuns.pieces", lambda *_: iter(()))
-    found = Protocol([Endless]).check(budget=Budget(seconds=0.01))
+    found = Protocol([Endless]).check(budget=Budget(seconds=0.01, shares=Shares(random_runs=0)))
     assert "it is not known whether any run reaches this call" in found.notes[-1]
 
 

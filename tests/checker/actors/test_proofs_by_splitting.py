@@ -6,15 +6,19 @@ from contextlib import suppress
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors.effort import turns
 from poqi_checker.actors.network import delivery
+from poqi_checker.budget import Budget
 from poqi_checker.model import ModelError
+from poqi_checker.shares import Shares
 
 
 @pytest.fixture(autouse=True)
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(turns, "_WORK_BEFORE_PROOF", 0)
     monkeypatch.setattr(delivery, "_FEW_LIES", 0)
+
+
+def alone(method: str) -> Budget:
+    return Budget(shares=Shares().only(method))
 
 
 class Speaker(Process):
@@ -72,7 +76,9 @@ def test_an_attribute_counts_however_it_is_read(reading: str, engine: str) -> No
                 self.has_heard = True
 
     never = {"it": lambda all: len(all) == 1 and all[0].me == 1 and all[0].has_heard}
-    (result,) = Protocol([Speaker, Listener], liars=1, never=never).check(engine).results
+    protocol = Protocol([Speaker, Listener], liars=1, never=never)
+    assert protocol.check(budget=alone("proof")).verdict.value != "holds"
+    (result,) = protocol.check(engine, alone("searches")).results
     assert result.length == 2
 
 
@@ -108,9 +114,10 @@ class Keeper(Process):
 @pytest.mark.parametrize("signers", [[0, 1], [1, 2], [0, 2], [0, 1, 2]])
 def test_certificates_that_differ_only_in_their_signers_are_all_tried(signers: list[int]) -> None:
     never = {"it": lambda all: all[-1].me == 4 and all[-1].signers == signers}
-    found = Protocol([Signer] * 3 + [Collector, Keeper], liars=1, never=never).check()
-    assert found.verdict.value == ("violated" if len(signers) == 2 else "holds")
-    assert len(signers) == 2 or "proved" in found.notes[0]
+    protocol = Protocol([Signer] * 3 + [Collector, Keeper], liars=1, never=never)
+    assert (protocol.check(budget=alone("proof")).verdict.value == "holds") == (len(signers) > 2)
+    if len(signers) == 2:
+        assert protocol.check(budget=alone("searches")).verdict.value == "violated"
 
 
 def test_a_proof_does_not_pass_over_an_error_or_the_order_of_a_set() -> None:
@@ -126,6 +133,10 @@ def test_a_proof_does_not_pass_over_an_error_or_the_order_of_a_set() -> None:
             self.first = next(iter(self.options))
 
     never = {"it": lambda all: False}
+    for kind in Failing, Picking:
+        with suppress(ModelError):
+            found = Protocol([Speaker, kind], liars=1, never=never).check(budget=alone("proof"))
+            assert found.verdict.value != "holds"
     found = Protocol([Speaker, Failing], liars=1, never=never).check()
     assert [result.name for result in found.results if result.run] == ["no error"]
     with pytest.raises(ModelError, match="order"):

@@ -10,6 +10,7 @@ To test new random protocols for an hour, run
 """
 
 import argparse
+import math
 import sys
 import time
 from collections import Counter
@@ -30,20 +31,20 @@ from random_protocols import VALUES, RandomProtocol, draw, draw_for_proof
 
 from poqi import Process, Protocol, timer
 from poqi_checker import budget
-from poqi_checker.actors.effort import turns
 from poqi_checker.actors.network import delivery
 from poqi_checker.actors.network.terms import Term
 from poqi_checker.actors.processes import order
 from poqi_checker.actors.processes.freeze import freeze
 from poqi_checker.actors.processes.literals import literal
 from poqi_checker.actors.proof.values import Values
-from poqi_checker.actors.search import engines, explore
+from poqi_checker.actors.search import explore
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.engine import hybrid, level_work
 from poqi_checker.engine.compiled import machine_code
 from poqi_checker.engine.compiled import search as compiled_search
 from poqi_checker.engine.compiled.symmetry import SymmetricStore
 from poqi_checker.model import Findings
+from poqi_checker.shares import Shares
 from poqi_checker.verdict import Verdict
 from poqi_traces.custom.trace import ToldRun
 
@@ -92,6 +93,22 @@ def arguments_of(environment: Environment | None) -> dict[str, object]:
     return {**arguments, "refines": (Abstract, lambda all: {"x": all[0].x})}
 
 
+def eager_shares(way: str, seed: int) -> Shares:
+    """Return a policy by which even a small check has many turns, and uses ``way``."""
+    seed //= len(WAYS)
+    shares = Shares(
+        shorter_runs=(0, 10**8)[seed % 4 > 0],
+        reduced_first=(500, 2_000, 50_000)[seed % 3],
+        first_turn=(1_000, 10_000, 10**6)[seed // 3 % 3],
+        longer_turn=2,
+    )
+    if way == "by splitting":
+        return replace(shares, proof_after=0, proof=math.inf)
+    if way == "dropping" or (way == "in parts" and seed % 2):
+        return replace(shares, dropping_after=0, channels_after=0, channels_gain=0.001)
+    return shares
+
+
 @contextmanager
 def eager(way: str, seed: int) -> Iterator[set[str]]:
     """Make even a small search use compiled code and reductions; yield those that it does use."""
@@ -112,17 +129,12 @@ def eager(way: str, seed: int) -> Iterator[set[str]]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Values, "blurred", blurred_noted)
         patch.setattr(delivery, "_FEW_LIES", (0, 0, 30)[seed % 3])
-        patch.setattr(turns, "_WORK_FOR_SHORTER", (0, 10**8)[seed % 4 > 0])
-        if way == "by splitting":
-            patch.setattr(turns, "_WORK_BEFORE_PROOF", 0)
         patch.setattr(level_work, "_FEWEST_STATES", (1, 3, 9)[seed % 3])
         patch.setattr(level_work, "_CALLS_A_STATE", 10**9)
         patch.setattr(order, "_FEW_ORDERS", (6, 1)[seed % 4 == 0])
         patch.setattr(order, "_MOST_ORDERS", (1_000, 2)[seed % 8 == 0])
-        # The engine ``reduced`` is interrupted at many places, and another one takes over.
+        # Searches are interrupted at many places; they go on later, or another engine does.
         patch.setattr(budget, "_WORK_BETWEEN_CHECKS", 0)
-        patch.setattr(engines, "_FIRST_TRY", (500, 2_000, 50_000)[seed % 3])
-        patch.setattr(turns, "_FIRST_TURN", (1_000, 10_000, 10**6)[seed // 3 % 3])
         patch.setattr(hybrid, "_MOST_TO_RESUME", 20)
         patch.setattr(level_work, "_STATES_IN_PYTHON", 0)
         patch.setattr(level_work, "_STATES_BEFORE_LIVENESS", 0)
@@ -131,20 +143,19 @@ def eager(way: str, seed: int) -> Iterator[set[str]]:
         patch.setattr(SymmetricStore, "expand", expand_noted)
         patch.setattr(explore, "what_grows", lambda system: ())  # Stubbed for speed.
         if way == "dropping" or (way == "in parts" and seed % 2):
-            patch.setattr(explore, "_STATES_BEFORE_DROPPING", 0)
-            patch.setattr(explore, "_STATES_BEFORE_CHANNELS", 0)
-            patch.setattr(explore, "_LEAST_GAIN", 0.001)
             used.add("dropping")
         yield used
 
 
-def in_parts(drawn: RandomProtocol, searches: list[PlainSearch]) -> Findings:
+def in_parts(drawn: RandomProtocol, searches: list[PlainSearch], shares: Shares) -> Findings:
     """Search a protocol in several parts, each of which resumes the one before."""
     # A search is saved after each level, so each part must have room for the largest level.
     room = 5 + max(max(Counter(search.depths.values()).values()) for search in searches)
     with TemporaryDirectory() as folder:
         for part in count():
-            found = protocol_of(drawn).check("auto", Budget(states=room + part), folder)
+            found = protocol_of(drawn).check(
+                "auto", Budget(states=room + part, shares=shares), folder
+            )
             assert not any("anew" in note for note in found.notes), found.notes
             if found.exhausted is not Resource.STATES:
                 covered["resumed"] += part > 0
@@ -265,11 +276,15 @@ def difference(seed: int) -> str | None:
         expected(drawn, searches),
         {*features(drawn, searches)},
     )
+    shares, engine = (
+        eager_shares(way, seed),
+        {"dropping": "fast", "by splitting": "auto"}.get(way, way),
+    )
     with eager(way, seed) as used:
         found = (
-            in_parts(drawn, searches)
+            in_parts(drawn, searches, shares)
             if way == "in parts"
-            else protocol.check({"dropping": "fast", "by splitting": "auto"}.get(way, way))
+            else protocol.check(engine, Budget(shares=shares))
         )
     found = as_never(drawn, searches, found)
     states = sum(len(search.depths) for search in searches)

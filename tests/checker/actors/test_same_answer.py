@@ -15,11 +15,11 @@ from plain_verdicts import plain_searches
 from random_protocols import draw
 from test_random_protocols import protocol_of
 
-from poqi_checker.actors.effort import turns
 from poqi_checker.actors.search import engines
 from poqi_checker.budget import Budget
 from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code
+from poqi_checker.shares import Shares
 
 CLOCKS = "monotonic", "perf_counter", "process_time", "thread_time"
 
@@ -29,7 +29,8 @@ def faster(clock: Callable[[], float]) -> float:
 
 
 def answer(seed: int, threads: int) -> object:
-    found = protocol_of(draw(seed)).check("auto", Budget(threads=threads))
+    shares = Shares(reduced_first=0, first_turn=20_000, worker_after=0)
+    found = protocol_of(draw(seed)).check("auto", Budget(threads=threads, shares=shares))
     runs = [(one.name, one.verdict, str(one.run)) for one in found.results]
     return runs, found.scope, found.exhausted, found.finished
 
@@ -46,8 +47,6 @@ def differs(seed: int) -> bool:
         patch.setattr(level_work, "_CALLS_A_STATE", 10**9)
         patch.setattr(level_work, "_STATES_IN_PYTHON", 0)
         patch.setattr(level_work, "_STATES_BEFORE_LIVENESS", 0)
-        patch.setattr(engines, "_FIRST_TRY", 0)
-        patch.setattr(turns, "_FIRST_TURN", 20_000)
         patch.setattr(machine_code, "are_ready", lambda **kind: True)
         compiled = answer(seed, threads=2)
         patch.setattr(engines, "find_spec", lambda name: None)

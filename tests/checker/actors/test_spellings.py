@@ -10,10 +10,9 @@ import pytest
 from spellings import WITH_OBJECTS, chain, digest_of, register, voting
 
 from poqi import Process, Protocol
-from poqi_checker.actors.effort import turns
-from poqi_checker.actors.fuzzing.series import CheckRuns
 from poqi_checker.actors.network import byzantine
 from poqi_checker.budget import Budget
+from poqi_checker.shares import Shares
 
 VARIANTS = [
     *((voting, it) for it in ("", "small quorum", "empty passes", "any value", "votes twice")),
@@ -29,14 +28,15 @@ QUICK = {
 }
 
 
-@pytest.fixture
-def search_alone(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Turn the random runs off, so that they cannot make up for the search."""
-    monkeypatch.setattr(CheckRuns, "pieces", lambda *arguments: iter(()))
-    monkeypatch.setattr(turns, "_WORK_FOR_SHORTER", 0)
+def searches() -> Budget:
+    """Return a budget without random runs, which could make up for the search."""
+    return Budget(shares=Shares(shorter_runs=0).only("searches"))
 
 
-@pytest.mark.usefixtures("search_alone")
+def without_random_runs() -> Budget:
+    return Budget(first=True, shares=Shares(shorter_runs=0, random_runs=0))
+
+
 @pytest.mark.parametrize(
     ("make", "mistake", "seed"),
     [
@@ -48,7 +48,7 @@ def search_alone(monkeypatch: pytest.MonkeyPatch) -> None:
 )
 def test_every_spelling_has_the_same_verdict(make, mistake: str, seed: int) -> None:
     spelling, protocol = make(seed, mistake)
-    (result,) = protocol.check(budget=Budget(first=True)).results
+    (result,) = protocol.check(budget=without_random_runs()).results
     assert result.name != "no error", str(spelling)
     assert result.verdict.value == ("violated" if mistake else "holds"), str(spelling)
     if mistake:
@@ -142,18 +142,16 @@ class Sealed(namedtuple("Sealed", "height payload digest")):
         return super().__new__(cls, height, payload, digest_of((height, payload)))
 
 
-@pytest.mark.usefixtures("search_alone")
 @pytest.mark.parametrize("kind", [Computed, Defaulted, Cached, Lazy, Sealed])
 def test_a_computed_hash_is_computed_again(kind: type) -> None:
     blocks = [kind(0, "a"), kind(1, "b")]
     assert blocks[0].digest != blocks[1].digest
     forged = heard(blocks, lambda it: it.digest != digest_of((it.height, it.payload)))
-    assert forged.check("full").verdict.value == "holds"
+    assert forged.check("full", searches()).verdict.value == "holds"
     mixed = heard(blocks, lambda it: it.digest == digest_of((1, "a")))
-    assert mixed.check("full").verdict.value == "violated"
+    assert mixed.check("full", searches()).verdict.value == "violated"
 
 
-@pytest.mark.usefixtures("search_alone")
 @pytest.mark.parametrize(
     ("message", "number"),
     [
@@ -165,21 +163,19 @@ def test_a_computed_hash_is_computed_again(kind: type) -> None:
 )
 def test_the_search_tries_numbers_above_and_below(message: object, number) -> None:
     for is_bad in (lambda it: number(it) > 5), (lambda it: number(it) < 5):
-        assert heard([message], is_bad).check("full").verdict.value == "violated"
-    found = heard([message], lambda it: {5: False}[number(it)]).check("full")
+        assert heard([message], is_bad).check("full", searches()).verdict.value == "violated"
+    found = heard([message], lambda it: {5: False}[number(it)]).check("full", searches())
     assert found.verdict.value == "holds"
     assert "or with a number above or below" in found.scope
 
 
-@pytest.mark.usefixtures("search_alone")
 @pytest.mark.parametrize("pair", [tuple, list, lambda it: tuple(reversed(it))])
 def test_a_text_that_messages_carry_around_is_no_kind(pair) -> None:
     old, new = pair(("old", "monday")), pair(("new", "tuesday"))
     protocol = heard([old, new, ("write", new)], lambda it: it == pair(("old", "tuesday")))
-    assert protocol.check("full").verdict.value == "violated"
+    assert protocol.check("full", searches()).verdict.value == "violated"
 
 
-@pytest.mark.usefixtures("search_alone")
 @pytest.mark.parametrize(
     ("write", "read"),
     [
@@ -195,7 +191,7 @@ def test_a_kind_in_a_header_or_as_a_number_causes_no_error(write, read) -> None:
         return value.upper() == "B" if kind == "x" else value + 1 == 0.5
 
     messages = [write("x", "a", None), write("xx", 0, None), write("xxx", 0, 0), write("xxx", 5, 5)]
-    found = heard(messages, is_bad).check("full")
+    found = heard(messages, is_bad).check("full", searches())
     assert [(result.name, result.verdict.value) for result in found.results] == [
         ("fooled", "holds")
     ]

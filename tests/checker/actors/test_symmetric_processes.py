@@ -9,10 +9,11 @@ from typing import Any
 import pytest
 
 from poqi import Process, Protocol, timer
-from poqi_checker.actors.search import explore
+from poqi_checker.budget import Budget
 from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code, search
 from poqi_checker.engine.compiled.symmetry import SymmetricStore
+from poqi_checker.shares import Shares
 
 
 class Voter(Process):
@@ -61,7 +62,6 @@ def held(monkeypatch: pytest.MonkeyPatch) -> list[int]:
 
     monkeypatch.setattr(SymmetricStore, "expand", counted)
     monkeypatch.setattr(search, "STATES_BEFORE_SYMMETRY", 50)
-    monkeypatch.setattr(explore, "_STATES_BEFORE_DROPPING", 10**9)
     monkeypatch.setattr(level_work, "_FEWEST_STATES", 3)
     monkeypatch.setattr(level_work, "_CALLS_A_STATE", 10**9)
     monkeypatch.setattr(level_work, "_STATES_IN_PYTHON", 0)
@@ -99,7 +99,8 @@ def test_the_answer_is_that_of_a_search_without_symmetry(
 ) -> None:
     never = {"a winner": has_won, "four votes": too_many}
     protocol = Protocol([*[voter] * 3, Candidate], never=never, **more)
-    found, expected = protocol.check("fast"), protocol.check("full")
+    without_dropping = Budget(shares=Shares(dropping_after=10**9))
+    found, expected = protocol.check("fast", without_dropping), protocol.check("full")
     assert [one.verdict.value for one in found.results[:2]] == ["violated", "holds"]
     assert [one.length for one in found.results] == [one.length for one in expected.results]
     assert (found.states, found.transitions) == (expected.states, expected.transitions)

@@ -22,9 +22,6 @@ from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.system import ModelError
 from poqi_checker.verdict import Verdict
 
-_LEAST_WORK, _SHARE, _MOST_WORK = 250_000, 0.1, 1_000_000
-"""The work that this search gets: the least, plus a share of the earlier work, up to a limit."""
-
 
 def with_invented_numbers(
     found: Findings, choices: Sequence[ProtocolRuns[Kind]], engine: str, budget: Budget
@@ -35,10 +32,11 @@ def with_invented_numbers(
     value brings about is not a violation.
     """
     holding = {one.name for one in found.results if one.verdict is Verdict.HOLDS}
-    if not holding or budget.exhausted is not None:
+    share, (least, most) = budget.shares.invented_numbers, budget.shares.invented_work
+    if not (holding and share) or budget.exhausted is not None:
         return found, False
     own = replace(budget.beside(), violated=dict(budget.violated), first=False)
-    ends = own.work.done + min(_LEAST_WORK + _SHARE * own.work.done, _MOST_WORK)
+    ends = own.work.done + min(least + share * own.work.done, most)
     own.is_turn_over = lambda: own.work.done > ends or own.has_violated(holding)
     is_complete = False
     # A property need not be written for values that only an invented number brings about.

@@ -2,15 +2,15 @@
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from poqi_checker.actors.fuzzing.fuzzer import Fuzzer, Target
 from poqi_checker.actors.fuzzing.variety import most_values
 from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
 from poqi_checker.actors.runs.result import Findings
-from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
+from poqi_checker.budget import Budget, Resource, bounded_by, work_so_far
 from poqi_checker.random_runs import Note, RunSource, Series
 from poqi_checker.system import ModelError
 from poqi_checker.verdict import Verdict
@@ -24,67 +24,75 @@ _STEPS = 400
 """The maximum number of steps in a random run of a check."""
 _LARGEST = 1_500_000
 """The :attr:`.Fuzzer.size` at which the runs forget all and begin again: some 150 MB."""
-_ADVANCE, _MOST_ADVANCE = 100, 2_500_000
-"""The work that the runs do in one piece, for each pair of messages that liars know, and at most.
-
-A search with many lies takes seconds to begin, and gives no turns meanwhile.
-"""
+_SMALL = 2_000
+"""The :attr:`.Fuzzer.size` up to which each run is followed by a count of all values."""
 _PATIENCE = 150
 """After how many runs without a new step the runs of a check end, if that is most of them."""
 
 
-class CheckRuns:
-    """The random runs beside the searches of a check; they are the same in every check.
+class DrawnRun(NamedTuple):
+    """One random run of a check, and what all runs up to it have seen.
 
     Attributes:
-        runs: the number of runs so far.
+        number: how many runs have ended.
+        work: the work of this one.
+        finds: its counterexamples.
+        errors: the notes on errors that only an unusual lie has led to.
+        variety: what has had the most values (:func:`.most_values`).
     """
 
-    def __init__(self, target: Target, violated: Collection[str]) -> None:
-        """Prepare the runs; ``violated`` is kept up to date with what the searches have found."""
-        self._target = target
-        self._violated = violated
-        self._fuzzer = Fuzzer(target, "0", _STEPS)
-        self._notes: list[str] = []
-        self.runs = 0
+    number: int = 0
+    work: int = 0
+    finds: tuple[RandomFind, ...] = ()
+    errors: tuple[str, ...] = ()
+    variety: str = ""
 
-    def pieces(self, messages: int) -> Iterator[RandomFind | None]:
-        """Yield the counterexamples, and between them None after each piece of work.
 
-        ``messages`` is the number that the liars of the searches know at first.
-        """
-        advance = min(_ADVANCE * messages**2, _MOST_ADVANCE)
-        found, last_news = set[str](), 0
-        while self.runs - last_news < max(_PATIENCE, last_news):
-            size = self._fuzzer.size
+class CheckRuns:
+    """The random runs beside the searches of a check; they depend on the protocol alone.
+
+    Attributes:
+        last: the last run that the check has taken into account.
+    """
+
+    def __init__(self, target: Target) -> None:
+        self._target, self.last = target, DrawnRun()
+
+    def draw(self) -> Iterator[DrawnRun]:
+        """Yield the runs, which count their work (:func:`.count_work`), until none is new."""
+        fuzzer, found = Fuzzer(self._target, "0", _STEPS), set[str]()
+        run, last_news, described = DrawnRun(), 0, 0
+        errors: tuple[str, ...] = ()
+        while run.number - last_news < max(_PATIENCE, last_news):
+            size, began = fuzzer.size, work_so_far()
             try:
-                violations = self._fuzzer.run(found.union(self._violated))
-            except ExhaustedError:
-                return
+                violations = fuzzer.run(found)
             except ModelError as error:
                 # A search reports such a mistake more precisely, if it gets there.
-                self._notes.append(f"the random runs ended early, as {error}")
+                early = f"the random runs ended early, as {error}"
+                yield run._replace(work=work_so_far() - began, finds=(), errors=(early,))
                 return
-            self.runs += 1
-            if self._fuzzer.size > size:
-                last_news = self.runs
-            if self._fuzzer.size > _LARGEST:
-                self._notes = self._notes or list(self._fuzzer.notes())
-                self._fuzzer = Fuzzer(self._target, str(self.runs), _STEPS)
-            found.update(violations)
-            yield from violations.items()
-            if not violations and (found or self._fuzzer.handlers.work > advance):
-                yield None
+            found = found.union(violations)
+            number, variety = run.number + 1, run.variety
+            last_news = number if fuzzer.size > size else last_news
+            # This looks at all states, so it is done seldom once there are many.
+            if fuzzer.size > described * (1 if described < _SMALL else 2):
+                described, variety = fuzzer.size, most_values(fuzzer.handlers)
+            finds, notes = tuple(violations.items()), errors or tuple(fuzzer.notes())
+            run = DrawnRun(number, work_so_far() - began, finds, notes, variety)
+            if fuzzer.size > _LARGEST:
+                fuzzer, errors = Fuzzer(self._target, str(number), _STEPS), notes
+            yield run
 
     def notes(self, found: Findings) -> Iterator[str]:
         """Yield the notes on errors, and for an undetermined result what the runs have seen."""
+        runs, _, _, errors, variety = self.last
         if not any(result.name == NO_ERROR for result in found.results):
-            yield from self._notes or self._fuzzer.notes()
+            yield from errors
         is_open = any(result.verdict is Verdict.UNDETERMINED for result in found.results)
-        if self.runs and is_open and found.exhausted is not Resource.VIOLATION:
-            variety = most_values(self._fuzzer.handlers)
+        if runs and is_open and found.exhausted is not Resource.VIOLATION:
             yield (
-                f"{counted(self.runs, 'random run')} found no violation of the undetermined "
+                f"{counted(runs, 'random run')} found no violation of the undetermined "
                 f"properties{f'; {variety}' if variety else ''}"
             )
 

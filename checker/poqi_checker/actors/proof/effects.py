@@ -156,7 +156,8 @@ class Effects:
         while True:
             turn, unread.wanted = Turn(self.process, self._kinds, script), None
             count_work(_WORK_OF_A_CALL)
-            logs.begin_call(reverses=reverses)
+            if logs.initial:
+                logs.begin_call(reverses=reverses)
             effect = self._effect(given, call, turn, reverses=reverses)
             if logs.refused is not None:
                 raise logs.refusal(logs.refused)

@@ -30,6 +30,7 @@ from poqi_core.interning import Numbering
 _MOST_CONTENTS = 20_000
 """The number of contents for one query from which an attribute is not treated as a log."""
 _WORK_OF_A_CONTENT, _WORK_OF_A_USE = 30, 20
+_WORK_OF_A_LOOK = 50
 
 _ADD, _SET, _SETDEFAULT, _ADD_UNDER, _ADD_UNDER_DEFAULT, _UNKNOWN = range(6)
 """The forms of an update: of a set, two of a dictionary, and two of a set under a key."""
@@ -280,7 +281,7 @@ class Logs:
         Raises:
             NotALogError: the code does more than update or query the log.
         """
-        count_work(_WORK_OF_A_USE)
+        count_work(_WORK_OF_A_LOOK)
         uses, place = self._tables.uses, (frame.f_code, frame.f_lasti, id(frame.f_globals))
         if place not in uses:
             uses[place] = use_at(frame, name)

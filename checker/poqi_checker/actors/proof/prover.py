@@ -32,8 +32,8 @@ _FIRST_STATES, _MORE_STATES = 400, 8
 """The size of an automaton at which another liar may get a turn, and the factor for the next."""
 _MOST_STATES, _MOST_STEPS, _MOST_CALLS = 1_000_000, 20_000_000, 5_000_000
 """The limits of a proof: the states and steps of all automata, and the calls of methods."""
-_VALUES_OF_A_LOG, _MOST_STATES_WITH_LOGS = 40, 100_000
-"""The values from which an attribute may be a log, and the limit on states if there is one.
+_MOST_STATES_WITH_LOGS = 100_000
+"""The limit on states if an attribute is treated as a log.
 
 The limit is lower, since a process that seems to forget a log may count the same vote forever.
 """
@@ -51,6 +51,7 @@ class Prover(Generic[Kind]):
     Attributes:
         states, steps: the size of all automata.
         groups: the number of groups that were examined.
+        settled: how often all groups of a choice of liars were ruled out.
         logs: the attributes that are treated as logs, as ``(class, name)``.
     """
 
@@ -71,7 +72,7 @@ class Prover(Generic[Kind]):
         """The number of violated properties when a proof with logs failed; None if none has."""
         self._automata: dict[ProtocolRuns[Kind], Automata] = {}
         self._examined: dict[ProtocolRuns[Kind], object] = {}
-        self._suspicions = self.groups = 0
+        self._suspicions = self.groups = self.settled = 0
 
     @property
     def states(self) -> int:
@@ -127,7 +128,7 @@ class Prover(Generic[Kind]):
         for automaton in automata.automata if self._violated_without_logs is None else ():
             for name, size in automaton.sizes.items():
                 log = automaton.kind, name
-                if size > _VALUES_OF_A_LOG and log not in self._no_logs:
+                if size > self._budget.shares.values_of_a_log and log not in self._no_logs:
                     effects = self._effects[automaton.process]
                     if effects.has_start_of_log(name) and not is_assigned_later(*log):
                         self.logs.add(log)
@@ -225,6 +226,7 @@ class Prover(Generic[Kind]):
                 self._suspicions += 1
                 if not self._suspicions % _MOST_SUSPICIONS:
                     return
+        self.settled += not self._suspicions
 
     def _examine_liveness(self, runs: ProtocolRuns[Kind]) -> Iterator[None]:
         """Rule out the violations of liveness for one choice of liars; the search finds these."""
@@ -242,6 +244,7 @@ class Prover(Generic[Kind]):
                 if isinstance(finding, Suspicion):
                     raise NoProofError
                 groups += finding
+            self.settled += 1
 
     def _confirms(self, runs: ProtocolRuns[Kind], suspicion: Suspicion) -> bool:
         """Store a counterexample that follows a suspicion, and return whether there is one."""

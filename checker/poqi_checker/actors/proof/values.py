@@ -9,7 +9,11 @@ from poqi_checker.actors.processes.frozen import has_shared
 from poqi_checker.actors.processes.order import Shuffle
 from poqi_checker.actors.processes.process import Packet
 from poqi_checker.actors.processes.thaw import thaw
+from poqi_checker.budget import count_work
 from poqi_core.interning import Numbering
+
+_WORK_TO_THAW, _WORK_TO_FREEZE, _WORK_TO_BLUR = 1, 2, 6
+"""The work for each part of a value; votes in a dictionary can cost far more than the call."""
 
 
 class NoProofError(Exception):
@@ -31,6 +35,7 @@ class Values:
         self.signatures: Numbering[Packet] = Numbering()
         self._blurred: dict[int, Term] = {}
         self._signed: dict[int, frozenset[int]] = {}
+        self._sizes: dict[int, int] = {}
         self._is_constant: dict[int, bool] = {}
         self._constants: tuple[dict[int, object], dict[int, object]] = {}, {}
         """The thawed values that no method can change: as they are, and with sets reversed."""
@@ -65,7 +70,18 @@ class Values:
             if self._is_constant[number]:
                 by_id[id(one)] = number
                 self._kept.append(one)
+            else:
+                count_work(_WORK_TO_FREEZE * self._size(number))
         return [numbers[id(one)] if id(one) in numbers else by_id[id(one)] for one in objects]
+
+    def _size(self, number: int) -> int:
+        """Return the number of parts in a value."""
+        if number not in self._sizes:
+            parts: list[object] = [self.frozen[number]]
+            for part in parts:
+                parts += part if isinstance(part, tuple | frozenset) else ()
+            self._sizes[number] = len(parts)
+        return self._sizes[number]
 
     def is_constant(self, number: int) -> bool:
         """Return whether no method can change a value that :meth:`numbers_of` has numbered."""
@@ -77,6 +93,7 @@ class Values:
         if number in constants:
             return constants[number]
         frozen = self.frozen[number]
+        count_work(_WORK_TO_THAW * self._size(number))
         value = thaw(frozen, None, Shuffle() if reverses else None)
         if number in self._constants[False] if reverses else value is frozen:
             constants[number] = value
@@ -96,6 +113,7 @@ class Values:
         only whether a proof is found, and how fast, since every variant is tried.
         """
         if number not in self._blurred:
+            count_work(_WORK_TO_BLUR * self._size(number))
             self._blurred[number] = self._blur(self._terms.of(self.frozen[number]))
         return self._blurred[number]
 

@@ -131,6 +131,11 @@ answer".
 """
 
 
+def effect_label(name: str) -> str:
+    """Return the label of the states in which the effect of the property ``name`` is true."""
+    return _EFFECT + name
+
+
 class LabellingObserver(Generic[Shown, Seen]):
     """An observer wrapper that also reports which liveness conditions are true in a state.
 

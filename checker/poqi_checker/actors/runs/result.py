@@ -133,7 +133,7 @@ class Findings:
             explored.covered,
             budget.exhausted,
             tuple(notes),
-            finished=int(explored.complete),
+            finished=int(explored.complete and budget.exhausted is not Resource.VIOLATION),
             messages=messages,
         )
 

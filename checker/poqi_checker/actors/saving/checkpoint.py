@@ -11,21 +11,24 @@ import os
 import re
 import sys
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, cast
 from uuid import uuid4
 from zlib import crc32
 
 import numpy as np
 
+from poqi_checker.actors.processes.freeze import Strict
+from poqi_checker.actors.processes.guard import GuardedObserver
 from poqi_checker.actors.processes.observation import Seen
 from poqi_checker.actors.saving.digest import Digests
 from poqi_checker.actors.saving.fingerprint import ProtocolHash
 from poqi_checker.actors.saving.journal import FieldJournal, NumberedProcesses, SearchJournal
 from poqi_checker.actors.saving.user_files import digest_of_file, is_installed
 from poqi_checker.actors.search.coupling import GuardedProcesses
+from poqi_checker.actors.steps.step import HandlerSystem
 from poqi_checker.budget import Budget
 from poqi_checker.engine.compiled.array_format import Numbers
 from poqi_checker.engine.resume import Images, SavedStates, UnfinishedSearch
@@ -266,6 +269,28 @@ class Checkpoint:
             for violated, run in about.violated.items():
                 budget.store_violation(violated, decode(ToldRun, run, violated))
 
+    def read_facts(self, restore: Callable[[Json], None]) -> None:
+        """Pass on what the saved search had learnt about the protocol, if there is one."""
+        if self.about is not None:
+            with self.folder.reading():
+                restore(self.about.facts)
+
+    def start_again(self, reason: str) -> None:
+        """Note that the saved search is not resumed."""
+        self.folder.start_again(reason)
+
+    def states(
+        self,
+        facts: Json,
+        system: GuardedProcesses,
+        observer: GuardedObserver[Seen, Seen | None],
+        budget: Budget,
+    ) -> "SavedSearch":
+        """Return the store that resumes and saves a search that has learnt these ``facts``."""
+        digests = Digests(system, observer)
+        lies = digests.of(frozenset(map(Strict, cast("HandlerSystem", system.inner).network.lies)))
+        return SavedSearch(self, facts, lies, system, digests, budget)
+
     def _checked(self, found: dict[str, Json]) -> _About:
         """Return the content of ``search.json``; see :meth:`SearchFolder.require_inputs`."""
         folder = self.folder
@@ -319,11 +344,7 @@ class Checkpoint:
 
 
 class SavedSearch(SavedStates[int, int, int, Seen, int]):
-    """A store that writes the states of a search to a :class:`Checkpoint`, and loads them again.
-
-    Attributes:
-        is_resumed: True if the search has not begun in its initial states.
-    """
+    """A store that writes the states of a search to a :class:`Checkpoint`, and loads them again."""
 
     def __init__(
         self,

@@ -25,15 +25,8 @@ ENGINES = ("full", "reduced", "fast")
 ``auto`` is also accepted, and selects the engine that is likely to be fastest.
 """
 
-_FIRST_TRY = 30_000
-"""The work of the ``reduced`` engine before ``full`` or ``fast`` starts."""
-_SECOND_TRY, _LATER_TRIES = 600_000, 4
-"""When to retry the ``reduced`` engine: the work until the first retry, and a backoff factor.
-
-The retries are worthwhile because ``reduced`` sometimes finishes first.
-"""
-_SHARE = 0.08
-"""The work of each retry of the ``reduced`` engine, as a fraction of the work so far."""
+_LATER_TRIES = 4
+"""The factor by which the main search grows between two tries of the ``reduced`` engine."""
 _FEW = 20_000
 """Threshold that decides whether a search that ran into the state limit gets a second try.
 
@@ -57,27 +50,69 @@ class EngineError(Exception):
     """The engine does not exist, is not installed, or cannot check the protocol."""
 
 
+class Race(Generic[Found]):
+    """A search with the named engine, or with the fastest one, which can go on after its turn."""
+
+    def __init__(
+        self, engine: str, explore: Callable[[str, Budget], Found], *, reduces: bool = True
+    ) -> None:
+        """Prepare the search.
+
+        ``explore(engine, budget)`` begins a search, or continues that of ``full`` or ``fast``.
+        ``reduces`` says whether the ``reduced`` engine can check the properties in question.
+
+        Raises:
+            EngineError: there is no such engine, or ``fast`` needs numba, which is not installed.
+        """
+        if engine not in ("auto", *ENGINES):
+            names = ", ".join(("auto", *ENGINES))
+            raise EngineError(f"there is no engine {engine!r}; choose one of {names}")
+        has_numba = find_spec("numba") is not None
+        if engine == "fast" and not has_numba:
+            raise EngineError(f"the engine fast needs numba; {install_hint('fast')}")
+        self._engine = engine if engine != "auto" else "fast" if has_numba else "full"
+        self._explore, self._tries_reduced = explore, engine == "auto" and reduces
+        self._reduced = ReducedSearch(lambda part: explore("reduced", part))
+        self._own = 0
+        """The states that this search has added to the budget."""
+
+    def go_on(self, budget: Budget) -> Found:
+        """Search until there is a result, or ``budget`` stops the search."""
+        others = budget.used - self._own
+        if self._engine == "reduced":
+            budget.used = others  # This engine begins again, with the steps that it knows.
+        if self._tries_reduced:
+            found = self._explored_by_both(budget, others)
+        else:
+            found = self._explore(self._engine, budget)
+        self._own = budget.used - others
+        return found
+
+    def _explored_by_both(self, budget: Budget, others: int) -> Found:
+        """Alternate between two engines, and return the result of the first to finish."""
+        main, is_over, reduced = replace(budget), budget.is_turn_over, self._reduced
+        if reduced.join(main):
+            first = budget.shares.reduced_first
+            found, used = reduced.explore_for(first, first)
+            if used.exhausted is not Resource.TURN:
+                budget.used, budget.exhausted = used.used, used.exhausted
+                return found
+        main.is_turn_over = lambda: reduced.search_if_due() or (is_over is not None and is_over())
+        found, used = self._explore(self._engine, main), main
+        if reduced.answer is not None:
+            found, used = reduced.answer
+        elif reduced.should_take_over():
+            self._engine, self._tries_reduced, budget.used = "reduced", False, others
+            return self._explore("reduced", budget)
+        budget.used, budget.exhausted = used.used, used.exhausted
+        return found
+
+
 def explored_by(
     engine: str, budget: Budget, explore: Callable[[str, Budget], Found], *, reduces: bool = True
 ) -> Found:
-    """Search with the named engine, or with the fastest one if ``engine`` is ``auto``.
-
-    ``explore(engine, budget)`` runs one search.  ``reduces`` says whether the ``reduced`` engine
-    can check the properties in question.
-
-    Raises:
-        EngineError: there is no such engine, or ``fast`` needs numba, which is not installed.
-    """
-    if engine not in ("auto", *ENGINES):
-        names = ", ".join(("auto", *ENGINES))
-        raise EngineError(f"there is no engine {engine!r}; choose one of {names}")
-    has_numba = find_spec("numba") is not None
-    if engine == "fast" and not has_numba:
-        raise EngineError(f"the engine fast needs numba; {install_hint('fast')}")
-    if engine != "auto":
-        return explore(engine, budget)
-    unreduced = "fast" if has_numba else "full"
-    return _explored_by_both(unreduced, budget, explore) if reduces else explore(unreduced, budget)
+    """Return the result of a :class:`Race` that has a single turn."""
+    return Race(engine, explore, reduces=reduces).go_on(budget)
 
 
 class ReducedSearch(Generic[Found]):
@@ -87,14 +122,22 @@ class ReducedSearch(Generic[Found]):
         answer: ``(result, used budget)`` of the ``reduced`` engine; None until it has finished.
     """
 
-    def __init__(self, explore: Callable[[Budget], Found], main: Budget) -> None:
-        """Prepare a search with the ``reduced`` engine.
-
-        ``main`` holds the limits and progress of the main search, by ``full`` or ``fast``.
-        """
-        self._explore, self._main, self._budget = explore, main, main.beside()
+    def __init__(self, explore: Callable[[Budget], Found]) -> None:
+        self._explore, self._has_joined = explore, False
+        self._main = self._budget = Budget()
         self.answer: tuple[Found, Budget] | None = None
-        self._began, self._due = main.work.done, _SECOND_TRY
+        self._began = self._spent = 0
+        self._due = 0.0
+
+    def join(self, main: Budget) -> bool:
+        """Begin a turn of the main search, whose limits ``main`` holds; True if it is the first."""
+        is_first, self._has_joined = not self._has_joined, True
+        if is_first:
+            self._due = main.shares.reduced_after
+        of_main = self._main.used - self._budget.used
+        self._main, self._budget = main, replace(main.beside(), used=main.used - of_main)
+        self._began = main.work.own - self._spent
+        return is_first
 
     def explore_for(self, work: float, if_ahead: float) -> tuple[Found, Budget]:
         """Run the ``reduced`` engine for limited work, and return ``(result, used budget)``.
@@ -117,12 +160,13 @@ class ReducedSearch(Generic[Found]):
     def search_if_due(self) -> bool:
         """Give the ``reduced`` engine a turn if one is due.
 
-        Return whether the engine has finished its search, now or earlier.
+        Return whether the engine has finished its search, now or earlier.  Call this before other
+        methods take their turns, since their work would count as that of the main search.
         """
-        spent = self._main.work.done - self._began
+        spent = self._spent = self._main.work.own - self._began
         if self.answer is None and spent > self._due:
             self._due = _LATER_TRIES * spent
-            found, part = self.explore_for(_SHARE * spent, spent)
+            found, part = self.explore_for(self._main.shares.reduced * spent, spent)
             if part.exhausted in (None, Resource.VIOLATION):
                 self.answer = found, part
         return self.answer is not None
@@ -140,24 +184,3 @@ class ReducedSearch(Generic[Found]):
         """
         is_short = self._main.exhausted is Resource.STATES and self._main.used < _FEW
         return self.answer is None and is_short
-
-
-def _explored_by_both(
-    unreduced: str, budget: Budget, explore: Callable[[str, Budget], Found]
-) -> Found:
-    """Alternate between two engines, and return the result of the first to finish.
-
-    One engine is ``reduced``; ``unreduced`` names the other, ``full`` or ``fast``.
-    """
-    main, is_over = replace(budget), budget.is_turn_over
-    reduced = ReducedSearch(lambda part: explore("reduced", part), main)
-    found, used = reduced.explore_for(_FIRST_TRY, _FIRST_TRY)
-    if used.exhausted is Resource.TURN:
-        main.is_turn_over = lambda: (is_over is not None and is_over()) or reduced.search_if_due()
-        found, used = explore(unreduced, main), main
-        if reduced.answer is not None:
-            found, used = reduced.answer
-        elif reduced.should_take_over():
-            return explore("reduced", budget)
-    budget.used, budget.exhausted = used.used, used.exhausted
-    return found

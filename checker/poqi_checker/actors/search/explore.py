@@ -7,16 +7,15 @@ attribute that a property reads (:class:`.LearnedError`).
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from itertools import chain
-from typing import TYPE_CHECKING, Generic, NamedTuple, TypeAlias, cast
+from typing import Generic, NamedTuple, Protocol, TypeAlias, cast
 
 from poqi_checker.actors.network.byzantine import Lies, sent_at_random
 from poqi_checker.actors.network.channels import NetworkKind, too_many_in_transit
 from poqi_checker.actors.network.delivery import MessageNetwork
 from poqi_checker.actors.processes.errors import NO_ERROR, possible_error
 from poqi_checker.actors.processes.faults import Faults
-from poqi_checker.actors.processes.freeze import Strict
 from poqi_checker.actors.processes.guard import GuardedObserver, GuardedSystem
 from poqi_checker.actors.processes.lint import (
     CAUSE_NEVER_TRUE,
@@ -34,6 +33,7 @@ from poqi_checker.actors.properties.liveness import (
     LabellingObserver,
     LivenessProperty,
     check_liveness,
+    effect_label,
 )
 from poqi_checker.actors.properties.refinement import Abstraction, Refinement
 from poqi_checker.actors.properties.safety import Condition, ConditionObserver, Conditions, Kind
@@ -41,35 +41,61 @@ from poqi_checker.actors.runs.result import BEYOND, LEAVES_BOUNDS, Findings, Mod
 from poqi_checker.actors.runs.run import RunSetup, repeat_while_learning, tell
 from poqi_checker.actors.search.coupling import GuardedProcesses, ProtocolCells
 from poqi_checker.actors.search.dead_messages import DeadMessages
-from poqi_checker.actors.search.engines import EngineError, ReducedSearch, explored_by
+from poqi_checker.actors.search.engines import EngineError, Race, ReducedSearch
 from poqi_checker.actors.search.transit_and_history import TransitAndHistory, TransitAndHistoryRules
 from poqi_checker.actors.steps.growth import what_grows
 from poqi_checker.actors.steps.step import HandlerSystem, MethodFacts
 from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
 from poqi_checker.engine.hybrid import FastSearch
+from poqi_checker.engine.resume import SavedStates
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.model import Model
 from poqi_checker.system import LearnedError, ViolatingRun
 from poqi_checker.verdict import Verdict
 from poqi_traces.itf.codec import Json, decode, encode
 
-if TYPE_CHECKING:
-    from poqi_checker.actors.saving.checkpoint import Checkpoint, SavedSearch
-
 ProcessRunSetup: TypeAlias = RunSetup[ProcessState, ProcessEvent, Packet, Seen, Seen | None]
 
-_STATES_BEFORE_DROPPING, _WORK_TO_FIND_DEAD = 10_000, 500_000
-"""When a search with channels looks for messages to drop, and with how much work at most.
-
-If that is too little, it tries again after 10 times the states, with 4 times the work.
-"""
 _MOST_WORK_TO_FIND_DEAD = 600_000_000
-_STATES_BEFORE_CHANNELS, _LEAST_GAIN = 4_000_000, 16.0
-"""When a search without channels tries one with channels, which can drop messages.
 
-Channels make each state slower, so the search changes over only if it then gets as far with a
-sixteenth of the states.  Otherwise it tries again after 4 times the states.
-"""
+_GoOn: TypeAlias = Callable[[Budget], Findings]
+"""A search; each call goes on from where the end of a turn has stopped the one before."""
+
+
+class SearchStore(Protocol):
+    """The place where one search is saved (:class:`.Checkpoint`)."""
+
+    def read_facts(self, restore: Callable[[Json], None]) -> None:
+        """Pass on what a saved search had learnt about the protocol, if there is one."""
+        ...
+
+    def start_again(self, reason: str) -> None:
+        """Note that a saved search is not resumed."""
+        ...
+
+    def states(
+        self,
+        facts: Json,
+        system: GuardedProcesses,
+        observer: GuardedObserver[Seen, Seen | None],
+        budget: Budget,
+    ) -> SavedStates[int, int, int, Seen, int]:
+        """Return the store for the states of a search that has learnt these ``facts``."""
+        ...
+
+
+class _WaitingSearch(NamedTuple):
+    """A search whose turn is over.
+
+    Attributes:
+        messages: the number of messages that its liars know.
+        states: its part of :attr:`.Budget.used`.
+    """
+
+    go_on: _GoOn
+    engine: str
+    messages: int
+    states: int
 
 
 class ProtocolSettings(NamedTuple):
@@ -137,7 +163,11 @@ class ProtocolRuns(Generic[Kind]):
         self.within = cast("Callable[[Process], object] | None", within)
         self._tracker = AttributeTracker([type(one) for one in prototypes])
         self._method_facts = MethodFacts()
-        self._checkpoint: Checkpoint | None = None
+        self._checkpoint: SearchStore | None = None
+        self._waiting: _WaitingSearch | None = None
+        self._next_look: tuple[int, int] | None = None
+        """After how many states the search looks for dead messages, and with how much work."""
+        self._goal: str | None = None
         self._network: MessageNetwork | None = None
         self._searched: HandlerSystem | None = None
         everybody = self._system(MessageNetwork(), Faults())
@@ -153,6 +183,18 @@ class ProtocolRuns(Generic[Kind]):
         """The names of the properties about what must happen."""
         _, *liveness = self._conditions
         return list(chain(*liveness))
+
+    @property
+    def goal_names(self) -> Sequence[str]:
+        """The names of the ``in_the_end`` properties."""
+        return list(self._conditions.in_the_end)
+
+    @property
+    def lacks_lies(self) -> bool:
+        """Whether a search waits whose liars have learnt more messages since it began."""
+        if self._waiting is None or not self.faults.lying:
+            return False
+        return self._waiting.messages < len(self.lies)
 
     @property
     def can_be_proved_by_splitting(self) -> bool:
@@ -271,19 +313,24 @@ class ProtocolRuns(Generic[Kind]):
             )
         return liveness
 
-    def check(
-        self, engine: str, budget: Budget, checkpoint: "Checkpoint | None" = None
-    ) -> Findings:
+    def check(self, engine: str, budget: Budget, checkpoint: SearchStore | None = None) -> Findings:
         """Search all runs, and return the verdicts.
 
         Each counterexample is also stored in :attr:`.Budget.violated` as soon as it is found.  If
-        ``checkpoint`` is given, the search is resumed from it and saved to it.
+        the turn ends before the search does, the next call goes on with it.  If ``checkpoint`` is
+        given, the search is resumed from it and saved to it.
         """
         self._checkpoint = checkpoint
-        if checkpoint is not None and checkpoint.about is not None:
-            with checkpoint.folder.reading():
-                self._restore(decode(_Facts, checkpoint.about.facts, "facts"))
-        return self._search(engine, budget)
+        if checkpoint is not None:
+            checkpoint.read_facts(lambda facts: self._restore(decode(_Facts, facts, "facts")))
+        if self.lacks_lies or (self._waiting is not None and self._waiting.engine != engine):
+            self.forget_search(budget)
+        return self._search(engine, budget, may_wait=checkpoint is None)
+
+    def forget_search(self, budget: Budget) -> None:
+        """Free the states of a search that waits, so that the next one begins anew."""
+        if self._waiting is not None:
+            budget.used, self._waiting = budget.used - self._waiting.states, None
 
     def doubts(self, budget: Budget) -> Iterator[str]:
         """Yield the notes on a search that has not ended: what grows, and a possible error."""
@@ -322,23 +369,45 @@ class ProtocolRuns(Generic[Kind]):
         )
         self._method_facts = MethodFacts(facts.failure, facts.results, {*facts.routes}, facts.drops)
 
-    def _search(self, engine: str, budget: Budget) -> Findings:
+    def _search(self, engine: str, budget: Budget, *, may_wait: bool = False) -> Findings:
         """Search all runs, and return the verdicts.
 
         The search restarts after each :class:`LearnedError`.  For example, when a property first
         reads an attribute, the search must distinguish states by that attribute too.
         """
-        used = budget.used
+        waiting, self._waiting = self._waiting, None
+        go_on, used = (
+            (waiting.go_on, budget.used - waiting.states) if waiting else (None, budget.used)
+        )
         while True:
             try:
-                self._searched = self._honest_system()
-                return self._search_once(self._searched, engine, budget)
+                if go_on is None:
+                    self._searched = self._honest_system()
+                    go_on = self._prepared(self._searched, engine, budget)
+                is_prepared = budget.exhausted is None
+                self._set_alarm(used, budget)
+                found = go_on(budget)
             except LearnedError:
-                budget.used = used
+                go_on, budget.used = None, used
+                continue
             finally:
                 budget.alarm = None
+            if budget.exhausted is Resource.TURN and not found.complete:
+                if may_wait and is_prepared:
+                    self._waiting = _WaitingSearch(
+                        go_on, engine, len(self.lies), budget.used - used
+                    )
+                else:
+                    budget.used = used
+            return found
 
-    def _search_once(self, system: HandlerSystem, engine: str, budget: Budget) -> Findings:
+    def _set_alarm(self, used: int, budget: Budget) -> None:
+        """Schedule the look for dead messages; the search began when ``used`` states were used."""
+        if self._next_look is not None:
+            budget.alarm = used + self._next_look[0], partial(self._try_dropping, *self._next_look)
+
+    def _prepared(self, system: HandlerSystem, engine: str, budget: Budget) -> _GoOn:
+        shares, self._next_look = budget.shares, None
         observer = self._observer()
         model = Model(system, observer)
         liveness = self.liveness(observer)
@@ -346,23 +415,33 @@ class ProtocolRuns(Generic[Kind]):
         # Dropping messages changes how runs end, and ``full`` is the search without reductions.
         if liveness or engine not in ("auto", "fast"):
             if facts.drops and self._checkpoint is not None:
-                self._checkpoint.folder.start_again("drops messages, which this engine does not")
+                self._checkpoint.start_again("drops messages, which this engine does not")
             facts.drops = False
         elif not facts.drops:
-            states = _STATES_BEFORE_DROPPING if has_common_part else _STATES_BEFORE_CHANNELS
-            look = partial(self._try_dropping, states, _WORK_TO_FIND_DEAD)
-            budget.alarm = budget.used + states, look
+            states = shares.dropping_after if has_common_part else shares.channels_after
+            self._next_look = states, shares.dropping_work
         if liveness or has_common_part or facts.drops or self._checkpoint is not None:
-            return self._search_all_properties(liveness, system, observer, engine, budget)
-        found = model.check_further(engine, budget)
-        named = [one for one in found.results if self._is_reported(one)]
-        return replace(found, results=tuple(named))
+            return self._search_of_all_properties(liveness, system, observer, engine, budget)
+        search = model.search(engine)
+
+        def go_on(budget: Budget) -> Findings:
+            found = search(budget)
+            return replace(found, results=tuple(filter(self._is_reported, found.results)))
+
+        return go_on
 
     def copied(self) -> "ProtocolRuns[Kind]":
         """Return the same runs, without what the searches have learnt about the protocol."""
         return ProtocolRuns(
             self.prototypes, self._conditions, self.faults, self.within, self._settings, self.lies
         )
+
+    def up_to_goal(self, name: str) -> "ProtocolRuns[Kind]":
+        """Return the runs up to the goal of the ``in_the_end`` property ``name``, with it alone."""
+        runs = self.copied()
+        runs._conditions = Conditions({}, {name: self._conditions.in_the_end[name]}, {}, {})
+        runs._goal = name
+        return runs
 
     def _without_liveness(self) -> "ProtocolRuns[Kind]":
         never = Conditions(self._conditions.never, {}, {}, {})
@@ -378,15 +457,15 @@ class ProtocolRuns(Generic[Kind]):
         names = *self._conditions.never, *self._settings.history_properties
         return result.name in names or result.verdict is Verdict.VIOLATED
 
-    def _search_all_properties(
+    def _search_of_all_properties(
         self,
         liveness: Mapping[str, LivenessProperty[Seen | None]],
         system: HandlerSystem,
         observer: ConditionObserver[Kind],
         engine: str,
         budget: Budget,
-    ) -> Findings:
-        """Check safety and liveness properties together, in one search of all interleavings.
+    ) -> _GoOn:
+        """Prepare one search of all interleavings for safety and liveness properties together.
 
         Raises:
             EngineError: the engine ``reduced`` is asked for something that it cannot do.
@@ -408,26 +487,20 @@ class ProtocolRuns(Generic[Kind]):
                 told_run = model.told(run)
             whole.store_violation(found.property_name, told_run)
 
-        whole, tables = replace(budget), Tables(guarded, cycles=True)
-        cells = self._cells(guarded, guarded_observer, rules, whole)
-        saved = self._saved(guarded, guarded_observer, whole)
+        whole, tables = budget, Tables(guarded, cycles=True)
+        cells = self._cells(guarded, guarded_observer, rules, budget)
+        saved = None
+        if self._checkpoint is not None and budget.exhausted is None:
+            saved = self._checkpoint.states(self._facts(), guarded, guarded_observer, budget)
         # The ``reduced`` engine may prove the ``never`` properties before the main search ends.
         only_never = self._without_liveness()
-        reduced = ReducedSearch(lambda part: only_never._search("reduced", part), whole)
+        reduced = ReducedSearch(lambda part: only_never._search("reduced", part))
         uses_reduced = engine == "auto" and any(observer.properties) and not (cells or saved)
-        if uses_reduced:
-
-            def is_turn_over() -> bool:
-                if budget.is_turn_over is not None and budget.is_turn_over():
-                    return True
-                reduced.search_if_due()
-                return False
-
-            whole.is_turn_over = is_turn_over
         numbered = {name: one.of(guarded_observer.decoded) for name, one in liveness.items()}
 
-        def explore(engine: str, budget: Budget) -> tuple[AllLivenessResults[int], int]:
-            search = FastSearch(
+        @cache
+        def search_by(engine: str) -> FastSearch[int, int, int, Seen, int]:
+            return FastSearch(
                 tables,
                 LabellingObserver(guarded_observer, numbered, self._settings.history_properties),
                 for_liveness=bool(liveness),
@@ -435,46 +508,78 @@ class ProtocolRuns(Generic[Kind]):
                 alike=None if liveness else guarded.alike(),
                 coupling=None if cells is None else cells.coupling,
                 compiles=engine == "fast",
+                until=None if self._goal is None else effect_label(self._goal),
             )
+
+        def ends(event: int) -> bool:
+            return system.ends(guarded.event(event))
+
+        def explore(engine: str, budget: Budget) -> tuple[AllLivenessResults[int], int]:
+            search = search_by(engine)
             found = search.explore(budget, budget.lengths(), on_violation)
-
-            def ends(event: int) -> bool:
-                return system.ends(guarded.event(event))
-
             checked = check_liveness(found, search, numbered, ends, budget, on_violation)
             return checked, search.sent()
 
-        (found, unknown, idle), sent = explored_by(engine, whole, explore, reduces=False)
-        if uses_reduced and reduced.should_take_over():
-            reduced.explore_to_the_end()
-        budget.used, budget.exhausted = whole.used, whole.exhausted
-        is_explored = found.complete or (reduced.answer is not None and reduced.answer[0].complete)
-        results = []
-        for name in (*names, *liveness):
+        race = Race(engine, explore, reduces=False)
+
+        def go_on(budget: Budget) -> Findings:
+            nonlocal whole
+            whole = replace(budget)
+
+            def is_turn_over() -> bool:
+                reduced.search_if_due()
+                return budget.is_turn_over is not None and budget.is_turn_over()
+
+            if uses_reduced:
+                reduced.join(whole)
+                whole.is_turn_over = is_turn_over
+            checked, sent = race.go_on(whole)
+            if uses_reduced and reduced.should_take_over():
+                reduced.explore_to_the_end()
+            budget.used, budget.exhausted = whole.used, whole.exhausted
+            found = checked.exploration
+            is_safe = found.complete or (reduced.answer is not None and reduced.answer[0].complete)
+            results = [
+                ModelResult.of_search(name, budget.violated.get(name), complete=is_safe)
+                for name in names
+            ]
+            results = [self._with_records(one, cells) for one in filter(self._is_reported, results)]
+            results += self._results_of_liveness(liveness, checked, system, budget)
+            # A resumed search has not taken every step, so it cannot tell which have no effect.
+            is_whole = found.complete and not (saved is not None and saved.is_resumed)
+            notes = [*guarded.notes()] if is_whole and not budget.counterexamples else []
+            notes += self._notes_on_bounds(cells, is_left=found.beyond)
+            messages = guarded.messages(tables.messages_in(sent))
+            return Findings.of(results, found, budget, notes, messages)
+
+        return go_on
+
+    def _with_records(self, result: ModelResult, cells: ProtocolCells | None) -> ModelResult:
+        """Return ``result``, as vacuous if it is that of a history rule that nothing is put to."""
+        is_rule = result.verdict is Verdict.HOLDS and result.name in self._settings.histories.rules
+        is_idle = is_rule and not (cells and cells.has_records)
+        return replace(result, reason=NOTHING_RECORDED) if is_idle else result
+
+    def _results_of_liveness(
+        self,
+        liveness: Mapping[str, LivenessProperty[Seen | None]],
+        checked: AllLivenessResults[int],
+        system: HandlerSystem,
+        budget: Budget,
+    ) -> Iterator[ModelResult]:
+        for name, wanted in liveness.items():
             result = ModelResult.of_search(
                 name,
                 budget.violated.get(name),
-                complete=found.complete if name in liveness else is_explored,
-                unknown=LEAVES_BOUNDS if name in unknown else None,
+                complete=checked.exploration.complete,
+                unknown=LEAVES_BOUNDS if name in checked.unknown else None,
             )
             if result.verdict is Verdict.HOLDS:
-                vacuous = CAUSE_NEVER_TRUE if name in idle else None
-                if name in self._settings.histories.rules and not (cells and cells.has_records):
-                    vacuous = NOTHING_RECORDED
-                if name in self._conditions.in_the_end and holds_at_first(
-                    system, liveness[name].effect
-                ):
+                vacuous = CAUSE_NEVER_TRUE if name in checked.idle else None
+                if name in self._conditions.in_the_end and holds_at_first(system, wanted.effect):
                     vacuous = TRUE_AT_FIRST
                 result = replace(result, reason=vacuous)
-            results.append(result)
-        reported = [one for one in results if one.name in liveness or self._is_reported(one)]
-        # A resumed search has not taken every step, so it cannot tell which never have an effect.
-        is_whole = found.complete and not (saved is not None and saved.is_resumed)
-        notes = [*guarded.notes()] if is_whole and not budget.counterexamples else []
-        notes += self._notes_on_bounds(cells, is_left=found.beyond)
-        return Findings.of(
-            reported, found, budget, notes, guarded.messages(tables.messages_in(sent))
-        )
+            yield result
 
     def _notes_on_bounds(self, cells: ProtocolCells | None, *, is_left: bool) -> list[str]:
         """Return a note if a channel has overflown, and one if a run has left the bounds."""
@@ -519,7 +624,10 @@ class ProtocolRuns(Generic[Kind]):
         """Restart a search that has ``states`` states so far, if it gains by dropping messages.
 
         A small search is over before it could gain anything, so this method is the alarm of a
-        ``budget``.  It sets the next alarm itself.
+        ``budget``.  It sets the next alarm itself, with four times the ``work``.
+
+        Channels make each state slower, so a search without them changes over only if a trial
+        gets as far with far fewer states.
 
         Raises:
             LearnedError: the search must restart.
@@ -529,7 +637,7 @@ class ProtocolRuns(Generic[Kind]):
         trial, spare = self._without_liveness(), replace(budget.beside(), progress=None)
         gains = repeat_while_learning(lambda: trial._dead_messages(work, spare)) is not None
         if gains and not has_channels:
-            spare.used, spare.states = 0, int((states + 1) / _LEAST_GAIN)
+            spare.used, spare.states = 0, int((states + 1) / budget.shares.channels_gain)
             spare.violated, trial._method_facts.drops = dict(budget.violated), True
             found = trial._search("auto", spare)
             gains = found.complete or found.covered > budget.depth
@@ -537,19 +645,5 @@ class ProtocolRuns(Generic[Kind]):
             self._method_facts.drops = True
             raise LearnedError
         more = (9 if has_channels else 3) * max(states, 1)
-        budget.alarm = budget.used + more, partial(self._try_dropping, states + more, 4 * work)
-
-    def _saved(
-        self, system: GuardedProcesses, observer: GuardedObserver[Seen, Seen | None], budget: Budget
-    ) -> "SavedSearch | None":
-        """Return the store that resumes and saves a search; None without a checkpoint or time."""
-        checkpoint = self._checkpoint
-        if checkpoint is None or budget.exhausted is not None:
-            return None
-        # Lazy import: the modules are slow to load, and only checkpointing needs them.
-        from poqi_checker.actors.saving.checkpoint import SavedSearch
-        from poqi_checker.actors.saving.digest import Digests
-
-        digests = Digests(system, observer)
-        lies = digests.of(frozenset(map(Strict, cast("HandlerSystem", system.inner).network.lies)))
-        return SavedSearch(checkpoint, self._facts(), lies, system, digests, budget)
+        self._next_look = states + more, 4 * work
+        self._set_alarm(budget.used - states, budget)

@@ -93,7 +93,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
             else PackedSteps(processes)
         )
         self._store: Store = ThreadedStore()
-        self._beyond = False
+        self._beyond = self._is_waiting = False
         self._sizes: list[int] = []
         """For each distance from the initial states: the number of states at this distance."""
         self._transitions = self._taken_over = 0
@@ -134,9 +134,31 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         ``unfinished`` is a search to resume, which is not possible with worker processes.
         ``work`` counts the levels, if the search takes turns with others.
         """
-        complete, self._on_violation = True, on_violation
+        self._on_violation, self._is_waiting = on_violation, False
+        return self._explored(budget, limits, work, lambda: self._begin(budget, unfinished))
+
+    def go_on(
+        self,
+        budget: Budget,
+        limits: Mapping[str, int],
+        on_violation: Callable[[ViolatingRun[Event]], object],
+        work: LevelWork[State, Event, Message, Shown, Seen],
+    ) -> Exploration[Event]:
+        """Continue :meth:`explore` after ``work`` has stopped it between two levels."""
+        if self._is_waiting:
+            self._sizes.pop()
+        self._on_violation, self._is_waiting = on_violation, False
+        return self._explored(budget, limits, work, lambda: True)
+
+    def _explored(
+        self,
+        budget: Budget,
+        limits: Mapping[str, int],
+        work: LevelWork[State, Event, Message, Shown, Seen] | None,
+        begin: Callable[[], bool],
+    ) -> Exploration[Event]:
         try:
-            complete = self._begin(budget, unfinished)
+            complete = begin()
             while complete and self._sizes[-1]:
                 depth = len(self._sizes) - 1
                 self._steps.note_sent(self._occurs)
@@ -147,7 +169,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
                     self._save(depth + 1, self._transitions)
                     break
                 if work is not None and not self._count_level(work, depth):
-                    complete = False
+                    complete, self._is_waiting = False, True
                     self._save(depth + 1, self._transitions)
                     self._sizes.append(0)
                     break

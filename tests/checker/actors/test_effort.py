@@ -1,0 +1,241 @@
+"""How a check shares its work: each method alone, their turns, the second core, and goals."""
+
+import math
+import multiprocessing
+import os
+from dataclasses import replace
+
+import pytest
+from random_protocols import draw
+from test_published_flaws import protocol as benchmark
+from test_random_protocols import protocol_of
+
+from poqi import Process, Protocol, timer
+from poqi_checker import budget as budgets
+from poqi_checker.actors.effort.accounts import Accounts
+from poqi_checker.budget import Budget, Resource
+from poqi_checker.engine import level_work
+from poqi_checker.engine.compiled import machine_code
+from poqi_checker.model import Findings
+from poqi_checker.shares import Shares
+
+METHODS = "searches", "random_runs", "proof"
+
+
+class Voter(Process):
+    quorum = 2
+
+    def start(self):
+        self.votes, self.decided, self.has_voted = {}, None, False
+
+    @timer
+    def votes_for(self):
+        if not self.has_voted:
+            self.has_voted = True
+            self.send(self.everybody, self.choose("red", "green"))
+
+    def receive(self, sender, colour):
+        if not self.decided:
+            self.votes.setdefault(sender, colour)
+            if list(self.votes.values()).count(colour) == self.quorum:
+                self.decided, self.votes = colour, {}
+
+
+class CarefulVoter(Voter):
+    quorum = 3
+
+
+def differ(voters):
+    return len({one.decided for one in voters} - {None}) > 1
+
+
+def vote(kind: type[Voter], **settings: object) -> Protocol:
+    settings = {"liars": 1, "lies": "whole", **settings}
+    return Protocol([kind] * 3, never={"two": differ}, **settings)
+
+
+def within(work: int, **settings: object) -> Budget:
+    budget = Budget(**settings)
+    budget.is_turn_over = lambda: budget.work.done > work
+    return budget
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_each_method_alone_finds_a_flaw_and_only_random_runs_prove_nothing(method: str) -> None:
+    shares = Shares().only(method)
+    assert vote(Voter).check(budget=Budget(first=True, shares=shares)).verdict.value == "violated"
+    found = vote(CarefulVoter).check(
+        budget=within(300_000 if "random" in method else 10**8, shares=shares)
+    )
+    assert found.verdict.value == ("undetermined" if method == "random_runs" else "holds")
+    assert found.is_proved == (method == "proof")
+
+
+def test_the_end_of_a_turn_is_not_called_an_answer() -> None:
+    assert vote(CarefulVoter).check(budget=within(1_000)).exhausted is Resource.TURN
+
+
+def test_a_search_that_a_violation_stops_has_not_finished_its_case() -> None:
+    budget = Budget(first=True, shares=Shares().only("searches"))
+    found = Protocol([Voter] * 4, never={"two": differ}).check(budget=budget)
+    assert (found.exhausted, found.finished, found.instances) == (Resource.VIOLATION, 0, 1)
+
+
+@pytest.mark.parametrize(
+    ("engine", "network"),
+    [
+        ("full", "repeats"),
+        pytest.param("auto", "repeats", marks=pytest.mark.slow),
+        pytest.param("full", "fifo", marks=pytest.mark.slow),
+        pytest.param("fast", "repeats", marks=pytest.mark.slow),
+    ],
+)
+def test_a_search_goes_on_where_its_turn_has_ended(
+    engine: str, network: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if engine == "fast":
+        pytest.importorskip("numba")
+        monkeypatch.setattr(level_work, "_FEWEST_STATES", 3)
+        monkeypatch.setattr(level_work, "_CALLS_A_STATE", 10**9)
+        monkeypatch.setattr(level_work, "_STATES_IN_PYTHON", 0)
+        monkeypatch.setattr(machine_code, "are_ready", lambda **kind: True)
+    monkeypatch.setattr(budgets, "_WORK_BETWEEN_CHECKS", 0)
+    alone = Shares(reduced_first=0, reduced_after=math.inf).only("searches")
+    # These turns never get longer, so a search that began again would never end.
+    short = replace(alone, first_turn=2_000, longer_turn=1)
+    whole = Budget(shares=replace(alone, first_turn=10**9))
+    expected = vote(CarefulVoter, network=network).check(engine, whole)
+    budget = within(1.2 * whole.work.done, shares=short)
+    found = vote(CarefulVoter, network=network).check(engine, budget)
+    assert found.verdict.value == "holds"
+    assert (found.states, found.transitions) == (expected.states, expected.transitions)
+    assert budget.used == whole.used
+
+
+def test_a_method_loses_its_share_without_progress_and_keeps_it_with() -> None:
+    budget = Budget()
+    accounts, shares = Accounts(budget, has_liars=True), budget.shares
+    accounts.proof.is_open = True
+
+    def shares_after(work: int) -> tuple[float, float]:
+        with accounts.turn_of(accounts.proof):
+            budget.work.done += work
+        return accounts.proof_share(has_logs=False), accounts.random_share(0)
+
+    proof, random = shares_after(shares.proof_patience)
+    assert shares_after(1)[0] < proof / 2
+    accounts.proof.note_progress()
+    later_proof, later_random = shares_after(2 * shares.proof_patience)
+    assert later_proof == proof
+    assert later_random < random / 2
+
+
+@pytest.mark.parametrize(
+    ("file", "name", "work"),
+    [
+        ("ibft", "small_quorum", 1_500_000),
+        ("pbft", "no_commits", 1_500_000),
+        pytest.param("paxos", "literal", 5_000_000, marks=pytest.mark.slow),
+        pytest.param("tendermint", "no_lock", 10_000_000, marks=pytest.mark.long),
+    ],
+)
+def test_a_published_flaw_is_found_within_some_work(file: str, name: str, work: int) -> None:
+    """Each limit is about twice the work that is needed."""
+    assert benchmark(file, name).check(budget=within(work, first=True)).verdict.value == "violated"
+
+
+def answer(protocol: Protocol, threads: int) -> tuple[Findings, int]:
+    budget = within(300_000, threads=threads, shares=Shares(worker_after=0, random_grace=0))
+    return protocol.check(budget=budget), budget.work.done
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+@pytest.mark.parametrize("dies", [False, True])
+@pytest.mark.parametrize("kind", [Voter, CarefulVoter])
+def test_a_worker_for_random_runs_changes_nothing_even_if_it_dies(kind, dies: bool) -> None:
+    main, calls = os.getpid(), multiprocessing.Value("i", 0)
+
+    class Watched(kind):
+        def receive(self, sender, colour):
+            if os.getpid() != main:
+                calls.value += 1
+                if dies and calls.value > 20:
+                    os._exit(1)
+            super().receive(sender, colour)
+
+    children = set(multiprocessing.active_children())
+    expected = answer(vote(Watched), threads=1)
+    assert not calls.value
+    assert answer(vote(Watched), threads=2) == expected
+    assert calls.value > 20
+    assert set(multiprocessing.active_children()) <= children
+
+
+class Campaigner(Process):
+    def start(self):
+        self.term = 0
+
+    @timer
+    def campaigns(self):
+        self.term += 1
+
+
+class Hesitant(Campaigner):
+    """A process that may turn its coat forever instead."""
+
+    @timer
+    def campaigns(self):
+        if self.term or self.choose(True, False):
+            self.term += 1
+        else:
+            self.is_red = not getattr(self, "is_red", False)
+
+
+SOON = Shares(goals_after=0, goal_patience=4_000, errors_after_goals=20_000, random_runs=0)
+ELECTION = {"an election": lambda all: all[0].term > 1}
+
+
+@pytest.mark.parametrize(("kind", "verdict"), [(Campaigner, "holds"), (Hesitant, "violated")])
+def test_in_the_end_is_decided_though_the_states_after_its_goal_have_no_end(kind, verdict) -> None:
+    budget = within(300_000, shares=SOON)
+    found = Protocol([kind], in_the_end=ELECTION).check(budget=budget)
+    assert found.verdict.value == verdict
+    assert found.exhausted is Resource.PROPERTIES
+    assert any("later states" in note for note in found.notes) == (verdict == "holds")
+
+
+def test_a_goal_decides_no_other_property() -> None:
+    never = {"far": lambda all: all[0].term < 0}
+    protocol = Protocol([Campaigner], in_the_end=ELECTION, never=never)
+    found = protocol.check(budget=within(100_000, shares=SOON))
+    verdicts = {one.name: one.verdict.value for one in found.results}
+    assert verdicts == {"far": "undetermined", "an election": "holds"}
+
+
+def test_an_error_soon_after_the_goal_is_still_found() -> None:
+    class Failing(Campaigner):
+        @timer
+        def fails(self):
+            assert self.term < 5
+
+    found = Protocol([Failing], in_the_end=ELECTION).check(budget=within(300_000, shares=SOON))
+    assert [one.name for one in found.results if one.run] == ["no error"]
+
+
+@pytest.mark.parametrize("seeds", [range(12), pytest.param(range(12, 300), marks=pytest.mark.long)])
+def test_the_search_up_to_a_goal_agrees_with_that_of_all_states(seeds: range) -> None:
+    shares, compared = replace(SOON, goals=math.inf, errors_after_goals=0), 0
+    for drawn in map(draw, seeds):
+        protocol = protocol_of(drawn)
+        for name in () if protocol.liars else protocol.in_the_end:
+            alone = protocol.only([name])
+            whole = alone.check("full", Budget(states=1_000, shares=Shares().only("searches")))
+            if whole.complete:
+                found = alone.check(budget=Budget(shares=shares))
+                wanted, got = (
+                    [(it.verdict, it.reason) for it in one.results if it.name == name]
+                    for one in (whole, found)
+                )
+                assert got == wanted, drawn
+                compared += 1
+    assert compared
