@@ -34,6 +34,9 @@ from poqi_runner.reading.spelling import series_of
 _OUTVOTED = 0.1
 """Share of the votes of two against one in which two models outvote the true labels."""
 
+_FEWEST_ROWS = 12
+"""Number of samples below which a good model cannot be told from the true labels."""
+
 _LIKELIER = 3
 """Likelihood ratio from which the answers bear out a name that suggests true labels."""
 
@@ -122,7 +125,7 @@ def _is_hardly_outvoted(name: str, models: Mapping[str, Table]) -> bool:
     # Of three models that are alike, each is the outvoted one in a third of these samples.
     for_truth = outvoted * log(_OUTVOTED) + (len(split) - outvoted) * log(1 - _OUTVOTED)
     for_model = outvoted * log(1 / 3) + (len(split) - outvoted) * log(2 / 3)
-    return for_truth - for_model > log(_LIKELIER)
+    return len(rows) >= _FEWEST_ROWS and for_truth - for_model > log(_LIKELIER)
 
 
 def voters_called_true(models: Mapping[str, Table], request: ReadRequest) -> list[str]:

@@ -45,6 +45,8 @@ def test_a_word_takes_no_vote_that_is_needed_or_stated(word: str) -> None:
     result, (warning,) = vote_and_warnings(three)
     assert result.nodes == (*three,)
     assert f"truth={word!r}" in warning
+    short = {"ann": [*"aabbab"], word: [*"ababab"], "bob": [*"bbaaba"]}
+    assert vote_on(short).nodes == (*short,)
     for keys in (
         {"faults": 1},
         {"faulty": [word]},
