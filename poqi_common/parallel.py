@@ -8,14 +8,14 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, as_completed
 from concurrent.futures import wait as wait_for_futures
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import islice
 from multiprocessing import parent_process
 from multiprocessing.connection import wait
 from multiprocessing.context import BaseContext
 from typing import TYPE_CHECKING, TypeVar, TypeVarTuple, cast
 
-from poqi_common.interrupt import remember_ctrl_c
+from poqi_common.interrupt import interrupted, remember_ctrl_c
 
 if TYPE_CHECKING:
     from concurrent.futures import ProcessPoolExecutor
@@ -140,6 +140,45 @@ def in_order(
 
 _work: list[Callable[[object], object]] = []
 """One-element list with the function that this worker runs; empty in the main process."""
+
+
+@contextmanager
+def in_background(work: Callable[[], Result], workers: int) -> Iterator[Callable[[], Result]]:
+    """Begin ``work`` in a forked process, and yield a function that waits for its result.
+
+    With one worker, or if this process cannot fork, ``work`` is done at once.  Unlike a pool, this
+    starts no thread here, so the caller can go on to fork workers of its own.
+    """
+    if workers == 1 or fork_context() is None:
+        result = work()
+        yield lambda: result
+        return
+    context = multiprocessing.get_context("fork")
+    receiving, sending = context.Pipe(duplex=False)
+
+    def serve() -> None:
+        serve_as_worker()
+        with suppress(Exception):  # The parent then repeats the work, and so gets the error.
+            sending.send(work())
+
+    def wait_for_result() -> Result:
+        while not receiving.poll(0.1):
+            if interrupted() and process.pid is not None:
+                os.kill(process.pid, signal.SIGINT)
+        try:
+            return cast("Result", receiving.recv())
+        except EOFError:
+            return work()
+
+    process = context.Process(target=serve)
+    process.start()
+    sending.close()
+    try:
+        yield wait_for_result
+    finally:
+        process.kill()
+        process.join()
+        receiving.close()
 
 
 def _begin(work: Callable[[object], object]) -> None:

@@ -76,16 +76,6 @@ def test_votes_that_expire_and_come_again(tmp_path: Path) -> None:
     assert "ignore events that can have an effect later" in answered(tmp_path, question)["notes"][0]
 
 
-@pytest.mark.slow
-def test_a_proof_does_not_speak_for_other_rules(tmp_path: Path) -> None:
-    """The proof of agreement does not apply if nodes can prepare several proposals in a ballot."""
-    question = "--profile hardened -n 2 -f 0 --byzantine none --property evidence-agreement"
-    assert answered(ROOT, question)["results"][0]["engine"] == "proof"
-    anything = "if log.candidate is not None:", "if False:"
-    copy_with(tmp_path, "protocols/hardened.py", ("def _on_proposal", *anything))
-    assert answered(tmp_path, question)["results"][0]["engine"] == "reduced"
-
-
 def test_a_changed_checker_tries_the_core_again(monkeypatch: pytest.MonkeyPatch) -> None:
     read, before = Path.read_bytes, sampling._digest()
     monkeypatch.setattr(

@@ -1,7 +1,7 @@
 """Mutation tests: one line of the protocol is changed, and ``poqi check`` or a test must notice.
 
-The checker finds most mutants.  A test is used where the checker would take too long, or where the
-mistake does not show in the networks that it simulates.
+The checker finds most mutants, with its default engine.  A test is used where the checker would
+take too long, or where the mistake does not show in the networks that it simulates.
 """
 
 import json
@@ -37,16 +37,13 @@ class Mutant(NamedTuple):
     """The options for ``poqi check``, or the test that must fail, as ``test_file.py::test``."""
 
 
-PUBLISHED = "--engine reduced -n 4 -f 1 --predictions ?AAB --views 1"
-SPLIT = "--engine reduced -n 4 -f 1 --predictions AAB? --views 1"
-HONEST = "--engine reduced -n 4 -f 1 --predictions AAAA --network rounds"
-REJECTED = "--engine reduced -n 4 -f 1 --predictions ABBB --network rounds"
-HARDENED = (
-    "--profile hardened -n 4 -f 1 --predictions ?AAB --ballots 1 --adversary-labels 2 "
-    "--adversary-evidence 2 --property evidence-agreement"
-)
+PUBLISHED = "-n 4 -f 1 --predictions ?AAB --views 1"
+SPLIT = "-n 4 -f 1 --predictions AAB? --views 1"
+HONEST = "-n 4 -f 1 --predictions AAAA --network rounds"
+REJECTED = "-n 4 -f 1 --predictions ABBB --network rounds"
+HARDENED = "--profile hardened -n 4 -f 1 --predictions ?AAB --property evidence-agreement"
 HARDENED_HONEST = "--profile hardened -n 2 -f 0 --predictions AB --ballots 1 --network rounds"
-BROADCAST = "--profile synchronous -n 3 -f 1 --predictions ?AB --network rounds --engine reduced"
+BROADCAST = "--profile synchronous -n 3 -f 1 --predictions ?AB --network rounds"
 NUMBERS = "--profile hardened --reading outcome=median --property range-validity --ballots 1"
 
 MUTANTS = (
@@ -349,7 +346,7 @@ def verdicts(core: Path, question: str) -> dict[str, str]:
         assert tested.status in (0, 1), tested.out + tested.err
         return {question: PASSES if tested.status == 0 else "fails"}
     asked = run_with(core, "poqi", "check", *question.split(), "--json")
-    if asked.status not in (0, 1):
+    if asked.status not in (0, 1, 3):
         return {"the run itself": f"fails: {asked.err}"}
     return {
         found["property"]: f"{found['verdict']} {found.get('steps')}"
@@ -363,8 +360,20 @@ def expected(question: str) -> dict[str, str]:
     return {question: PASSES} if question.startswith("test_") else verdicts(ROOT, question)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("mutant", MUTANTS, ids=lambda mutant: mutant.meaning)
+CHEAPEST = (
+    "a node decides with one commit fewer than a quorum",
+    "a node keeps to itself what it accepts",
+)
+
+
+@pytest.mark.parametrize(
+    "mutant",
+    [
+        pytest.param(one, marks=() if one.meaning in CHEAPEST else pytest.mark.slow)
+        for one in MUTANTS
+    ],
+    ids=lambda mutant: mutant.meaning,
+)
 def test_a_mistake_in_the_core_is_noticed(mutant: Mutant, tmp_path: Path) -> None:
     copy_with(tmp_path, mutant.file, (mutant.within, mutant.before, mutant.after))
     assert PASSES in expected(mutant.question).values()

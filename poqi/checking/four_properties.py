@@ -10,17 +10,19 @@ from typing import NamedTuple
 
 import poqi_traces
 from poqi.checking.options import question_of
-from poqi.checking.scope import REDUCTIONS, proved_part, scope_of, searched
+from poqi.checking.scope import REDUCTIONS, proved_part, scope_of, searched, tested
 from poqi.checking.scope_table import scope_table
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
+from poqi_checker.poqi_protocol.assumptions.notes import failure_notes
 from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import ctrl_c_ends_searches
+from poqi_common.parallel import in_background
 from poqi_common.terminal import fitted, table
 from poqi_common.words import counted
 from poqi_core.properties import OF_THE_PAPER
@@ -60,15 +62,21 @@ def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
     """Run ``poqi compare --paper``.  A violation is an answer here, so it exits with status 0."""
     started, limits = time.monotonic(), replace(limits, shortest_work=0)
     questions = {profile: _question(arguments, profile) for profile in _PROFILES.values()}
-    answered = {}
-    with ctrl_c_ends_searches(), SearchProgress() as progress:
-        # The repaired protocol is quick, and leaves the other one most of a time limit.
-        for profile in reversed(_PROFILES.values()):
-            question = questions[profile]
-            found = answer(question, limits.since(started), progress.report)
-            found = _with_runs_of_commands(question, found, limits.since(started), progress.report)
-            answered[profile] = _Column(profile, question, found)
-    columns = {heading: answered[profile] for heading, profile in _PROFILES.items()}
+
+    def column(profile: str, workers: int, report: Callable[[Progress], None] | None) -> _Column:
+        question, own = questions[profile], replace(limits, workers=workers)
+        found = answer(question, own.since(started), report)
+        found = _with_runs_of_commands(question, found, own.since(started), report)
+        return _Column(profile, question, found)
+
+    # The repaired protocol is the quicker one.  It gets one core, or else the first turn.
+    with (
+        ctrl_c_ends_searches(),
+        in_background(lambda: column(_PROFILES["repaired"], 1, None), limits.workers) as repaired,
+        SearchProgress() as progress,
+    ):
+        published = column(_PROFILES["published"], limits.workers, progress.report)
+        columns = {"published": published, "repaired": repaired()}
     if arguments.json:
         print(json.dumps(_as_json(columns), indent=1))
     else:
@@ -104,7 +112,10 @@ def _question(arguments: argparse.Namespace, profile: str) -> Question:
 
 
 def _with_runs_of_commands(
-    question: Question, found: QuestionResult, limits: Limits, report: Callable[[Progress], None]
+    question: Question,
+    found: QuestionResult,
+    limits: Limits,
+    report: Callable[[Progress], None] | None,
 ) -> QuestionResult:
     """Return ``found`` with the runs that the printed commands show.
 
@@ -139,7 +150,13 @@ def _as_text(columns: Mapping[str, _Column]) -> Iterator[str]:
                 where = "" if heading == "published" else f" ({heading})"
                 yield f"{result.name.replace('-', ' ')}{where}: {_violation(result)}."
                 yield f"  {_command(column, result)}"
+    for heading, column in columns.items():
+        yield from (f"note ({heading}): {note}" for note in _notes(column))
     yield from ("", _scope(columns))
+
+
+def _notes(column: _Column) -> list[str]:
+    return list(failure_notes(column.question, column.answer))
 
 
 def _verdict(result: PropertyResult) -> str:
@@ -168,22 +185,13 @@ def _command(column: _Column, result: PropertyResult) -> str | None:
 def _scope(columns: Mapping[str, _Column]) -> str:
     """Say briefly which runs were searched, and on what a ``holds`` rests."""
     question = columns["published"].question
-    extents = [
-        f"{heading} {searched(column.answer)}"
-        for heading, column in columns.items()
-        if column.answer.exhausted is not None
-    ]
-    proved = [f"repaired: {part}" for part in proved_part(columns["repaired"].question)]
-    return scope_table(
-        [
-            (
-                "bounds",
-                f"{_SAMPLES} samples, {question.labels} labels, any predictions, liars and lies",
-            ),
-            ("searched", "; ".join(extents) or "exhaustively, up to each violation"),
-            ("trusted", "; ".join([REDUCTIONS, *proved])),
-        ]
-    )
+    bounds = f"{_SAMPLES} samples, {question.labels} labels, any predictions, liars and lies"
+    rows = [("bounds", bounds)]
+    for heading, (_, asked, found) in columns.items():
+        extent = searched(asked, found, "every run, up to each violation")
+        rows += [(heading, extent), ("proved", proved_part(asked, found))]
+    rows += [("tested", tested(*(one.answer for one in columns.values()))), ("trusted", REDUCTIONS)]
+    return scope_table(rows)
 
 
 def _as_json(columns: Mapping[str, _Column]) -> dict[str, object]:
@@ -201,6 +209,7 @@ def _as_json(columns: Mapping[str, _Column]) -> dict[str, object]:
         document[heading] = {
             "profile": column.profile,
             "results": results,
+            "notes": _notes(column),
             "scope": scope_of(*column),
         }
     return document

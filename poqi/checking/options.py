@@ -5,7 +5,6 @@ from collections.abc import Callable, Collection, Iterator
 
 from poqi.command_line.options import add_readings_options, readings_of
 from poqi_checker.instance import QuestionError, parse_patterns
-from poqi_checker.poqi_protocol.evidence import agreement_is_proved, proof_covers
 from poqi_checker.question import Question, properties_named
 from poqi_common.errors import CommandError
 from poqi_common.words import counted
@@ -211,14 +210,6 @@ def warnings_about(question: Question, *, named: bool) -> Iterator[str]:
         yield (
             f"{least} nodes are needed to tolerate {counted(question.faults, 'fault')}: the whole "
             "search may take very long; to look for violations, limit it with --max-seconds"
-        )
-    if proof_covers(question) and not agreement_is_proved(question):
-        limits = "--ballots 1 or --adversary-evidence 2"
-        if not config.has_ballots:
-            limits = "--adversary-labels 2"
-        yield (
-            "the proof that honest nodes agree does not cover these rules, so all "
-            f"runs are searched, which may take very long; limit the search with {limits}"
         )
     if not config.has_ballots:
         return

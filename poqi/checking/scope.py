@@ -3,7 +3,9 @@
 from poqi.checking.scope_table import scope_table
 from poqi_checker.budget import STOP_REASONS
 from poqi_checker.instance import pattern_text
-from poqi_checker.poqi_protocol.evidence import agreement_is_proved
+from poqi_checker.poqi_protocol.broadcast_search import searches_broadcast
+from poqi_checker.poqi_protocol.conformance.explanation import bounds_in_words
+from poqi_checker.poqi_protocol.evidence import proof_covers
 from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
@@ -20,14 +22,23 @@ REDUCTIONS = "symmetry and other reductions, whose conditions were tested on ran
 
 def scope_of(profile: str, question: Question, answer: QuestionResult) -> str:
     """Return a sentence that says which runs a search has covered."""
-    assumed = _ASSUMED if _has_holds(answer) else ""
-    return f"Scope: {_extent(answer)} {subject_of(profile, question)}{assumed}."
+    sentence = f"Scope: {_extent(answer)} {subject_of(profile, question)}"
+    if answer.rests_on_proof:
+        sentence += _proved_in_a_sentence(question)
+    if _has_holds(answer):
+        sentence += _ASSUMED
+    return f"{sentence}."
 
 
 def table_of_scope(profile: str, question: Question, answer: QuestionResult) -> str:
     """Return what :func:`scope_of` says, as a table."""
-    trusted = [*proved_part(question), *([REDUCTIONS] if _has_holds(answer) else [])]
-    rows = [("searched", searched(answer)), ("trusted", "; ".join(trusted))]
+    trusted = [REDUCTIONS] if _has_holds(answer) else []
+    rows = [
+        ("searched", searched(question, answer)),
+        ("proved", proved_part(question, answer)),
+        ("tested", tested(answer)),
+        ("trusted", "; ".join(trusted)),
+    ]
     return scope_table([*rows_of_subject(profile, question), *rows])
 
 
@@ -42,20 +53,52 @@ def rows_of_subject(profile: str, question: Question) -> list[tuple[str, str]]:
     ]
 
 
-def searched(answer: QuestionResult) -> str:
-    """Say whether the search was exhaustive, or how far it got."""
-    if answer.exhausted is None:
-        return "exhaustively: every run within these bounds"
-    return f"in part: {_progress(answer)}"
+def searched(
+    question: Question, answer: QuestionResult, extent: str = "every run within these bounds"
+) -> str:
+    """Say what was searched; "exhaustively" means that all nodes ran together, to ``extent``."""
+    if answer.exhausted is not None:
+        return f"in part: {_progress(answer)}"
+    if answer.forbidden_step is not None:
+        fewest = ", with few ballots first" if question.config.has_ballots else ""
+        return f"in part: only for a violation, at random{fewest}"
+    if answer.rests_on_proof:
+        outcomes = "the outcome of every set of predictions on which nodes can agree"
+        if not searches_broadcast(question):
+            return f"{outcomes}, on one node"
+        return f"exhaustively: the broadcast with all nodes, by sample and author; then {outcomes}"
+    alone = [result.name for result in answer.results if result.by_one_node]
+    if len(alone) == len(answer.results):
+        return "one node alone, which may receive any message"
+    return f"exhaustively: {extent}" + "".join(f"; {name} on one node alone" for name in alone)
 
 
-def proved_part(question: Question) -> list[str]:
-    """Name the part of the protocol that the search takes from a proof, if there is one."""
-    if not agreement_is_proved(question):
-        return []
+def proved_part(question: Question, answer: QuestionResult) -> str:
+    """Name what the answer takes from a proof, and how the code was checked against that."""
+    if not answer.rests_on_proof or searches_broadcast(question):
+        return ""
+    proof = "the broadcast, by Dolev and Strong (1983)"
     if question.config.has_ballots:
-        return ["agreement on the predictions, proved by poqi prove (--ballots 1 searches it)"]
-    return ["the broadcast of predictions, proved by Dolev and Strong (1983)"]
+        proof = "agreement on the predictions, by poqi prove"
+    return f"{proof}; the code takes only its steps: {bounds_in_words(question.config)}"
+
+
+def tested(*answers: QuestionResult) -> str:
+    """Say how many random runs have tried to refute the properties that hold."""
+    runs = sum(answer.random_runs for answer in answers if _has_holds(answer))
+    return f"{counted(runs, 'random run')} of all nodes violate nothing that holds" if runs else ""
+
+
+def _proved_in_a_sentence(question: Question) -> str:
+    how = "which is proved for every N and f (Dolev and Strong, 1983)"
+    if question.config.has_ballots:
+        how = "which is proved for every N and f (poqi prove)"
+    elif searches_broadcast(question):
+        how = "which was searched with all nodes together, by sample and author"
+    return (
+        f"; honest nodes agree on a set of predictions, {how}, and the search covers what follows "
+        f"from each set; the code was checked for {bounds_in_words(question.config)}"
+    )
 
 
 def _has_holds(answer: QuestionResult) -> bool:
@@ -82,7 +125,7 @@ def _protocol(profile: str, question: Question) -> str:
 def _length_of_sample(question: Question, each: str = "per sample") -> str:
     """Describe the bound on the views or ballots of a sample."""
     if question.config.has_ballots:
-        if agreement_is_proved(question):
+        if proof_covers(question):
             return "any number of ballots"
         return f"{counted(question.ballots_a_sample, 'ballot')} {each}"
     views = question.views_a_sample
@@ -91,18 +134,8 @@ def _length_of_sample(question: Question, each: str = "per sample") -> str:
 
 
 def _bounds(question: Question) -> str:
-    """Describe the bounds, and what is proved beyond them."""
     length = _length_of_sample(question, "a sample")  # The JSON field keeps its released words.
-    bounds = f"{counted(question.samples, 'sample')} from view 0, {length}"
-    if agreement_is_proved(question):
-        proof = "poqi prove" if question.config.has_ballots else "Dolev and Strong, 1983"
-        bounds += (
-            "; honest nodes agree on a set of predictions, which is proved for every N and f "
-            f"({proof}), and the search covers what follows from each set"
-        )
-        if question.config.has_ballots:
-            bounds += "; with --ballots 1 it also covers how they agree"
-    return bounds
+    return f"{counted(question.samples, 'sample')} from view 0, {length}"
 
 
 def _network(question: Question) -> str:
@@ -121,7 +154,9 @@ def _extent(answer: QuestionResult) -> str:
 
     For a complete search, the words are "every run of".
     """
-    return "every run of" if answer.exhausted is None else f"{_progress(answer)}, of"
+    if answer.exhausted is not None:
+        return f"{_progress(answer)}, of"
+    return "every run of" if answer.forbidden_step is None else "some runs of"
 
 
 def _progress(answer: QuestionResult) -> str:

@@ -247,6 +247,8 @@ def _verdict(answer: QuestionResult, result: PropertyResult, adjective: str) -> 
         line += (
             f", {node_names(result.byzantine)} {adjective}" if result.byzantine else ", no fault"
         )
+    elif answer.forbidden_step is not None:
+        line += " (the proof does not cover these rules)"
     elif result.verdict is Verdict.UNDETERMINED and not result.beyond and answer.exhausted is None:
         line += " (violated if messages can be late; no such run in rounds was found)"
     elif result.beyond:

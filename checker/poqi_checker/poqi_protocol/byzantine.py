@@ -8,13 +8,16 @@ that node has signed it.  Each message is therefore paired with the honest state
 
 from collections.abc import Iterator
 from fractions import Fraction
+from functools import lru_cache
 from itertools import combinations, islice, product
 from typing import NamedTuple
 
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors, impostures
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_quotes
-from poqi_core.messages.events import Received
+from poqi_core.config import Config
+from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_content import (
     contents,
     is_from_primary,
@@ -36,6 +39,8 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.quoted_signatures import Statement, quoted
 from poqi_core.messages.valid_evidence import is_valid_evidence
+from poqi_core.node.state import initial
+from poqi_core.step import step
 
 QUOTED_REWARDS = (Fraction(0), Fraction(1), Fraction(1000))
 """The values that liars put into the ``reward`` field of their messages.
@@ -85,7 +90,8 @@ class EvidenceAdversary:
         """Yield all valid evidence for ``sample``: sets of predictions that could be signed.
 
         An honest node signs only the label that it predicts, and a faulty node signs any label.  If
-        predictions are broadcast, the evidence includes every honest node.
+        predictions are broadcast, the evidence includes every honest node.  Malformed evidence that
+        edited rules accept comes first.
         """
         config, row = self._config, self._instance.predicted[sample]
         if self._instance.chosen_evidence is not None:
@@ -97,6 +103,7 @@ class EvidenceAdversary:
             else [SignedPrediction(node, sample, own) for own in self._instance.answers]
             for node, label in enumerate(row)
         ]
+        yield from accepted_forgeries(self._instance, sample)
         certain = self._instance.honest if config.has_broadcast else ()
         for chosen in product(
             *(own if node in certain else [None, *own] for node, own in enumerate(options))
@@ -144,6 +151,34 @@ class EvidenceAdversary:
         """Yield, as bit masks, the quorums made of all faulty nodes and the fewest honest ones."""
         lacking = max(0, self._config.quorum - len(self._instance.byzantine))
         return _with_helpers(self._instance, lacking)
+
+
+@lru_cache
+def accepted_forgeries(instance: Instance, sample: int) -> tuple[Evidence, ...]:
+    """Return malformed evidence that liars can put together, and on which a node would act.
+
+    The shipped rules refuse all of it, so liars need not send it.  Edited rules may not.
+    """
+    config = instance.config
+    if not (config.has_ballots and instance.byzantine and config.nodes > 1):
+        return ()
+    liar, size = instance.byzantine[0], config.nodes - config.faults
+    forged: list[Evidence] = []
+    for label in instance.answers if size > 1 else ():
+        own = SignedPrediction(liar, sample, label)
+        forged += [(own,), (own,) * size]
+    for other in range(sample):
+        predicted = instance.predicted_by_honest[other]
+        forged.append(tuple(SignedPrediction(node, other, predicted[node]) for node in predicted))
+    return tuple(evidence for evidence in forged if _is_acted_on(config, sample, evidence))
+
+
+def _is_acted_on(config: Config, sample: int, evidence: Evidence) -> bool:
+    leader = config.leader(sample, 0)
+    waiting = initial(config, (leader + 1) % config.nodes, sample=sample)
+    state, _ = step(config, waiting, Sample(sample, 0))
+    proposal = Received(leader, Proposal(leader, sample, 0, evidence, None))
+    return step(config, state, proposal)[0] != state
 
 
 class BroadcastAdversary:
@@ -214,6 +249,8 @@ def label_messages(instance: Instance) -> Iterator[Received]:
             for message in _of_view(instance, node, view):
                 for copy in _with_different_rewards(message, instance) if heeded else [message]:
                     yield Received(node, copy)
+            for content in () if ignores_impostors(instance.config) else contents(instance.labels):
+                yield from impostures(content, node, instance.config, view)
 
 
 def _with_different_rewards(message: Message, instance: Instance) -> Iterator[Message]:

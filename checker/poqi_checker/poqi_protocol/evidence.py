@@ -21,9 +21,9 @@ from operator import or_
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.assumptions.conformance import keeps_to_proof
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
 from poqi_checker.poqi_protocol.byzantine import EvidenceAdversary
+from poqi_checker.poqi_protocol.conformance.link import forbidden_step, treats_samples_alone
 from poqi_checker.poqi_protocol.declared_parts import guarded
 from poqi_checker.poqi_protocol.planner.verdicts import Finding, SearchResult, Status
 from poqi_checker.question import Question
@@ -47,6 +47,21 @@ def evidence_first_applies(question: Question) -> bool:
     save time.
     """
     return agreement_is_proved(question) or (
+        _can_be_split(question) and not is_split_unsound(question)
+    )
+
+
+def is_split_unsound(question: Question) -> bool:
+    """Return whether the check would be split, if the protocol's code did not forbid it."""
+    return (
+        _can_be_split(question)
+        and not agreement_is_proved(question)
+        and not treats_samples_alone(question.config, question.ballots_a_sample)
+    )
+
+
+def _can_be_split(question: Question) -> bool:
+    return (
         question.config.has_ballots
         and question.network == "asynchronous"
         and not question.unreduced
@@ -61,9 +76,9 @@ def agreement_is_proved(question: Question) -> bool:
     """Return whether a proof shows that honest nodes agree on evidence.
 
     The proof must cover the question (:func:`proof_covers`).  The protocol's code, which may have
-    been edited, must also follow the proof's rules (:func:`keeps_to_proof`).
+    been edited, must also follow the proof's rules (:func:`.forbidden_step`).
     """
-    return proof_covers(question) and keeps_to_proof(question.config)
+    return proof_covers(question) and forbidden_step(question.config) is None
 
 
 def proof_covers(question: Question) -> bool:
@@ -73,7 +88,7 @@ def proof_covers(question: Question) -> bool:
     result is False if the question limits the number of ballots, restricts what faulty nodes can
     send, or asks for a specific engine.
 
-    :func:`agreement_is_proved` also tests that the protocol's code follows the proof's rules.
+    :func:`agreement_is_proved` also checks that the protocol's code follows the proof's rules.
     """
     # Ignore the reading ``outcome``: it affects the label, but not agreement on evidence.
     readings = replace(question.readings, outcome=HARDENED.outcome)

@@ -23,12 +23,13 @@ from itertools import combinations, product, repeat
 from random import Random
 
 from poqi_checker.instance import Instance, Pattern, QuestionError
-from poqi_checker.poqi_protocol.assumptions.conformance import keeps_to_proof
 from poqi_checker.poqi_protocol.assumptions.sampling import cached_on_disk
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels, counts_answers
 from poqi_checker.poqi_protocol.compositional.liveness import BlockedNodes
 from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
+from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
+from poqi_checker.poqi_protocol.conformance.link import forbidden_step
 from poqi_checker.poqi_protocol.outcomes import possible_outcomes
 from poqi_checker.question import Question
 from poqi_core.config import Config
@@ -236,10 +237,12 @@ class RepairedProtocol:
             raise QuestionError(
                 f"agreement on evidence needs N >= 3f+1, but {nodes} < {3 * faults + 1}"
             )
-        if not (keeps_to_proof(self._config) and compares_labels(self._config)):
+        step = forbidden_step(self._config)
+        if step is not None or not compares_labels(self._config):
+            why = "" if step is None else f": {step_in_words(step)}"
             raise QuestionError(
                 "the proof of agreement on evidence does not cover the edited rules, so samples "
-                "cannot be certified; use poqi check instead"
+                f"cannot be certified, and poqi check must be used instead{why}"
             )
         self._outcomes = lru_cache(maxsize=None)(partial(possible_outcomes, self._config))
 

@@ -1,133 +1,204 @@
-"""The protocol's code takes only steps that the proof of agreement allows.
+"""The link between the proofs and the code passes the shipped rules, and refuses unsafe edits."""
 
-The proof is about an abstract protocol, in which a step is a message that an honest node signs.
-Small instances are explored completely, and larger ones in random runs.
-"""
-
-from collections import Counter
+import inspect
 from dataclasses import replace
-from itertools import combinations
 
 import pytest
-from core_runs import execute
 
-from poqi_checker.poqi_protocol.proofs.agreement import ACTIONS
-from poqi_checker.poqi_protocol.proofs.conformance import AllowedSteps, NotAllowedError, comparison
-from poqi_checker.poqi_protocol.proofs.solver import ProofVerdict
-from poqi_checker.poqi_protocol.simulation.run import random_run
-from poqi_core.messages.message_types import (
-    BallotChange,
-    DecisionProof,
-    Evidence,
-    EvidenceCommit,
-    EvidencePrepare,
-    Message,
-    PreparedCertificate,
-    SignedPrediction,
-)
-from poqi_core.node.step_outputs import Send
+from poqi_checker.answer import answer
+from poqi_checker.budget import Limits, Resource
+from poqi_checker.poqi_protocol.conformance.ballots import BallotModel
+from poqi_checker.poqi_protocol.conformance.broadcast import BroadcastModel
+from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
+from poqi_checker.poqi_protocol.conformance.exploration import SAMPLES, first_forbidden_step
+from poqi_checker.poqi_protocol.conformance.link import forbidden_step
+from poqi_checker.poqi_protocol.proofs.guards import GUARDS
+from poqi_checker.question import Question
+from poqi_core import Config
+from poqi_core.messages import valid_evidence
+from poqi_core.node import message_validity, state
+from poqi_core.protocols import broadcast, hardened, outcome_from_evidence
+from poqi_core.readings import HARDENED, SYNCHRONOUS
+from poqi_core.step import step
 
-EVERY_ACTION = {action.name for action in ACTIONS}
+BALLOTS = Config(4, 1, HARDENED, samples=SAMPLES)
+ROUNDS = Config(7, 2, SYNCHRONOUS, samples=SAMPLES)
+
+
+def edit(monkeypatch, module, function: str, old: str, new: str) -> None:
+    """Replace ``old`` by ``new`` in a function of the core, also where that was imported."""
+    original = getattr(module, function)
+    source = inspect.getsource(original)
+    assert old in source, "the core has changed; bring the edit up to date"
+    names = dict(vars(module))
+    exec(source.replace(old, new, 1), names)
+    monkeypatch.setattr(original, "__code__", names[function].__code__)
+
+
+@pytest.mark.slow
+def test_the_bounds_reach_every_action_of_the_model() -> None:
+    model = BallotModel(BALLOTS, 2, 1)
+    assert first_forbidden_step(model) is None
+    assert model.actions == set(GUARDS) - {"certify"}  # No single node takes that one.
 
 
 @pytest.mark.parametrize(
-    ("patterns", "faults", "ballots"),
+    "config",
     [
-        ("?A", 1, 2),
-        *(
-            pytest.param(*instance, marks=pytest.mark.long)
-            for instance in (
-                ("AB", 0, 3),
-                ("AB,AA", 0, 2),
-                ("AAB", 0, 2),
-                ("A?AB", 1, 1),
-                ("?AAA", 1, 1),
-            )
-        ),
+        BALLOTS,
+        Config(3, 1, SYNCHRONOUS),
+        Config(1, 0, HARDENED),
+        Config(1, 0, SYNCHRONOUS),
+        pytest.param(replace(BALLOTS, proofs=2), marks=pytest.mark.slow),
+        pytest.param(Config(40, 19, SYNCHRONOUS), marks=pytest.mark.long),
+        pytest.param(Config(100, 33, HARDENED), marks=pytest.mark.slow),
+        *(pytest.param(Config(n, 1, HARDENED), marks=pytest.mark.long) for n in (5, 6, 7)),
     ],
+    ids=lambda config: f"{config.readings.agree_on}-{config.nodes}-{config.proofs}",
 )
-def test_every_step_of_an_instance_is_admitted(patterns: str, faults: int, ballots: int) -> None:
-    answer = comparison(patterns, faults, ballots).answer(None)
-    assert answer.verdict is ProofVerdict.PROVED
-    assert answer.shown is not None
-    actions = {name for name in EVERY_ACTION if f" {name} " in answer.shown}
-    if ballots > 1:
-        assert actions == EVERY_ACTION
+def test_the_shipped_rules_keep_to_their_proof(config: Config) -> None:
+    assert forbidden_step(config) is None
 
 
-@pytest.mark.parametrize("runs", [10, pytest.param(500, marks=pytest.mark.long)])
-def test_random_runs_take_every_action_of_the_relation_and_no_other_step(runs: int) -> None:
-    actions: Counter[str] = Counter()
-    for patterns in ("?AAB", "A?AB", "AB?A", "AABB"):
-        question = replace(comparison(patterns, 1, 3).question, drawn=True)
-        (instance,) = question.instances()
-        relation = AllowedSteps(instance)
-        for number in range(runs):
-            signed: frozenset[Message] = frozenset()
-            for executed in execute(random_run(question, 1, number).run):
-                sent = {each.message for each in executed.outputs if isinstance(each, Send)}
-                if sent - signed:
-                    actions.update(relation.actions_for(signed, sent - signed))
-                signed |= sent
-    assert set(actions) == EVERY_ACTION
+def test_the_thresholds_are_checked_for_more_nodes_than_are_explored(monkeypatch) -> None:
+    rounds = property(lambda config: min(4, config.faults + 1))
+    monkeypatch.setattr(Config, "broadcast_rounds", rounds)
+    found = forbidden_step(Config(9, 4, SYNCHRONOUS))
+    assert "waits for 4 rounds, where the proof needs 5" in step_in_words(found)
 
 
-(FOUR,) = comparison("A?AB", 1, 2).question.instances()
+PREPARES = "without the condition of prepare-first"
+UNSAFE_BALLOTS = {
+    "any lock will do": (
+        (
+            hardened,
+            "_respects_locks",
+            "_ballot_of(change.lock) <= ballot",
+            "not change.lock or ballot >= 0",
+        ),
+        PREPARES,
+    ),
+    "a second prepare": (
+        (hardened, "_on_proposal", "log.candidate is not None", "False"),
+        PREPARES,
+    ),
+    "a lock on other evidence": (
+        (hardened, "_on_proposal", "lock.evidence == message.evidence and ", ""),
+        PREPARES,
+    ),
+    "only invalid evidence": (
+        (hardened, "_on_proposal", "not is_valid_evidence", "is_valid_evidence"),
+        PREPARES,
+    ),
+    "a lock is a signer short": (
+        (hardened, "_is_lock", "is_quorum(node.config, lock.signers)", "lock.signers > 0"),
+        "stores an invalid lock",
+    ),
+    "the first lock stays": (
+        (hardened, "_count_prepare", "lock=lock", "lock=log.lock or lock"),
+        "keeps no lock",
+    ),
+    "a lock is not reported": (
+        (hardened, "_change_ballot", "ballot, log.lock)", "ballot, None)"),
+        "without the condition of change-free",
+    ),
+    "a commit comes a prepare early": (
+        (hardened, "_count_prepare", "< node.config.quorum", "< node.config.quorum - 1"),
+        "without the condition of commit",
+    ),
+    "a vote for other evidence counts": (
+        (hardened, "_prepared", "candidate.evidence == message.evidence", "True"),
+        "for which it has no signature",
+    ),
+    "an earlier sample counts": (
+        (hardened, "on_message", "message.sample != state.sample", "message.sample > state.sample"),
+        "signatures that it has not seen",
+    ),
+    "a proof names a node that does not exist": (
+        (valid_evidence, "is_quorum", " and signers >> config.nodes == 0", ""),
+        "without the commits of a quorum",
+    ),
+    "a node is in evidence twice": (
+        (valid_evidence, "is_valid_evidence", "one < other", "one <= other"),
+        "invalid evidence",
+    ),
+    "anybody can be the author": (
+        (message_validity, "reason_to_ignore", "author(message) != sender", "False"),
+        "for which it has no signature",
+    ),
+    "the ballots outlast their sample": (
+        (state, "waiting_for", "ballots=NO_BALLOTS", "ballots=state.ballots"),
+        "sets `ballots`",
+    ),
+    "a decision is not reported": (
+        (outcome_from_evidence, "settle", "node.outputs += outcome.facts", "pass"),
+        "reports other results",
+    ),
+    "no decision is taken": (
+        (hardened, "_decide", "settle(node, evidence)", "pass"),
+        "never finishes",
+    ),
+    "a step raises": (
+        (hardened, "_hand_in", "_own_label(node)", "1 // 0"),
+        "raises ZeroDivisionError",
+    ),
+}
+UNSAFE_BROADCASTS = {
+    "a relay is not signed": (("on_message", " | 1 << state.node", ""), "where the proof needs"),
+    "a relay drops signatures": (
+        ("on_message", "message.signers | 1", "1 << author | 1"),
+        "where the proof needs",
+    ),
+    "a signer short": (("_is_signed", "bit_count() >=", "bit_count() + 1 >="), "where the proof"),
+    "a signer more": (("_is_signed", "bit_count() >=", "bit_count() >"), "ignores this"),
+    "the author need not sign": (("_is_signed", "by_author and ", ""), "where the proof needs"),
+    "an earlier sample counts": (("_misplaced", "sample != ", "sample > "), "where the proof"),
+    "a round is skipped": (("on_timer", "log.round + 1", "log.round + 2"), "sets `broadcast`"),
+    "other evidence": (("on_timer", "log.accepted", "log.accepted[1:]"), "does not settle on"),
+}
 
 
-def evidence(*nodes: int) -> Evidence:
-    labels = FOUR.predicted[0]
-    return tuple(SignedPrediction(node, 0, labels[node] or 0) for node in nodes)
+@pytest.mark.parametrize("name", UNSAFE_BALLOTS)
+def test_an_unsafe_edit_of_the_ballots_is_refused(name: str, monkeypatch) -> None:
+    change, reason = UNSAFE_BALLOTS[name]
+    edit(monkeypatch, *change)
+    found = first_forbidden_step(BallotModel(BALLOTS, 2, 1))
+    assert reason in step_in_words(found)
 
 
-def all_sign(
-    nodes: tuple[int, ...], kind: type[EvidencePrepare] | type[EvidenceCommit], ballot: int = 0
-) -> set[Message]:
-    return {kind(node, 0, ballot, evidence(0, 2, 3)) for node in nodes}
+@pytest.mark.parametrize("name", UNSAFE_BROADCASTS)
+def test_an_unsafe_edit_of_the_broadcast_is_refused(name: str, monkeypatch) -> None:
+    change, reason = UNSAFE_BROADCASTS[name]
+    edit(monkeypatch, broadcast, *change)
+    assert reason in step_in_words(first_forbidden_step(BroadcastModel(ROUNDS, 1, 1)))
 
 
-def admitted(before: set[Message], new: Message) -> list[str]:
-    return AllowedSteps(FOUR).actions_for(before, {new})
+def test_the_printed_events_lead_to_the_forbidden_step(monkeypatch) -> None:
+    edit(monkeypatch, *UNSAFE_BALLOTS["the first lock stays"][0])
+    found = first_forbidden_step(BallotModel(BALLOTS, 1, 1))
+    node = found.start
+    for event in found.events:
+        node, _ = step(BALLOTS, node, event)
+    assert node.ballots.candidate.committed
+    assert node.ballots.lock.ballot < node.ballots.ballot
+    assert len(step_in_words(found).splitlines()) == 1 + len(found.events)
 
 
-def refused(before: set[Message], new: Message) -> bool:
-    with pytest.raises(NotAllowedError, match=type(new).__name__):
-        admitted(before, new)
-    return True
+@pytest.mark.slow
+def test_a_rule_about_progress_alone_keeps_the_proof(monkeypatch) -> None:
+    edit(monkeypatch, hardened, "_follow_others", "len(later) >= enough", "False")
+    assert first_forbidden_step(BallotModel(BALLOTS, 1, 1)) is None
 
 
-def test_forged_evidence_is_not_prepared() -> None:
-    assert FOUR.predicted[0][3] == 1
-    forged = (*evidence(0, 2), SignedPrediction(3, 0, 0))
-    assert refused(set(), EvidencePrepare(0, 0, 0, forged))
-    assert refused(set(), EvidencePrepare(0, 0, 0, evidence(0, 2)))
+def test_a_search_of_one_sample_needs_no_locks_but_separate_samples(monkeypatch) -> None:
+    config = replace(BALLOTS, readings=replace(HARDENED, lock="none"))
+    assert first_forbidden_step(BallotModel(config, 1, 1, 2, agrees=False)) is None
+    edit(monkeypatch, *UNSAFE_BALLOTS["an earlier sample counts"][0])
+    assert first_forbidden_step(BallotModel(config, 1, 1, 2, agrees=False)) is not None
 
 
-def test_a_second_prepare_in_a_ballot_is_not_admitted() -> None:
-    before = all_sign((0,), EvidencePrepare)
-    assert refused(before, EvidencePrepare(0, 0, 0, evidence(0, 1, 2)))
-
-
-def test_a_commit_needs_the_prepares_of_a_quorum_and_a_ballot_that_was_not_left() -> None:
-    commit = EvidenceCommit(0, 0, 0, evidence(0, 2, 3))
-    for enough in combinations((0, 2, 3), 2):
-        assert admitted(all_sign(enough, EvidencePrepare), commit) == ["commit"]
-    assert refused(all_sign((0,), EvidencePrepare), commit)
-    assert refused({*all_sign((0, 2), EvidencePrepare), BallotChange(0, 0, 1, None)}, commit)
-
-
-def test_a_ballot_change_that_hides_a_lock_is_not_admitted() -> None:
-    before = all_sign((0, 2), EvidencePrepare) | all_sign((0,), EvidenceCommit)
-    assert refused(before, BallotChange(0, 0, 1, None))
-    lock = PreparedCertificate(0, evidence(0, 2, 3), 0b0111)
-    assert admitted(before, BallotChange(0, 0, 1, lock)) == ["change-locked"]
-
-
-def test_a_decision_needs_the_commits_of_a_quorum() -> None:
-    proof = DecisionProof(3, 0, 0, evidence(0, 2, 3), 0b0111)
-    assert refused(all_sign((0,), EvidenceCommit), proof)
-    assert admitted(all_sign((0, 2), EvidenceCommit), proof) == ["decide"]
-
-
-def test_a_step_of_the_other_sample_changes_nothing() -> None:
-    assert admitted(set(), EvidencePrepare(0, 1, 0, evidence(0, 2, 3))) == []
+def test_no_proof_is_used_if_the_time_ends_during_the_link(tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    found = answer(Question(6, 0, HARDENED, network="lossy", losses=1), Limits(seconds=0))
+    assert (found.verdict.value, found.exhausted) == ("undetermined", Resource.SECONDS)
+    assert not found.rests_on_proof

@@ -1,85 +1,95 @@
-"""A formula translated from z3 to Python has the same truth value as in z3.
+"""The guards that the link evaluates on the code are those that z3 gets.
 
-The formulas are random, and are about a few people and places: who knows whom, and who lives where.
+Both are evaluated on random states of the model, with three nodes, three ballots and two values.
 """
 
-from collections.abc import Hashable
 from itertools import product
 from random import Random
 
 import pytest
 import z3
 
-from poqi_checker.poqi_protocol.proofs.conformance import Rows, Universe, compiled
+from poqi_checker.poqi_protocol.proofs import agreement
+from poqi_checker.poqi_protocol.proofs.guards import GUARDS, is_true
 
-PERSON, PLACE = z3.DeclareSort("Person"), z3.DeclareSort("Place")
-KNOWS = z3.Function("knows", PERSON, PERSON, z3.BoolSort())
-LIVES = z3.Function("lives", PERSON, PLACE, z3.BoolSort())
-SOMEBODY, SOMEWHERE = z3.Const("somebody", PERSON), z3.Const("somewhere", PLACE)
-
-
-def random_formula(random: Random, known: tuple[z3.ExprRef, ...], depth: int) -> z3.BoolRef:
-    people, places = ([each for each in known if each.sort() == sort] for sort in (PERSON, PLACE))
-    if depth == 0:
-        one, other, place = random.choice(people), random.choice(people), random.choice(places)
-        atoms = one == other, one != other, KNOWS(one, other), LIVES(one, place)
-        return random.choice(atoms)
-    kind = random.randrange(6)
-    if kind > 3:
-        variable = z3.Const(f"x{len(known)}", random.choice((PERSON, PLACE)))
-        body = random_formula(random, (*known, variable), depth - 1)
-        return (z3.ForAll if kind == 4 else z3.Exists)([variable], body)
-    one, other = (random_formula(random, known, depth - 1) for _ in range(2))
-    return (z3.And(one, other), z3.Or(one, other), z3.Implies(one, z3.Not(other)), one == other)[
-        kind
-    ]
+SIZES = {"Node": 3, "Ballot": 3, "Value": 2}
+SORTS = {
+    **dict.fromkeys("nm", "Node"),
+    **dict.fromkeys("bcde", "Ballot"),
+    "v": "Value",
+    "w": "Value",
+}
+RELATIONS = (agreement.BELOW, agreement.VALID, *agreement.CHANGING)
 
 
-Structure = tuple[Universe, Rows, dict[str, Hashable]]
+def rows_of(relation):
+    sorts = [relation.domain(index).name() for index in range(relation.arity())]
+    return list(product(*(range(SIZES[sort]) for sort in sorts)))
 
 
-def random_structure(random: Random) -> tuple[Structure, list[z3.BoolRef]]:
-    """Return random facts about people and places, such as who knows whom, in two forms.
+class RandomState:
+    """A state of the model; ``hidden`` is the share of its facts that are not known."""
 
-    Returns:
-        ``(arguments for a translated formula, constraints for z3)``.
-    """
+    quorum = 2
+
+    def __init__(self, random, hidden=0.0):
+        self.true, self.hidden = set(), set()
+        for relation in RELATIONS:
+            share = random.choice((0.1, 0.1, 0.8))
+            for row in rows_of(relation):
+                if random.random() < share:
+                    self.true.add((relation.name(), row))
+                if random.random() < hidden:
+                    self.hidden.add((relation.name(), row))
+
+    def values_of(self, variable):
+        return range(SIZES[SORTS[variable]])
+
+    def holds(self, relation, row, *, surely):
+        return not surely if (relation, row) in self.hidden else (relation, row) in self.true
+
+
+def by_z3(guard, values, state) -> bool:
+    """Return whether some quorum makes ``guard`` true, if all nodes are honest."""
+    sorts = {sort.name(): sort for sort in (agreement.NODE, agreement.BALLOT, agreement.VALUE)}
     things = {
-        sort.name(): [
-            z3.Const(f"{sort.name()}{place}", sort) for place in range(random.choice((1, 2, 3)))
-        ]
-        for sort in (PERSON, PLACE)
+        name: z3.Consts([f"{name}{n}" for n in range(SIZES[name])], sorts[name]) for name in sorts
     }
-    rows: Rows = {}
-    constraints = []
-    for sort in (PERSON, PLACE):
-        names, anything = things[sort.name()], z3.Const("anything", sort)
-        constraints.append(z3.ForAll([anything], z3.Or([anything == name for name in names])))
-        constraints.append(z3.Distinct(*names))
-    for relation, sorts in ((KNOWS, (PERSON, PERSON)), (LIVES, (PERSON, PLACE))):
-        every = list(product(*(things[sort.name()] for sort in sorts)))
-        chosen = [row for row in every if random.random() < 0.5]
-        rows[relation.name()] = frozenset(tuple(map(str, row)) for row in chosen)
-        constraints += [relation(*row) == (row in chosen) for row in every]
-    constants: dict[str, Hashable] = {}
-    for constant in (SOMEBODY, SOMEWHERE):
-        thing = random.choice(things[constant.sort().name()])
-        constants[str(constant)] = str(thing)
-        constraints.append(constant == thing)
-    universe: Universe = {name: tuple(map(str, every)) for name, every in things.items()}
-    return (universe, rows, constants), constraints
+    solver = z3.Solver()
+    for name, sort in sorts.items():
+        anything = z3.Const("anything", sort)
+        solver.add(z3.ForAll([anything], z3.Or([anything == one for one in things[name]])))
+        solver.add(z3.Distinct(*things[name]))
+    for relation in RELATIONS:
+        for row in rows_of(relation):
+            arguments = [things[relation.domain(at).name()][one] for at, one in enumerate(row)]
+            solver.add(relation(*arguments) == ((relation.name(), row) in state.true))
+    for variable, value in values.items():
+        solver.add(z3.Const(variable, sorts[SORTS[variable]]) == things[SORTS[variable]][value])
+    members = [agreement.MEMBER(node, agreement.Q) for node in things["Node"]]
+    solver.add(z3.AtLeast(*members, state.quorum), *map(agreement.HONEST, things["Node"]), guard)
+    return solver.check() == z3.sat
 
 
-@pytest.mark.parametrize("count", [20, pytest.param(300, marks=pytest.mark.long)])
-def test_random_formulas_are_true_of_random_structures_as_z3_says(count: int) -> None:
-    random = Random(0)
-    seen = set()
-    for _ in range(count):
-        structure, constraints = random_structure(random)
-        formula = random_formula(random, (SOMEBODY, SOMEWHERE), 4)
-        solver = z3.Solver()
-        solver.add(*constraints, formula)
-        truth = compiled(formula)(*structure)
-        assert (solver.check() == z3.sat) is truth, formula
+@pytest.mark.parametrize("count", [3, pytest.param(60, marks=pytest.mark.long)])
+def test_each_guard_is_true_where_z3_says_so(count: int) -> None:
+    random, seen = Random(0), set()
+    for action, _ in product(agreement.ACTIONS, range(count)):
+        state = RandomState(random)
+        values = {variable: random.choice(state.values_of(variable)) for variable in SORTS}
+        truth = is_true(GUARDS[action.name], values, state)
+        assert by_z3(action.guard, values, state) is truth, action.name
         seen.add(truth)
     assert seen == {True, False}
+
+
+def test_what_is_sure_with_partial_knowledge_is_true() -> None:
+    random, sure = Random(0), 0
+    for guard, _ in product(GUARDS.values(), range(100)):
+        state = RandomState(random, hidden=0.2)
+        values = {variable: random.choice(state.values_of(variable)) for variable in SORTS}
+        if is_true(guard, values, state):
+            sure += 1
+            state.hidden.clear()
+            assert is_true(guard, values, state)
+    assert sure > 50

@@ -7,9 +7,10 @@ import pytest
 import z3
 
 from poqi.main import main
-from poqi_checker.poqi_protocol.proofs.conformance import comparison
+from poqi_checker.poqi_protocol.proofs.link_lemmas import LinkLemma
 from poqi_checker.poqi_protocol.proofs.solver import ProofVerdict, Query, worst
 from poqi_checker.poqi_protocol.proofs.theorems import THEOREMS
+from poqi_core import Config
 from poqi_core.readings import HARDENED
 
 
@@ -78,9 +79,7 @@ def test_the_worst_outcome_of_a_theorem_counts() -> None:
 
 
 def test_a_protocol_that_does_not_keep_to_the_relation_is_refuted() -> None:
-    lemma = comparison("AB", 0, 3)
-    without_locks = replace(lemma.question, readings=replace(HARDENED, lock="none"))
-    answer = replace(lemma, question=without_locks).answer(None)
+    answer = LinkLemma(Config(4, 1, replace(HARDENED, lock="none"))).answer(None)
     assert answer.verdict is ProofVerdict.REFUTED
-    assert answer.reason is not None
-    assert answer.reason.startswith("no action of the relation signs EvidencePrepare")
+    assert "sends prepare of evidence" in answer.reason
+    assert "without the condition of prepare-first, prepare-free or prepare-locked" in answer.reason

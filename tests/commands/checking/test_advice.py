@@ -8,7 +8,6 @@ from itertools import product
 
 import pytest
 
-from poqi.checking import options
 from poqi.main import main
 from poqi_checker.actors.search import engines
 
@@ -41,12 +40,6 @@ PROTOCOLS = (
     "-n 4 -f 1 --profile hardened",
     "-n 3 -f 1 --profile synchronous --network rounds",
 )
-
-
-@pytest.mark.parametrize("protocol", PROTOCOLS[1:])
-def test_the_advice_for_edited_rules(protocol, capsys, monkeypatch) -> None:
-    monkeypatch.setattr(options, "agreement_is_proved", lambda question: False)
-    assert refused_advice(f"{protocol} --property agreement", capsys) == []
 
 
 def test_the_advice_without_faults(capsys) -> None:

@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 from threading import Timer
 
@@ -14,8 +15,10 @@ import z3
 from poqi.commands import prove
 from poqi.main import main
 from poqi_checker.poqi_protocol.proofs.agreement import INVARIANT
+from poqi_checker.poqi_protocol.proofs.link_lemmas import LINK_THEOREM, LinkLemma
 from poqi_checker.poqi_protocol.proofs.solver import Query, Theorem
 from poqi_checker.poqi_protocol.proofs.theorems import THEOREMS
+from poqi_core import HARDENED, Config
 
 ROOT = Path(__file__).parents[3]
 QUICK = ("--only", "quorums-meet", "--only", "agreement")
@@ -58,10 +61,12 @@ def test_json_holds_every_query_with_its_verdict(capsys: pytest.CaptureFixture[s
     assert [query["verdict"] for query in document["theorems"][0]["queries"]] == ["proved"] * 2
 
 
-def test_what_is_not_decided_in_time_is_undetermined(capsys: pytest.CaptureFixture[str]) -> None:
+def test_what_is_not_decided_in_time_is_undetermined(capsys, monkeypatch) -> None:
     options = ("--only", "core-keeps-to-relation", "--query-seconds", "0.001")
+    unknown = LinkLemma(Config(6, 0, HARDENED, proofs=1))  # No cache has its result.
+    monkeypatch.setattr(prove, "THEOREMS", (replace(LINK_THEOREM, lemmas=(unknown,)),))
     text = shown(capsys, *options, status=3)
-    assert "! predictions AB, 3 ballots: undetermined, the time ran out" in text
+    assert "! 6 nodes: undetermined, the time ran out" in text
     assert "0 of 1 theorems proved" in text
 
 

@@ -14,7 +14,10 @@ from poqi_checker.poqi_protocol.compositional.conditions import (
     obstacle_in_rules,
     unmet_condition,
 )
+from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
+from poqi_checker.poqi_protocol.evidence import is_split_unsound
 from poqi_checker.poqi_protocol.planner.integrity import can_follow_one_node
+from poqi_checker.poqi_protocol.planner.second_opinion import RANDOM
 from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult
 from poqi_checker.question import Question
 
@@ -22,6 +25,25 @@ from poqi_checker.question import Question
 def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
     """Yield a note for each reduction that was disabled because the protocol failed its test."""
     config = question.config
+    if answer.forbidden_step is not None:
+        limit = "--ballots 1" if config.has_ballots else "--engine reduced"
+        yield (
+            f"the proof does not cover these rules, so no property can hold; {limit} searches all "
+            "runs of a few nodes instead"
+        )
+        yield step_in_words(answer.forbidden_step)
+        return
+    for result in answer.results:
+        if result.engine == RANDOM:
+            yield (
+                f"a random run violates {result.name}, though the search found no such run: these "
+                "rules break a premise of its reductions, so trust only --engine full"
+            )
+    if config.has_ballots and answer.states and is_split_unsound(question):
+        yield (
+            "under these rules, a sample depends on more than its own evidence, so all samples and "
+            "predictions were explored together, which takes much longer"
+        )
     if question.predictions is None and not (config.orders_labels or compares_labels(config)):
         yield (
             "these rules do more with labels than compare them, so every pattern was checked, "

@@ -9,8 +9,9 @@ Many tests run a node beside a copy whose events differ in something that should
 the names of labels.  A test that has passed is remembered on disk until the source changes.
 """
 
+import re
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import fields, is_dataclass, replace
 from functools import cache, lru_cache, wraps
@@ -22,7 +23,7 @@ from typing import TypeAlias, TypeVar
 
 import poqi_checker
 import poqi_core
-from poqi_common.fileio import cache_folder, write_file
+from poqi_common.fileio import cache_folder
 from poqi_core.config import Config
 from poqi_core.messages.events import (
     BallotCollectionClosed,
@@ -361,50 +362,45 @@ def walk_of(config: Config, random: Random) -> Walk:
     return WalkInRounds(config, random) if config.has_broadcast else WalkInViews(config, random)
 
 
-Trial = Callable[[Config], bool]
-"""A function that tests the protocol's code for one configuration; True if the code passes."""
+Subject = TypeVar("Subject", bound=Hashable)
 
 
-def cached_on_disk(trial: Trial) -> Trial:
+def cached_on_disk(trial: Callable[[Subject], bool]) -> Callable[[Subject], bool]:
     """Decorate a test of the protocol's code, so that it is skipped if it has passed before.
 
-    The configurations for which the test passed are stored on disk until the source code changes.
-    If the user's cache folder is not writable, the test runs again in every process.
+    A test that has passed leaves an empty file, whose name is a digest of the source code, the test
+    and its argument.  So the results for edited and for unchanged code stand side by side.  If the
+    user's cache folder is not writable, the test runs again in every process.
     """
 
     @lru_cache
     @wraps(trial)
-    def cached(config: Config) -> bool:
-        known = _passed()
-        entry = f"{trial.__name__} {sha256(repr(config).encode()).hexdigest()}"
-        if entry not in known and trial(config):
-            known.append(entry)
-            with suppress(OSError, RuntimeError):
-                file = _file()
-                file.parent.mkdir(parents=True, exist_ok=True)
-                write_file(file, "\n".join(known))
-        return entry in known
+    def cached(subject: Subject) -> bool:
+        name = sha256(f"{_source_digest()} {trial.__name__} {_text_of(subject)}".encode())
+        try:
+            file = cache_folder() / "core-checks" / name.hexdigest()
+            if file.exists():
+                return True
+        except (OSError, RuntimeError):  # Such as a user without a home folder.
+            return trial(subject)
+        if not trial(subject):
+            return False
+        with suppress(OSError):
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.touch()
+        return True
 
     return cached
 
 
-def _file() -> Path:
-    """Return the path of the cache file, which lists the passed tests.
-
-    Raises:
-        RuntimeError: the user has no home folder.
-    """
-    return cache_folder() / "core-trials"
+def _text_of(subject: Hashable) -> str:
+    """Return ``repr(subject)`` without the addresses of functions, which differ in each process."""
+    return re.sub(r" at 0x[0-9a-fA-F]+", "", repr(subject))
 
 
 @cache
-def _passed() -> list[str]:
-    """Return the cache's lines: the digest of the source code, then one entry per passed test."""
-    known: list[str] = []
-    with suppress(OSError, RuntimeError, UnicodeDecodeError):
-        known = _file().read_text(encoding="utf-8").split("\n")
-    digest = _digest()
-    return known if known[:1] == [digest] else [digest]
+def _source_digest() -> str:
+    return _digest()
 
 
 def _digest() -> str:

@@ -7,6 +7,7 @@ into whole runs.
 from collections.abc import Iterator, Mapping
 from typing import Protocol
 
+from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
 from poqi_checker.poqi_protocol.assumptions.independence import views_are_independent
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.compositional.premises import broken_premise, meets_premises
@@ -61,6 +62,8 @@ def obstacle_in_rules(config: Config) -> str | None:
 
     ``config`` must have separate views (:func:`has_separate_views`).
     """
+    if not ignores_impostors(config):
+        return "these rules heed messages from nodes that may not send them"
     if not (compares_labels(config) and views_are_independent(config)):
         return "these rules do not treat all labels, nodes or views alike"
     return None if meets_premises(config) else f"with these rules, {broken_premise(config)}"

@@ -1,13 +1,18 @@
-"""Confirm a counterexample by replaying it on the protocol's code, and rank it among others."""
+"""Confirm a counterexample by replaying it on the protocol's code, shorten it, and rank it."""
 
+from contextlib import suppress
+from dataclasses import replace
 from itertools import pairwise
 from typing import NamedTuple
 
+from poqi_checker.budget import ExhaustedError, check_budget
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.properties import Property
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Run
+from poqi_traces.poqi_run import PoqiRun
+from poqi_traces.shrink import Shrinker, with_fewest_switches
 
 
 def violates(run: Run, entry: Property) -> bool:
@@ -41,6 +46,16 @@ def confirm(question: Question, name: str, run: Run) -> None:
         raise CheckerError(f"the counterexample to {name} does not replay: {error}") from error
     if not violated:
         raise CheckerError(f"the counterexample to {name} does not violate it")
+
+
+def without_needless_events(run: Run, entry: Property) -> Run:
+    """Shorten a counterexample to ``entry``, as far as the running search's budget allows."""
+    shrinker = Shrinker(PoqiRun(run, [entry]), run.deliveries, entry.name)
+    with suppress(ExhaustedError):  # The shortest run so far is kept.
+        shrinker.remove_needless(check_budget)
+        if run.network == "asynchronous":
+            shrinker.steps = with_fewest_switches(run, shrinker.steps, entry)
+    return replace(run, deliveries=shrinker.steps)
 
 
 class Rank(NamedTuple):

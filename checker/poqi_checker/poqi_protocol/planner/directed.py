@@ -10,7 +10,6 @@ the shortest.  What it tries, and in which order, depends only on the question.
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from itertools import count, islice
 from random import Random
@@ -19,6 +18,7 @@ from poqi_checker.budget import Budget, ExhaustedError, Work, bounded_by, check_
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.compositional.conditions import composes
+from poqi_checker.poqi_protocol.planner.counterexamples import without_needless_events
 from poqi_checker.poqi_protocol.planner.engines import searched_together
 from poqi_checker.poqi_protocol.planner.lagging import LaggingRun, can_lag
 from poqi_checker.question import Question
@@ -28,8 +28,6 @@ from poqi_core.node.step_outputs import Decided
 from poqi_core.properties import Property
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_core.runs.run import Run
-from poqi_traces.poqi_run import PoqiRun
-from poqi_traces.shrink import Shrinker, with_fewest_switches
 
 _STEPS, _WALKS = 4_000, 500
 """Limits at which the directed search moves on from one instance to the next.
@@ -101,12 +99,7 @@ class DirectedSearch:
 
     def _keep(self, entry: Property, instance: Instance, run: Run) -> None:
         """Keep ``run`` as the counterexample to ``entry``, without its needless events."""
-        shrinker = Shrinker(PoqiRun(run, [entry]), run.deliveries, entry.name)
-        with suppress(ExhaustedError):  # The shortest run so far is kept.
-            shrinker.remove_needless(check_budget)
-            if run.network == "asynchronous":
-                shrinker.steps = with_fewest_switches(run, shrinker.steps, entry)
-        self.violations[entry.name] = instance, replace(run, deliveries=shrinker.steps)
+        self.violations[entry.name] = instance, without_needless_events(run, entry)
         self.forget(entry.name)
 
     def _in_rounds(self) -> Iterator[None]:

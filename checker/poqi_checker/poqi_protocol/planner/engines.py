@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.broadcast_search import searches_broadcast
 from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.compositional.engine import engine_for
 from poqi_checker.poqi_protocol.evidence import (
@@ -250,6 +251,6 @@ def engine_of_verdict(question: Question, entry: Property, *, searched: bool) ->
     if not searched:
         if composes(question, entry):
             return "composed"
-        if agreement_is_proved(question):
+        if agreement_is_proved(question) and not searches_broadcast(question):
             return "proof"
     return "reduced" if question.engine == "auto" else question.engine

@@ -363,7 +363,7 @@ class InstanceSweep:
     def _judge(self, entry: Property) -> PropertyResult:
         name = entry.name
         if name in self._proved:
-            return PropertyResult(name, Verdict.HOLDS, engine="composed")
+            return PropertyResult(name, Verdict.HOLDS, engine="composed", by_one_node=True)
         findings = {
             instance: result.findings[name]
             for instance, result in self._results.items()

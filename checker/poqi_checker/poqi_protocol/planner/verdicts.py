@@ -7,6 +7,7 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import Resource
 from poqi_checker.instance import Instance, pattern_text
+from poqi_checker.poqi_protocol.conformance.exploration import ForbiddenStep
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_core.runs.run import Run
@@ -26,9 +27,11 @@ class PropertyResult:
         run: a run that violates the property; None if none is known.
         shortest: True if no shorter run violates the property.
         engine: the engine that gave the verdict: one of :data:`poqi_checker.question.ENGINES`,
-            ``proof`` (:mod:`.evidence`) or ``directed`` (:mod:`.directed`).
+            ``proof`` (:mod:`.evidence`), ``directed`` (:mod:`.directed`) or ``random``
+            (:mod:`.second_opinion`).
         reason: why the property is vacuous; None if it is not.
         needs_samples: True if it is vacuous for lack of a second sample.
+        by_one_node: True if it holds by a search of one node alone (:mod:`.integrity`).
     """
 
     name: str
@@ -42,6 +45,7 @@ class PropertyResult:
     engine: str = ""
     reason: str | None = None
     needs_samples: bool = False
+    by_one_node: bool = False
 
     @property
     def steps(self) -> int | None:
@@ -63,6 +67,9 @@ class QuestionResult:
         seconds: the wall-clock time of the search.
         covered: if the search ended early, the length below which all runs were checked; always 0
             if the question has several instances.
+        rests_on_proof: True if agreement on evidence was not searched for each instance.
+        forbidden_step: a step of the code that kept the proof from being used; None if none did.
+        random_runs: the number of whole random runs that looked for a violation.
     """
 
     results: tuple[PropertyResult, ...]
@@ -73,6 +80,9 @@ class QuestionResult:
     exhausted: Resource | None
     seconds: float
     covered: int = 0
+    rests_on_proof: bool = False
+    forbidden_step: ForbiddenStep | None = None
+    random_runs: int = 0
 
     @property
     def verdict(self) -> Verdict:
@@ -151,6 +161,12 @@ class InstanceResult:
     def finished(self) -> bool:
         """True if there is a result for every property that was asked."""
         return not any(one in UNSETTLED for one in self.findings.values())
+
+
+def unanswered(question: Question, exhausted: Resource | None) -> QuestionResult:
+    """Return the result for a question of which no instance was searched."""
+    results = (PropertyResult(entry.name, Verdict.UNDETERMINED) for entry in question.properties)
+    return QuestionResult(tuple(results), 0, 0, question.instances_count, 0, exhausted, 0.0)
 
 
 def result_without_run(

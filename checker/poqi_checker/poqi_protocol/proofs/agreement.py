@@ -5,7 +5,8 @@ z3 shows that every action of the model preserves the invariant, and that it imp
 The model covers one sample.  A state records what honest nodes have signed, and an action adds a
 signature.  Leaders, timers and each node's current ballot are abstracted away, since agreement does
 not depend on them.  Faulty nodes can propose anything, so only the honest members of a quorum
-count.  :mod:`.conformance` checks that the running protocol takes only steps of this model.
+count.  The guards of the actions are in :mod:`.guards`, and :mod:`..conformance` checks that the
+protocol's code takes only steps of this model.
 
 The only assumption about quorums is that two of them share an honest node.  :mod:`.quorums`
 proves this assumption for quorums of more than (N+f)/2 nodes.
@@ -21,6 +22,7 @@ from dataclasses import dataclass
 
 import z3
 
+from poqi_checker.poqi_protocol.proofs import guards
 from poqi_checker.poqi_protocol.proofs.solver import Query, Theorem
 
 NODE, QUORUM, BALLOT = map(z3.DeclareSort, ("Node", "Quorum", "Ballot"))
@@ -125,14 +127,12 @@ class Action:
     """A guarded action of the model, such as "commit", as z3 formulas.
 
     Attributes:
-        parameters: the variables of the action, such as the node, the ballot and the evidence.
-        guard: the precondition.
+        guard: the precondition.  Its free variables are the parameters of the action.
         additions: for each relation that the action changes, a formula that describes the added
             tuples.  For example, a commit adds ``(node, ballot, evidence)`` to :data:`COMMITTED`.
     """
 
     name: str
-    parameters: tuple[z3.ExprRef, ...]
     guard: z3.BoolRef
     additions: Mapping[z3.FuncDeclRef, z3.BoolRef]
 
@@ -152,68 +152,40 @@ _LEAVES = {
     LEFT: z3.And(_NODE == N, BELOW(_BALLOT, C)),
     CHANGED: z3.And(_NODE == N, _BALLOT == C),
 }
-_ONCE = z3.ForAll([W], z3.Not(PREPARED(N, B, W)))
-_CHANGES_SHOWN = honest_members(Q, CHANGED(M, B))
+_DECIDES = {DECIDED: z3.And(_NODE == N, _BALLOT == B, _VALUE == V)}
 
-ACTIONS: tuple[Action, ...] = (
-    Action(
-        "prepare-first",
-        (N, B, V),
-        z3.And(_ONCE, VALID(V), z3.ForAll([C], z3.Not(BELOW(C, B)))),
-        _PREPARES,
-    ),
-    Action(
-        "prepare-free",
-        (N, B, V, Q),
-        z3.And(
-            _ONCE,
-            VALID(V),
-            _CHANGES_SHOWN,
-            honest_members(Q, z3.ForAll([D], z3.Not(REPORTED(M, B, D)))),
-        ),
-        _PREPARES,
-    ),
-    Action(
-        "prepare-locked",
-        (N, B, V, Q, E),
-        z3.And(
-            _ONCE,
-            _CHANGES_SHOWN,
-            CERTIFIED(E, V),
-            honest_members(Q, z3.ForAll([D], z3.Implies(REPORTED(M, B, D), _no_later(D, E)))),
-        ),
-        _PREPARES,
-    ),
-    Action(
-        "certify",
-        (B, V, Q),
-        honest_members(Q, PREPARED(M, B, V)),
-        {CERTIFIED: z3.And(_BALLOT == B, _VALUE == V)},
-    ),
-    Action(
-        "commit",
-        (N, B, V),
-        z3.And(CERTIFIED(B, V), z3.Not(LEFT(N, B))),
-        {COMMITTED: z3.And(_NODE == N, _BALLOT == B, _VALUE == V)},
-    ),
-    Action(
-        "change-free",
-        (N, C),
-        z3.ForAll([B, V], z3.Implies(BELOW(B, C), z3.Not(COMMITTED(N, B, V)))),
-        _LEAVES,
-    ),
-    Action(
-        "change-locked",
-        (N, C, D),
-        z3.ForAll([B, V], z3.Implies(z3.And(BELOW(B, C), COMMITTED(N, B, V)), _no_later(B, D))),
-        {**_LEAVES, REPORTED: z3.And(_NODE == N, _BALLOT == C, _no_later(_LOCK, D))},
-    ),
-    Action(
-        "decide",
-        (N, B, V, Q),
-        z3.And(honest_members(Q, COMMITTED(M, B, V)), z3.ForAll([C, W], z3.Not(DECIDED(N, C, W)))),
-        {DECIDED: z3.And(_NODE == N, _BALLOT == B, _VALUE == V)},
-    ),
+_VARIABLES = {str(variable): variable for variable in (N, M, B, C, D, E, V, W)}
+_RELATIONS = {relation.name(): relation for relation in (BELOW, VALID, *CHANGING)}
+
+
+def translated(formula: guards.Formula) -> z3.BoolRef:
+    """Return a guard as a z3 formula, in which the variable :data:`Q` stands for its quorum."""
+    match formula:
+        case guards.Atom(relation, variables):
+            return _RELATIONS[relation](*(_VARIABLES[variable] for variable in variables))
+        case guards.Negation(body):
+            return z3.Not(translated(body))
+        case guards.Conjunction(parts):
+            return z3.And(*map(translated, parts))
+        case guards.ForAll(variable, body):
+            return z3.ForAll([_VARIABLES[variable]], translated(body))
+        case guards.InQuorum(body):
+            return honest_members(Q, translated(body))
+
+
+_ADDITIONS: Mapping[str, Mapping[z3.FuncDeclRef, z3.BoolRef]] = {
+    "prepare-first": _PREPARES,
+    "prepare-free": _PREPARES,
+    "prepare-locked": _PREPARES,
+    "certify": {CERTIFIED: z3.And(_BALLOT == B, _VALUE == V)},
+    "commit": {COMMITTED: z3.And(_NODE == N, _BALLOT == B, _VALUE == V)},
+    "change-free": _LEAVES,
+    "change-locked": {**_LEAVES, REPORTED: z3.And(_NODE == N, _BALLOT == C, _no_later(_LOCK, D))},
+    "decide": _DECIDES,
+}
+
+ACTIONS: tuple[Action, ...] = tuple(
+    Action(name, translated(guard), _ADDITIONS[name]) for name, guard in guards.GUARDS.items()
 )
 """The actions that honest nodes may take; ``docs/design/proofs.md`` describes each."""
 

@@ -1,7 +1,7 @@
 """The list of all theorems, and the scope statement shown in reports."""
 
 from poqi_checker.poqi_protocol.proofs.agreement import AGREEMENT_THEOREMS
-from poqi_checker.poqi_protocol.proofs.conformance import COMPARISON_THEOREM
+from poqi_checker.poqi_protocol.proofs.link_lemmas import LINK_THEOREM
 from poqi_checker.poqi_protocol.proofs.median import MEDIAN_THEOREMS
 from poqi_checker.poqi_protocol.proofs.plurality import PLURALITY_THEOREMS
 from poqi_checker.poqi_protocol.proofs.quorums import THRESHOLD_THEOREMS
@@ -12,14 +12,14 @@ THEOREMS: tuple[Theorem, ...] = (
     *PLURALITY_THEOREMS,
     *MEDIAN_THEOREMS,
     *AGREEMENT_THEOREMS,
-    COMPARISON_THEOREM,
+    LINK_THEOREM,
 )
 """All theorems, in the order of the report."""
 
 SCOPE = (
     "Scope: every N and f within the bound of each theorem, at most f Byzantine nodes, any "
     "asynchronous network, any number of ballots and labels; proved for the steps and thresholds "
-    "in docs/design/proofs.md, with which the code of the protocol is compared for a few nodes "
-    "only; nobody forges a signature; termination is not proved."
+    "in docs/design/proofs.md, with which the code of the protocol is compared for four and "
+    "seven nodes only, within three ballots; nobody forges a signature; termination is not proved."
 )
 """The sentence in reports that states what the proofs cover."""

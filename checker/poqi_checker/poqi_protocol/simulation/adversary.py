@@ -13,7 +13,11 @@ from random import Random
 from typing import NamedTuple
 
 from poqi_checker.instance import Instance, Pattern
-from poqi_checker.poqi_protocol.byzantine import BroadcastAdversary, EvidenceAdversary
+from poqi_checker.poqi_protocol.byzantine import (
+    BroadcastAdversary,
+    EvidenceAdversary,
+    accepted_forgeries,
+)
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_content import (
@@ -53,6 +57,8 @@ FOR_CURRENT_BALLOT = 0.9
 """Probability that a faulty node's message is about the current view or ballot of its receiver."""
 KNOWN_EVIDENCE = 0.7
 """Probability that a faulty node uses evidence that an honest node has signed, if there is any."""
+FORGED_EVIDENCE = 0.8
+"""Probability that new evidence of a faulty node is malformed, if edited rules accept such."""
 OWN_LABEL_PROPOSED = 0.5
 """Probability that a faulty primary proposes the receiver's own prediction.
 
@@ -319,6 +325,9 @@ class Forger:
             ]
             if known:
                 return random.choice(known)
+        forgeries = accepted_forgeries(self._instance, sample)
+        if forgeries and random.random() < FORGED_EVIDENCE:
+            return random.choice(forgeries)
         row, size = self._instance.predicted[sample], self._config.evidence_size
         nodes = random.sample(range(len(row)), random.randint(size, len(row)))
         signed = [

@@ -1,0 +1,50 @@
+"""Test that nodes of the published protocol ignore a message whose sender may not send it.
+
+The liars of a search then need not speak in another node's name, or act as a primary out of turn.
+"""
+
+from collections.abc import Iterator
+from random import Random
+
+from poqi_checker.poqi_protocol.assumptions.sampling import (
+    Walk,
+    cached_on_disk,
+    passes_on_random_walks,
+)
+from poqi_core.config import Config
+from poqi_core.messages.events import Received
+from poqi_core.messages.message_content import MessageContent, content_of, message_of
+from poqi_core.messages.message_types import PASSED_ON
+from poqi_core.step import step
+
+
+def impostures(
+    content: MessageContent, sender: int, config: Config, view: int
+) -> Iterator[Received]:
+    """Yield the messages with ``content`` in ``view`` that ``sender`` has no right to send."""
+    primary, names_primary = config.primary(view), content.form.__slots__[0] == "primary"
+    if names_primary and sender != primary:
+        yield Received(sender, message_of(content, sender, sender, view))
+    if content.form not in PASSED_ON:
+        for author in (primary,) if names_primary else range(config.nodes):
+            if author != sender:
+                yield Received(sender, message_of(content, author, primary, view))
+
+
+@cached_on_disk
+def ignores_impostors(config: Config) -> bool:
+    """Return whether each random message is ignored if it comes from the wrong node."""
+
+    def trial(walk: Walk, random: Random) -> bool:
+        for event in walk.events():
+            state = walk.state
+            if isinstance(event, Received) and (content := content_of(event.message)) is not None:
+                for false in impostures(
+                    content, random.choice(walk.peers), walk.config, state.view
+                ):
+                    if step(walk.config, state, false)[0] != state:
+                        return False
+            walk.state, _ = step(walk.config, state, event)
+        return True
+
+    return config.uses_evidence or passes_on_random_walks(config, trial)

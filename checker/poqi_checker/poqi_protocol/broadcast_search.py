@@ -1,0 +1,65 @@
+"""Search the broadcast of the profile ``synchronous`` with all nodes together, if they are few.
+
+The search covers one sample, and is split by author: every honest node broadcasts every label once,
+and the liars try all lies beside one of these patterns.  That is enough, since a node treats each
+author and each sample by itself.  :mod:`.conformance.broadcast` checks this on the code.
+"""
+
+from collections.abc import Iterator
+
+from poqi_checker.budget import Budget, ExhaustedError
+from poqi_checker.poqi_protocol.assumptions.sampling import cached_on_disk
+from poqi_checker.poqi_protocol.planner.verdicts import Status
+from poqi_checker.question import Question, properties_named
+from poqi_core.messages.prediction import ABSTAINS
+
+_MOST_NODES = 4
+"""With five nodes the search would take minutes, and the proof of Dolev and Strong stands in."""
+
+_LABELS = 0, 1, ABSTAINS
+_PROMISES = "validity", "evidence-agreement", "termination"
+
+
+def searches_broadcast(question: Question) -> bool:
+    """Return whether ``question`` is about a broadcast that is small enough to search."""
+    return question.config.has_broadcast and question.nodes <= _MOST_NODES
+
+
+def broadcast_holds(question: Question, budget: Budget) -> bool:
+    """Return whether all honest nodes end with the same evidence, which has all their predictions.
+
+    A search that has passed is remembered on disk until the source code changes.
+
+    Raises:
+        ExhaustedError: ``budget`` is used up.
+    """
+
+    @cached_on_disk
+    def keeps_promises(part: Question) -> bool:
+        # Lazy import: the result is usually in the cache.
+        from poqi_checker.poqi_protocol.monolithic.engine import explore
+
+        (found,) = explore(part, next(part.instances()), [part.properties], budget, {})
+        if budget.exhausted is not None:
+            raise ExhaustedError
+        return all(one in (Status.HOLDS, Status.VACUOUS) for one in found.findings.values())
+
+    return all(map(keeps_promises, _parts(question)))
+
+
+def _parts(question: Question) -> Iterator[Question]:
+    for placement in question.placements:
+        for shift in range(len(_LABELS)):
+            pattern = tuple(
+                None if node in placement else _LABELS[(node + shift) % len(_LABELS)]
+                for node in range(question.nodes)
+            )
+            yield Question(
+                question.nodes,
+                question.faults,
+                question.readings,
+                question.network,
+                predictions=(pattern,),
+                adversary_labels=1 if shift else None,
+                properties=properties_named(_PROMISES),
+            )

@@ -1,0 +1,130 @@
+"""The guards of the proved model: when an honest node may sign a prepare, a commit and so on.
+
+The guards are data, so that there is one copy of them.  :mod:`.agreement` gives them to z3, and
+:mod:`..conformance` evaluates them on the steps of the protocol's code, without z3.
+
+A variable is one letter, which also gives its sort: ``n`` and ``m`` are nodes, ``b`` to ``e`` are
+ballots, and ``v`` and ``w`` are evidence.  :mod:`.agreement` says what the relations mean.
+"""
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Protocol, TypeAlias
+
+
+@dataclass(frozen=True)
+class Atom:
+    """The formula that ``relation`` holds for the variables, such as ``Atom("left", "nb")``."""
+
+    relation: str
+    variables: str
+
+
+@dataclass(frozen=True)
+class Negation:
+    """The formula that ``body`` is false."""
+
+    body: "Formula"
+
+
+@dataclass(frozen=True)
+class Conjunction:
+    """The formula that all ``parts`` are true."""
+
+    parts: tuple["Formula", ...]
+
+
+@dataclass(frozen=True)
+class ForAll:
+    """The formula that ``body`` is true for every value of ``variable``."""
+
+    variable: str
+    body: "Formula"
+
+
+@dataclass(frozen=True)
+class InQuorum:
+    """The formula that ``body`` is true for every honest member ``m`` of some quorum."""
+
+    body: "Formula"
+
+
+Formula: TypeAlias = Atom | Negation | Conjunction | ForAll | InQuorum
+
+
+def _all(*parts: Formula) -> Formula:
+    return Conjunction(parts)
+
+
+def _never(variables: str, *parts: Formula) -> Formula:
+    """Return the formula that no values of the variables make all ``parts`` true."""
+    formula: Formula = Negation(Conjunction(parts))
+    for variable in reversed(variables):
+        formula = ForAll(variable, formula)
+    return formula
+
+
+_ONCE = _never("w", Atom("prepared", "nbw"))
+_CHANGED = Atom("changed", "mb")
+_COMMITTED_BEFORE = Atom("below", "bc"), Atom("committed", "nbv")
+
+GUARDS: Mapping[str, Formula] = {
+    "prepare-first": _all(_ONCE, Atom("valid", "v"), _never("c", Atom("below", "cb"))),
+    "prepare-free": _all(
+        _ONCE, Atom("valid", "v"), InQuorum(_all(_CHANGED, _never("d", Atom("reported", "mbd"))))
+    ),
+    "prepare-locked": _all(
+        _ONCE,
+        Atom("certified", "ev"),
+        InQuorum(_all(_CHANGED, _never("d", Atom("reported", "mbd"), Atom("below", "ed")))),
+    ),
+    "certify": InQuorum(Atom("prepared", "mbv")),
+    "commit": _all(Atom("certified", "bv"), Negation(Atom("left", "nb"))),
+    "change-free": _never("bv", *_COMMITTED_BEFORE),
+    "change-locked": _never("bv", *_COMMITTED_BEFORE, Atom("below", "db")),
+    "decide": _all(InQuorum(Atom("committed", "mbv")), _never("cw", Atom("decided", "ncw"))),
+}
+"""Action -> its precondition.  ``docs/design/proofs.md`` has them in words."""
+
+
+class PartialState(Protocol):
+    """What is known about a state of the model.
+
+    Attributes:
+        quorum: the least number of nodes in a quorum.
+    """
+
+    quorum: int
+
+    def values_of(self, variable: str) -> Collection[int]:
+        """Return the values over which ``variable`` ranges."""
+
+    def holds(self, relation: str, row: tuple[int, ...], *, surely: bool) -> bool:
+        """Return whether ``relation`` holds for ``row``: surely, or else possibly."""
+
+
+def is_true(
+    formula: Formula, values: Mapping[str, int], state: PartialState, *, surely: bool = True
+) -> bool:
+    """Return whether ``formula`` is sure to be true, whatever ``state`` leaves open.
+
+    With ``surely`` False, return whether it may be true.  ``values`` has the free variables.
+    """
+    match formula:
+        case Atom(relation, variables):
+            row = tuple([values[variable] for variable in variables])
+            return state.holds(relation, row, surely=surely)
+        case Negation(body):
+            return not is_true(body, values, state, surely=not surely)
+        case Conjunction(parts):
+            return all(is_true(part, values, state, surely=surely) for part in parts)
+        case ForAll(variable, body):
+            return all(
+                is_true(body, {**values, variable: value}, state, surely=surely)
+                for value in state.values_of(variable)
+            )
+        case InQuorum(body):
+            # Any node may be faulty, and nothing is demanded of a faulty member.
+            return not surely or state.quorum <= sum(
+                is_true(body, {**values, "m": node}, state) for node in state.values_of("m")
+            )

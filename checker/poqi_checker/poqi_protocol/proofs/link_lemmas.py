@@ -1,0 +1,48 @@
+"""The theorem of ``poqi prove`` that the code takes only steps of the proved model."""
+
+import time
+from dataclasses import dataclass
+
+from poqi_checker.budget import Budget, ExhaustedError, bounded_by
+from poqi_checker.poqi_protocol.conformance.explanation import bounds_in_words, step_in_words
+from poqi_checker.poqi_protocol.conformance.link import forbidden_step
+from poqi_checker.poqi_protocol.proofs.solver import LemmaResult, ProofVerdict, Theorem
+from poqi_core.config import Config
+from poqi_core.readings import HARDENED
+
+
+@dataclass(frozen=True)
+class LinkLemma:
+    """The lemma that the code keeps to the proof with the N, f and readings of ``config``."""
+
+    config: Config
+
+    @property
+    def name(self) -> str:
+        """The size of the system."""
+        return f"{self.config.nodes} nodes"
+
+    def answer(self, seconds: float | None) -> LemmaResult:
+        """Run the check of :mod:`..conformance`, which ``poqi check`` also runs."""
+        started = time.monotonic()
+        verdict, shown, reason = ProofVerdict.PROVED, None, None
+        try:
+            with bounded_by(Budget(seconds=seconds)):
+                step = forbidden_step(self.config)
+        except ExhaustedError:
+            verdict, reason = ProofVerdict.UNDETERMINED, "the time ran out"
+        else:
+            if step is None:
+                shown = bounds_in_words(self.config)
+            else:
+                verdict, reason = ProofVerdict.REFUTED, step_in_words(step)
+        return LemmaResult(self.name, verdict, time.monotonic() - started, shown, reason)
+
+
+LINK_THEOREM = Theorem(
+    "core-keeps-to-relation",
+    "Every step of the running protocol, profile hardened, is a step of the proved model.",
+    "one node within the bounds below, every order of events",
+    (LinkLemma(Config(4, 1, HARDENED)), LinkLemma(Config(7, 2, HARDENED))),
+)
+"""The theorem that the running protocol takes only steps that the proof of agreement allows."""
