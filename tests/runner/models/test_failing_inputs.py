@@ -19,7 +19,11 @@ def ask(model: str, texts: list[str]) -> list[str]:
 
 @pytest.mark.parametrize(
     ("seed", "status"),
-    [(0, 503), (1, 400), (2, 402), (3, 503), pytest.param(4, 504, marks=pytest.mark.slow)],
+    [
+        (0, 503),
+        (1, 400),
+        *(pytest.param(*case, marks=pytest.mark.slow) for case in enumerate((402, 503, 504), 2)),
+    ],
 )
 def test_failing_inputs_cost_only_their_own_votes_in_each_run(seed: int, status: int) -> None:
     """The server's 503 asks for a pause beyond the deadline, and so fails at once."""

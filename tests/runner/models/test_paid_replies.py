@@ -27,7 +27,7 @@ def answers(model: str, inputs: object, prompt: str = "{input}", **options: obje
     return arrays["answers"].tolist()
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in (1, 2))])
 def test_no_request_is_sent_twice(seed: int) -> None:
     random = np.random.default_rng(seed)
     with chat_server(echo) as (api, requests):
@@ -60,6 +60,7 @@ def test_voters_that_sample_from_one_model_keep_their_own_replies() -> None:
     assert said == [["draw 1"], ["draw 2"]] * 2
 
 
+@pytest.mark.slow
 def test_the_replies_of_a_model_count_again_when_it_is_back() -> None:
     loaded = ["old"]
     with chat_server(lambda _: reply(loaded[0], loaded[0])) as (api, requests):

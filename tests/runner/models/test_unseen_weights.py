@@ -1,5 +1,6 @@
 """Where the cache cannot see what a function has loaded, the function answers some inputs again."""
 
+import json
 import sys
 from pathlib import Path
 
@@ -70,6 +71,17 @@ def test_a_checkpoint_that_appears_is_noticed(
     assert (ask(), ask()) == (("old", 8), ("old", 0))
     Path(file).touch()
     assert (ask(), ask()) == (("new", 38), ("new", 0))
+
+
+@pytest.mark.parametrize(("release", "checked"), [("0.5.1", 8), ("0.6.0", 0), ("0.10.0", 0)])
+def test_inputs_that_release_0_5_has_prepared_are_checked_once(release: str, checked: int) -> None:
+    Path("mine.py").write_text(MODEL.format(answer="text"))
+    ask()
+    arrays = {**np.load(file := "poqi-outputs/mine.answer.npz")}
+    note = json.loads(str(arrays["note"])) | {"poqi": release}
+    note["about"]["preparation"] = "in any words"
+    np.savez(file, **arrays | {"note": np.array(json.dumps(note))})
+    assert [ask()[1], ask()[1]] == [checked, 0]
 
 
 @pytest.mark.parametrize("changed", range(3))
