@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import poqi_traces
 from poqi.checking.options import question_of
-from poqi.checking.scope import REDUCTIONS, proved_part, scope_of, searched, tested
+from poqi.checking.scope import proved_part, scope_of, searched
 from poqi.checking.scope_table import scope_table
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
@@ -190,7 +190,8 @@ def _scope(columns: Mapping[str, _Column]) -> str:
     for heading, (_, asked, found) in columns.items():
         extent = searched(asked, found, "every run, up to each violation")
         rows += [(heading, extent), ("proved", proved_part(asked, found))]
-    rows += [("tested", tested(*(one.answer for one in columns.values()))), ("trusted", REDUCTIONS)]
+    runs = counted(sum(column.answer.random_runs for column in columns.values()), "random run")
+    rows.append(("trusted", f"symmetry and other reductions, tested on random events and {runs}"))
     return scope_table(rows)
 
 

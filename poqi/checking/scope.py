@@ -16,7 +16,7 @@ from poqi_traces.text.words import node_names
 _ASSUMED = "; what the search assumes of the rules, such as symmetry, was tested on random events"
 """What limits every ``holds``: the tests in ``poqi_protocol/assumptions`` are not exhaustive."""
 
-REDUCTIONS = "symmetry and other reductions, whose conditions were tested on random events"
+_REDUCTIONS = "symmetry and other reductions, whose conditions were tested on random events"
 """What :data:`_ASSUMED` says, for the row ``trusted`` of a table."""
 
 
@@ -32,11 +32,11 @@ def scope_of(profile: str, question: Question, answer: QuestionResult) -> str:
 
 def table_of_scope(profile: str, question: Question, answer: QuestionResult) -> str:
     """Return what :func:`scope_of` says, as a table."""
-    trusted = [REDUCTIONS] if _has_holds(answer) else []
+    trusted = [_REDUCTIONS] if _has_holds(answer) else []
     rows = [
         ("searched", searched(question, answer)),
         ("proved", proved_part(question, answer)),
-        ("tested", tested(answer)),
+        ("tested", _tested(answer)),
         ("trusted", "; ".join(trusted)),
     ]
     return scope_table([*rows_of_subject(profile, question), *rows])
@@ -63,10 +63,9 @@ def searched(
         fewest = ", with few ballots first" if question.config.has_ballots else ""
         return f"in part: only for a violation, at random{fewest}"
     if answer.rests_on_proof:
-        outcomes = "the outcome of every set of predictions on which nodes can agree"
-        if not searches_broadcast(question):
-            return f"{outcomes}, on one node"
-        return f"exhaustively: the broadcast with all nodes, by sample and author; then {outcomes}"
+        if searches_broadcast(question):
+            return "exhaustively: all nodes' broadcast, by sample and author; then every outcome"
+        return "the outcome of every set of predictions on which nodes can agree, on one node"
     alone = [result.name for result in answer.results if result.by_one_node]
     if len(alone) == len(answer.results):
         return "one node alone, which may receive any message"
@@ -83,10 +82,11 @@ def proved_part(question: Question, answer: QuestionResult) -> str:
     return f"{proof}; the code takes only its steps: {bounds_in_words(question.config)}"
 
 
-def tested(*answers: QuestionResult) -> str:
+def _tested(answer: QuestionResult) -> str:
     """Say how many random runs have tried to refute the properties that hold."""
-    runs = sum(answer.random_runs for answer in answers if _has_holds(answer))
-    return f"{counted(runs, 'random run')} of all nodes violate nothing that holds" if runs else ""
+    if not (answer.random_runs and _has_holds(answer)):
+        return ""
+    return f"{counted(answer.random_runs, 'random run')} of all nodes violate nothing that holds"
 
 
 def _proved_in_a_sentence(question: Question) -> str:
