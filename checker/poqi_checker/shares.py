@@ -36,17 +36,19 @@ class Shares:
     random_first: int = 10_000  # Their work before any search,
     random_first_with_liars: int = 100_000  # which is more where they can find what no search can.
     random_patience: int = 30_000_000
-    random_beside_progress: float = 1 / 3  # The factor while another method makes progress,
+    random_beside_progress: float = 0.2  # The factor while another method makes progress,
     random_beside_stalled: float = 2  # while all others have stalled on liars,
-    random_beside_short: float = 0.05  # and while a search without liars is short,
-    short_search: int = 3_000_000  # which it is up to this work.
+    random_beside_short: float = 0.02  # and while a search without liars is short,
+    short_search: int = 4_000_000  # which it is up to this work.
+    second_seed: float = 1 / 3  # With liars, the share of a second series beside the first,
+    second_seed_after: int = 2_000_000  # after this work.  One seed can be very unlucky.
     random_grace: int = 300_000  # A find waits so long for a shortest run from a short search.
     worker_after: int = 200_000  # Their work from which they run on another core, if there is one.
 
     # The proof by splitting.  It begins at once if a search with liars stalls.
     proof: float = 4
     proof_without_liars: float = 0.025  # The part of that without liars; ten times it with logs.
-    proof_after: int = 3_000_000
+    proof_after: int = 4_000_000
     proof_patience: int = 5_000_000
     proof_lead: int = 60_000_000  # The most by which it gets ahead of the searches.
     values_of_a_log: int = 40  # The values from which an attribute may be treated as a log.

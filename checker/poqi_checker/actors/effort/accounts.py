@@ -31,6 +31,11 @@ class Account:
         """Whether the method has worked for long without progress."""
         return self.work > self.patience + 2 * self.progress_at
 
+    @property
+    def is_advancing(self) -> bool:
+        """Whether the method is at work, has made progress, and has not stalled since."""
+        return self.is_open and self.progress_at > 0 and not self.has_stalled
+
 
 class Accounts:
     """The accounts of all methods; work is booked to the one whose turn it is."""
@@ -71,7 +76,10 @@ class Accounts:
         """Return what the proof now gets for each unit of the searches."""
         shares = self._shares
         if self.has_liars:
-            return shares.proof * self._kept(self.proof) / self._kept(self.searches)
+            # A proof that has settled nothing does not hold up searches that make progress.
+            is_behind = self.searches.is_advancing and not self.proof.progress_at
+            kept = shares.stalled if is_behind else self._kept(self.proof)
+            return shares.proof * kept / self._kept(self.searches)
         # Without liars there is often only one choice, so neither method can show progress.
         return shares.proof * shares.proof_without_liars * (10 if has_logs else 1)
 
@@ -85,7 +93,7 @@ class Accounts:
         share = shares.random_runs * self._kept(self.random)
         if not self.has_liars and others < shares.short_search:
             return share * shares.random_beside_short
-        working = [it for it in (self.searches, self.proof) if it.is_open and not it.has_stalled]
-        if any(it.progress_at for it in working):
+        if self.searches.is_advancing or self.proof.is_advancing:
             return share * shares.random_beside_progress
-        return share * (shares.random_beside_stalled if self.has_liars and not working else 1)
+        have_stalled = all(it.has_stalled or not it.is_open for it in (self.searches, self.proof))
+        return share * (shares.random_beside_stalled if self.has_liars and have_stalled else 1)

@@ -22,7 +22,7 @@ class RandomTurns:
     def __init__(
         self, series: CheckRuns, accounts: Accounts, budget: Budget, properties: Sequence[str]
     ) -> None:
-        self._series, self._runs, self._properties = series, series.draw(), properties
+        self._series, self._runs, self._properties = series, series.draw(budget.shares), properties
         self._accounts, self._budget, shares = accounts, budget, budget.shares
         self._first = shares.random_first_with_liars if accounts.has_liars else shares.random_first
         self._matched = 0.0

@@ -19,7 +19,7 @@ from poqi_checker.actors.network.terms import Form, Term
 
 _CHANGES = 0, 0, 1, 1, 1, 2
 """The number of changes in a lie is drawn from these."""
-_WORK_OF_LIE, _WORK_OF_PART = 20, 4
+_WORK_OF_LIE, _WORK_OF_PART = 50, 4
 """The units of work for a lie, and for each of its parts and changes."""
 
 

@@ -12,6 +12,7 @@ from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
 from poqi_checker.actors.runs.result import Findings
 from poqi_checker.budget import Budget, Resource, bounded_by, work_so_far
 from poqi_checker.random_runs import Note, RunSource, Series
+from poqi_checker.shares import Shares
 from poqi_checker.system import ModelError
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
@@ -47,6 +48,11 @@ class DrawnRun(NamedTuple):
     errors: tuple[str, ...] = ()
     variety: str = ""
 
+    def followed_by(self, run: "DrawnRun") -> "DrawnRun":
+        """Return ``run``, which may be of another seed, as the one after this."""
+        errors = tuple(dict.fromkeys((*self.errors, *run.errors)))
+        return run._replace(number=self.number + 1, errors=errors)
+
 
 class CheckRuns:
     """The random runs beside the searches of a check; they depend on the protocol alone.
@@ -58,30 +64,45 @@ class CheckRuns:
     def __init__(self, target: Target) -> None:
         self._target, self.last = target, DrawnRun()
 
-    def draw(self) -> Iterator[DrawnRun]:
+    def draw(self, shares: Shares) -> Iterator[DrawnRun]:
         """Yield the runs, which count their work (:func:`.count_work`), until none is new."""
-        fuzzer, found = Fuzzer(self._target, "0", _STEPS), set[str]()
+        found, last, due = set[str](), DrawnRun(), 0.0
+        second, work = self._series("1", found), 0
+        has_liars = any(faults.lying for faults in self._target.choices)
+        for run in self._series("0", found):
+            last = last.followed_by(run)
+            yield last
+            work += run.work
+            if has_liars and work > shares.second_seed_after:
+                due += shares.second_seed * run.work
+            while due > 0 and (other := next(second, None)) is not None:
+                due -= other.work
+                last = last.followed_by(other._replace(variety=run.variety))
+                yield last
+
+    def _series(self, seed: str, found: set[str]) -> Iterator[DrawnRun]:
+        """Yield the runs of one seed, and add the properties that they violate to ``found``."""
+        fuzzer = Fuzzer(self._target, seed, _STEPS)
         run, last_news, described = DrawnRun(), 0, 0
-        errors: tuple[str, ...] = ()
         while run.number - last_news < max(_PATIENCE, last_news):
             size, began = fuzzer.size, work_so_far()
             try:
-                violations = fuzzer.run(found)
+                violations = fuzzer.run(frozenset(found))
             except ModelError as error:
                 # A search reports such a mistake more precisely, if it gets there.
                 early = f"the random runs ended early, as {error}"
                 yield run._replace(work=work_so_far() - began, finds=(), errors=(early,))
                 return
-            found = found.union(violations)
+            found.update(violations)
             number, variety = run.number + 1, run.variety
             last_news = number if fuzzer.size > size else last_news
             # This looks at all states, so it is done seldom once there are many.
             if fuzzer.size > described * (1 if described < _SMALL else 2):
                 described, variety = fuzzer.size, most_values(fuzzer.handlers)
-            finds, notes = tuple(violations.items()), errors or tuple(fuzzer.notes())
-            run = DrawnRun(number, work_so_far() - began, finds, notes, variety)
+            finds, errors = tuple(violations.items()), tuple(fuzzer.notes())
+            run = DrawnRun(number, work_so_far() - began, finds, errors, variety)
             if fuzzer.size > _LARGEST:
-                fuzzer, errors = Fuzzer(self._target, str(number), _STEPS), notes
+                fuzzer = Fuzzer(self._target, f"{seed} again {number}", _STEPS)
             yield run
 
     def notes(self, found: Findings) -> Iterator[str]:
