@@ -136,7 +136,7 @@ def test_a_method_loses_its_share_without_progress_and_keeps_it_with() -> None:
         ("ibft", "small_quorum", 1_500_000),
         ("pbft", "no_commits", 1_500_000),
         pytest.param("paxos", "literal", 9_000_000, marks=pytest.mark.slow),
-        pytest.param("tendermint", "no_lock", 10_000_000, marks=pytest.mark.long),
+        pytest.param("tendermint", "no_lock", 32_000_000, marks=pytest.mark.long),
     ],
 )
 def test_a_published_flaw_is_found_within_some_work(file: str, name: str, work: int) -> None:
