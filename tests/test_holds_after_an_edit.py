@@ -55,7 +55,7 @@ def test_the_step_is_named_and_a_counterexample_is_found(edit, question, tmp_pat
 
 @pytest.mark.slow
 def test_without_a_counterexample_the_answer_is_undetermined(tmp_path: Path) -> None:
-    """To relay to the author as well is harmless, but it is no step of the proof."""
+    """To relay to the author as well is harmless, but it is not a step of the proof."""
     copy_with(tmp_path, "protocols/broadcast.py", ("def on_message", ", but=author", ""))
     question = (
         "-n 3 -f 1 --profile synchronous --network rounds --property agreement --predictions ?AB"

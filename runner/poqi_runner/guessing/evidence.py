@@ -169,7 +169,7 @@ def _one_model(found: Found, table: Table) -> str:
 
 
 def _has_lists_below(table: Table) -> bool:
-    """Return whether a document has a value for each row in nested fields that are no columns."""
+    """Return whether a document has a value for each row in nested fields that are not columns."""
     if not (table.is_file and table.document and isinstance(table.document(), dict)):
         return False
     return any("/" in path and len([*cells]) >= table.rows for path, cells in values_by_path(table))

@@ -35,7 +35,7 @@ _FEWEST_ANSWERS = 10
 """Number of answers below which a voter shows nothing."""
 
 _FEWEST_CASES = 5
-"""Number of samples, such as those with a shared mistake, from which they are no accident."""
+"""Number of samples, such as those with a shared mistake, that rules out an accident."""
 
 _BINS = 8
 """Number of ranges, with equally many of a model's numbers in each, that stand in for classes."""
@@ -186,7 +186,7 @@ def _twin_voters(
     """
     models = {model.name: model for model in found.models}
     if all(part.model and len(part.values) == 1 for part in found.schemas):
-        return  # The cells say who has answered, so the voters are no guess.
+        return  # The cells say who has answered, so the voters are not guessed.
     if len(found.files.models) == len(models):
         return
     families = _families(votes, models, _MISREAD if request.kind == "texts" else 0.0)

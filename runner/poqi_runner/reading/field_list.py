@@ -40,7 +40,7 @@ def _is_list(node: object) -> bool:
 
 
 def _is_nested(document: Mapping[object, object]) -> bool:
-    """Return whether an object has fields that are no columns of the table that it becomes."""
+    """Return whether an object has fields that are not columns of the table that it becomes."""
     if isinstance(document.get("data"), list) and {"columns", "schema"} & {*document}:
         return False  # pandas has written it.
     entries = [*document.values()]

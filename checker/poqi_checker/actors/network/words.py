@@ -150,7 +150,7 @@ class WordInventor:
         for message, fields in self._fields.items():
             for field in fields:
                 kind, is_word = field.value.head.kind, field.value.is_text
-                # Numbers have their own lies, and a tag or an empty message is no field.
+                # Numbers have their own lies, and a tag or an empty message is not a field.
                 is_field = not (field.is_tag and field.path) and (is_word or field.path)
                 if len(field.values) > 1 or kind in (int, float) or not is_field:
                     continue

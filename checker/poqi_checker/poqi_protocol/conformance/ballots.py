@@ -193,7 +193,7 @@ class BallotModel(NodeModel):
             raise NotAllowedError(f"{self._sends(message)} for another sample or node")
         if not self._reader.quoted_in(message) <= held:
             raise NotAllowedError(f"{self._sends(message)} with signatures that it has not seen")
-        # To repeat a prediction or a ballot change is no action of the model.
+        # To repeat a prediction or a ballot change is not an action of the model.
         if signature is None or (signature in held and signature.kind in ("predicted", "changed")):
             return held, past
         if signature.kind == "predicted":

@@ -42,7 +42,7 @@ _STATES_OF_A_GLANCE = 2_000
 _WORK_OF_A_COMPOSED_STATE = 50
 """The work that a state of the ``composed`` engine counts in a search for shorter runs."""
 _WORK_OF_TWO_NODES = 600
-"""The same for the runs that it plays to their end, for each pair of nodes."""
+"""The work of the runs that it plays to their end, for each pair of nodes."""
 
 
 class Thoroughness(Enum):
