@@ -3,7 +3,7 @@
 Amounts are counted work (:mod:`.budget`), of which a million units are about a second.  The
 searches set the pace, and a *share* is what another method gets for each of their units; 0 switches
 it off.  A method *makes progress* when it settles one more choice of faulty processes.  It has
-*stalled* once its work exceeds its patience plus twice the work up to its last progress.
+*stalled* once its work exceeds its patience plus four times the work up to its last progress.
 """
 
 from dataclasses import dataclass, replace

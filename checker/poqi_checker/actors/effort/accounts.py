@@ -29,7 +29,7 @@ class Account:
     @property
     def has_stalled(self) -> bool:
         """Whether the method has worked for long without progress."""
-        return self.work > self.patience + 2 * self.progress_at
+        return self.work > self.patience + 4 * self.progress_at
 
     @property
     def is_advancing(self) -> bool:
