@@ -74,7 +74,7 @@ def test_liars_send_the_malformed_evidence_that_edited_rules_accept(tmp_path: Pa
     copy_with(tmp_path, *UNCHECKED)
     found = answered(
         tmp_path,
-        f"{BALLOTS} decided-validity --ballots 1 --predictions ?AAA --adversary-evidence 4",
+        f"{BALLOTS} decided-validity --ballots 1 --predictions ?AAA --adversary-evidence 6",
     )
     assert found["verdict"] == "violated"
 

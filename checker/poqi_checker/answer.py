@@ -45,13 +45,20 @@ def answer(
     """
     limits, started = limits or Limits(), time.monotonic()
 
+    latest = Progress(0, 1, 0, 0, 0, 0)
+
+    def tell(progress: Progress) -> None:
+        nonlocal latest
+        latest = progress
+        if report is not None:
+            report(progress)
+
     def budget_for(activity: str, grace: float = 0.0) -> Budget:
-        def tell(*_: int) -> None:
-            if report is not None:
-                report(Progress(0, 1, 0, 0, 0, occupied_kibibytes(), activity=activity))
+        def tell_activity(*_: int) -> None:
+            tell(replace(latest, kibibytes=occupied_kibibytes(), activity=activity))
 
         seconds = None if limits.seconds is None else limits.seconds + grace
-        return Budget(seconds=seconds, started=started, progress=tell)
+        return Budget(seconds=seconds, started=started, progress=tell_activity)
 
     budget = budget_for("checking the code against the proof")
     try:
@@ -60,7 +67,7 @@ def answer(
             if step is None:
                 question = _with_checked_premises(question, budget)
         if step is None:
-            found = _search(question, limits.since(started), report)
+            found = _search(question, limits.since(started), report and tell)
             found = with_second_opinion(question, found, budget_for("random runs", _GRACE))
         else:
             found = answer_without_proof(question, step, budget_for("looking for a violation"))
