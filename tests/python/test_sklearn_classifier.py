@@ -40,6 +40,7 @@ class Poisoned(KNeighborsClassifier):
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:self.within_class_std_dev_")  # Some pixels are always blank.
 def test_it_holds_although_a_model_is_poisoned() -> None:
     images, labels = load_digits(return_X_y=True)
     names = np.array(["zero", "one", "two", "three", "four", *"56789"])[labels]

@@ -256,6 +256,7 @@ def test_the_first_samples_need_no_more_than_the_first_rows(long: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:The default engine for reading")
 def test_a_missing_row_is_noticed_even_if_few_samples_are_read(long: Path) -> None:
     """One of two models lacks a row, which would misalign all of its later samples."""
     for path in long.glob("m1.*"):
