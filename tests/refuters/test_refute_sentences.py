@@ -73,9 +73,10 @@ def test_the_report_of_a_vote(trials) -> None:
         assert stays.sum() >= holding
 
 
-def test_what_certify_says(trials) -> None:
-    for random in trials(8):
-        votes, truth = honest_votes(random, pick(random, 4, 5, 7), random.integers(6, 16))
+@pytest.mark.parametrize("nodes", [4, *(pytest.param(n, marks=pytest.mark.slow) for n in (5, 7))])
+def test_what_certify_says(nodes: int, trials) -> None:
+    for random in trials(6):
+        votes, truth = honest_votes(random, nodes, random.integers(6, 16))
         faults = int(random.integers(1, (len(votes) + 2) // 3))
         result = poqi.certify(votes, truth, faults)
         lied = with_lies(random, votes, truth, some_of(random, votes, faults), late=faults)

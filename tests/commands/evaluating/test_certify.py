@@ -109,7 +109,13 @@ def certified_as_json(folder: Path, scores, truth, capsys, *options: str) -> dic
     return {entry["method"]: entry for entry in json.loads(capsys.readouterr().out)["methods"]}
 
 
-@pytest.mark.parametrize(("nodes", "faults"), [(3, 0), (4, 1), (6, 1), (7, 2)])
+def sizes(*others: tuple[int, int]) -> pytest.MarkDecorator:
+    """Test four nodes by default: for each further size, the proof is first linked to the core."""
+    slow = (pytest.param(*size, marks=pytest.mark.slow) for size in others)
+    return pytest.mark.parametrize(("nodes", "faults"), [(4, 1), *slow])
+
+
+@sizes((3, 0), (6, 1), (7, 2))
 def test_counting_gives_what_the_core_does_with_all_evidence(
     nodes: int, faults: int, tmp_path: Path, capsys, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -124,21 +130,22 @@ def test_counting_gives_what_the_core_does_with_all_evidence(
     assert certified_as_json(tmp_path / "again", scores, truth, capsys, *options) == counted
 
 
-@pytest.mark.parametrize("faults", [0, 1, 2])
+@sizes((7, 0), (7, 1), (7, 2))
 def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
-    faults: int, tmp_path: Path, capsys
+    nodes: int, faults: int, tmp_path: Path, capsys
 ) -> None:
     random = np.random.default_rng(faults)
     truth = random.integers(3, size=40)
-    scores = np.array([random.dirichlet(own, 7) for own in 0.5 + np.eye(3)[truth]]).swapaxes(0, 1)
+    by_sample = [random.dirichlet(own, nodes) for own in 0.5 + np.eye(3)[truth]]
+    scores = np.array(by_sample).swapaxes(0, 1)
     found = certified_as_json(tmp_path, scores, truth, capsys, f"-f{faults}", "--profile=hardened")
     votes = scores.argmax(axis=2)
     for name, given, weights in (
-        ("majority voting", np.eye(3)[votes], np.ones(7)),
+        ("majority voting", np.eye(3)[votes], np.ones(nodes)),
         ("weighted average", scores, (votes == truth).sum(axis=1)),
     ):
         winners = []
-        for liars, label in product(combinations(range(7), faults), range(3)):
+        for liars, label in product(combinations(range(nodes), faults), range(3)):
             seen = given.copy()
             seen[[*liars]] = np.eye(3)[label]
             totals = np.tensordot(weights, seen, 1)
@@ -168,5 +175,9 @@ def test_a_sample_that_a_lie_leaves_undecided_is_not_certified() -> None:
     result = poqi.certify(votes | {"eve": ["dog", None]}, ["dog", "cat"])
     assert (result.certified.tolist(), result.breakable.tolist()) == ([True, False], [False] * 2)
     assert "50.0% of 2 samples get the right label" in repr(result)
+
+
+@pytest.mark.slow
+def test_a_certificate_for_fewer_faults_than_the_default_says_so() -> None:
     seven = poqi.certify([["dog", "cat"]] * 7, ["dog", "cat"])
     assert repr(seven).endswith("That is in a vote with faults=1; by default, f is 2.")
