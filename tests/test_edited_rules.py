@@ -84,6 +84,16 @@ def test_a_changed_checker_tries_the_core_again(monkeypatch: pytest.MonkeyPatch)
     assert sampling._digest() != before
 
 
+def test_a_reward_that_depends_on_the_path_through_a_view(tmp_path: Path) -> None:
+    """A node can decide with or without its own prepare; only in the first case it now pays."""
+    if_prepared = "def reward_primary", "not node.state.decided", "bool(node.log.prepared)"
+    copy_with(tmp_path, "protocols/published.py", if_prepared)
+    question = "-n 4 -f 1 --byzantine none --predictions AAAB,AAAA --property reward-consistency"
+    found = answered(tmp_path, f"{question} --workers 1")
+    assert found["results"][0]["verdict"] == "violated"
+    assert any("two paths to one end of a view differ" in note for note in found["notes"])
+
+
 DECIDED = (
     "Decided(node.state.sample, prepared.final_label, node.state.view, DecisionRule.CONSENSUS)"
 )

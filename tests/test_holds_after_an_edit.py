@@ -104,7 +104,10 @@ def test_an_edit_does_not_get_the_cached_result_of_other_code(tmp_path: Path) ->
     copy_with(tmp_path / "before", UNSIGNED[0])
     copy_with(tmp_path / "after", *UNSIGNED)
     assert answered(tmp_path / "before", question)["verdict"] == "holds"
-    assert answered(tmp_path / "after", question)["verdict"] == "violated"
+    found = answered(tmp_path / "after", question)
+    assert found["verdict"] == "violated"
+    # The random runs would find that, too; the note shows that the link was checked again.
+    assert any("the proof does not cover these rules" in note for note in found["notes"])
 
 
 @pytest.fixture

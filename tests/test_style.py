@@ -54,6 +54,7 @@ def test_the_tree_passes(command: str) -> None:
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
+@pytest.mark.slow
 def test_sentences_have_a_subject_and_functions_a_verb() -> None:
     findings = [finding for path in python_files() for finding in habits(path)]
     assert not findings, "\n".join(findings)

@@ -73,7 +73,13 @@ def test_the_report_of_a_vote(trials) -> None:
         assert stays.sum() >= holding
 
 
-@pytest.mark.parametrize("nodes", [4, *(pytest.param(n, marks=pytest.mark.slow) for n in (5, 7))])
+def sizes(*others: int) -> pytest.MarkDecorator:
+    """Test four nodes by default: for each further size, the proof is first linked to the core."""
+    slow = (pytest.param(nodes, marks=pytest.mark.slow) for nodes in others)
+    return pytest.mark.parametrize("nodes", [4, *slow])
+
+
+@sizes(5, 7)
 def test_what_certify_says(nodes: int, trials) -> None:
     for random in trials(6):
         votes, truth = honest_votes(random, nodes, random.integers(6, 16))
@@ -91,9 +97,10 @@ def test_what_certify_says(nodes: int, trials) -> None:
             assert 0 <= 100 * result.breakable.mean() - wrong + 1e-9 < 0.1
 
 
-def test_what_robustness_says(trials) -> None:
-    for random in trials(4):
-        votes, truth = honest_votes(random, pick(random, 4, 5, 7, 10), random.integers(6, 16))
+@sizes(5, 7, 10)
+def test_what_robustness_says(nodes: int, trials) -> None:
+    for random in trials(3):
+        votes, truth = honest_votes(random, nodes, random.integers(6, 16))
         result, faults = poqi.robustness(votes, truth), (len(votes) - 1) // 3
 
         def attained(liars: list[str], late: int) -> float:
@@ -115,8 +122,9 @@ def test_what_robustness_says(trials) -> None:
                 assert 100 * attained(some_of(random, votes, liars), late) >= share
 
 
+@sizes(5, 6, 7)
 def test_no_guarantee_depends_on_the_order_of_classes_or_models(
-    trials, tmp_path: Path, capsys
+    nodes: int, trials, tmp_path: Path, capsys
 ) -> None:
     def figures(scores: dict, truth: list, classes: list[str]) -> list:
         files = [tmp_path / f"{name}.npy" for name in scores]
@@ -133,7 +141,7 @@ def test_no_guarantee_depends_on_the_order_of_classes_or_models(
         ]
 
     for random in trials(2):
-        votes, truth = honest_votes(random, random.integers(4, 8), random.integers(10, 20))
+        votes, truth = honest_votes(random, nodes, random.integers(10, 20))
         scores = as_scores(random, votes)
         for own in scores.values():  # A model's best two classes can have the same score.
             own[-1] = random.permutation([0.5, 0.5, 0, 0])

@@ -47,6 +47,7 @@ CASES = [
     ((Access.DENIED, None), lambda it: it[0] is Access.GRANTED),
     ({"reply": [Access.DENIED]}, lambda it: it["reply"][0] is Access.WAITING),
     (Reply(False), lambda it: it.access),
+    (Reply(True), lambda it: not it.access),
     (Reply("denied"), lambda it: it.access != "denied"),
     (Reply("denied"), lambda it: it.access == GRANTED),
     (Reply(b"\x01"), lambda it: it.access != b"\x01"),
@@ -57,7 +58,10 @@ CASES = [
 
 @pytest.mark.parametrize(
     ("message", "is_bad"),
-    [pytest.param(*it, marks=pytest.mark.slow if at % 6 else ()) for at, it in enumerate(CASES)],
+    [
+        pytest.param(*case, marks=() if number in (0, 4, 5, 7) else pytest.mark.slow)
+        for number, case in enumerate(CASES)
+    ],
 )
 def test_a_liar_says_something_else(message: object, is_bad) -> None:
     (result,) = believing(message, is_bad).check("full").results

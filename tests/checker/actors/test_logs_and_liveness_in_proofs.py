@@ -6,15 +6,17 @@ A proof reads the source of a method to see how it uses a log, so the protocols 
 import runpy
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from random import Random
 from textwrap import indent
 
 import pytest
 
-from poqi import Protocol
+from poqi import Process, Protocol, timer
 from poqi_checker.budget import Budget
 from poqi_checker.shares import Shares
+from poqi_checker.system import ModelError
 
 SETS = (
     ["self.log.add((sender, value))", "self.log.add((sender, self.x))"],
@@ -294,3 +296,27 @@ def test_no_unusual_use_of_a_log_hides_a_violation(use: str, tmp_path: Path) -> 
     searches = Budget(shares=Shares().only("searches"))
     assert protocol.check("full", searches).verdict.value == "violated"
     assert protocol.check(budget=proof_alone()).verdict.value != "holds"
+
+
+class Blinker(Process):
+    def start(self):
+        self.phase = 0
+
+    @timer
+    def blinks(self):
+        self.phase = 1 - self.phase
+
+
+def test_a_run_that_goes_round_forever_is_not_proved_to_settle() -> None:
+    protocol = Protocol([Blinker] * 2, settles={"dark": lambda all: not all[0].phase})
+    searches = Budget(shares=Shares().only("searches"))
+    assert protocol.check("full", searches).verdict.value == "violated"
+    assert protocol.check(budget=proof_alone()).verdict.value != "holds"
+
+
+def test_a_property_that_raises_in_a_reachable_state_is_not_proved() -> None:
+    protocol = Protocol([Blinker] * 2, never={"large": lambda all: 1 / (1 - all[0].phase) > 1})
+    with pytest.raises(ModelError, match="ZeroDivisionError"):
+        protocol.check("full", Budget(shares=Shares().only("searches")))
+    with suppress(ModelError):
+        assert protocol.check(budget=proof_alone()).verdict.value != "holds"

@@ -99,7 +99,7 @@ def test_evidence_first_agrees_with_a_full_search_in_two_ballots(
     compare_with_the_whole_search(small(changes, "A?B", ballots=2), monkeypatch)
 
 
-@pytest.mark.parametrize("nodes", [4, 7])
+@pytest.mark.parametrize("nodes", [4, pytest.param(7, marks=pytest.mark.slow)])
 def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(nodes: int) -> None:
     question = Question(nodes, (nodes - 1) // 3, HARDENED, byzantine=(0,))
     found = answer(question)

@@ -5,14 +5,20 @@ import shutil
 import tarfile
 
 import pytest
-from histories import create_single, edit, files_of, one_history
+from cluster_world import run_lab
+from histories import audit_of, create_single, edit, files_of, one_history
+from nacl.signing import SigningKey
 from new_members import begun
 from operators import run_with_operators
 
+from poqi_cluster.config import read_node_file
 from poqi_cluster.history import keeper
-from poqi_cluster.history.store import HISTORY_FILE, HistoryFile
+from poqi_cluster.history.checkpoint import SignedHead, head_text
+from poqi_cluster.history.store import HISTORY_FILE, HistoryFile, HistoryStore
+from poqi_cluster.history.tree import SHA256, read_leaf, with_leaves
 from poqi_cluster.server.health import health_of
 from poqi_cluster.storage import journal
+from poqi_core.ledger import Ledger, Tree
 
 
 @pytest.fixture(autouse=True)
@@ -51,6 +57,40 @@ def test_a_history_that_has_stopped_is_unhealthy_and_fails_its_audit(tmp_path, c
         assert "lacks the latest decisions" in await run("history", lab.folder)
 
     run_with_operators(tmp_path, capsys, scenario, nodes=[0])
+
+
+def rewrite_without(file, left_out):
+    """Write the history of a single node again without some entries, and sign its new head."""
+    with HistoryFile(file) as old:
+        extent = old.extent()
+        entries = old.page(0, extent.size, 1 << 20).entries
+    for companion in file.parent.glob(f"{file.name}*"):
+        companion.unlink()
+    key, tree = SigningKey(read_node_file(file.parent).key), Tree()
+    with HistoryStore(file) as store:
+        for entry in (one for at, one in enumerate(entries) if at not in left_out):
+            tree, leaf = with_leaves(tree, [entry.leaf]), read_leaf(entry.leaf)
+            store.append(entry, Ledger(extent.origin, tree, leaf.epoch, leaf.following))
+        head = store.end.head(SHA256)
+        signatures = {bytes(key.verify_key): key.sign(head_text(head).encode()).signature}
+        store.checkpoint = str(SignedHead.by(head, signatures, {}))
+        store.save()
+
+
+def test_a_signed_history_that_leaves_out_a_decision_fails_its_audit(tmp_path):
+    async def scenario(lab):
+        for label in range(3):
+            await lab.ask(label)
+        await one_history(lab)
+
+    create_single(tmp_path)
+    folder = run_lab(tmp_path, scenario, nodes=[0])
+    (file,) = files_of(folder)
+    rewrite_without(file, left_out=[])
+    assert not audit_of(folder).nodes[0].violation
+    rewrite_without(file, left_out=[2])
+    violation = audit_of(folder).nodes[0].violation
+    assert violation == "entry 2 is wrong: it does not follow the entry before it"
 
 
 @pytest.mark.slow

@@ -79,6 +79,15 @@ def test_the_number_of_features_settles_a_doubt(is_fitted_on_it: bool) -> None:
     assert [*map(str, poqi.agree(asked).answers)] == [*"0011"]
 
 
+def test_a_column_on_which_one_model_was_fitted_raises_no_doubt_for_the_others() -> None:
+    table = pd.DataFrame({"age": [1, 2, 3, 4], "bmi": 1.5, "odd": [0, 1] * 2})
+    tree, seen = DecisionTreeClassifier().fit(table, CLASSES * 2), []
+    models = [tree, lambda rows: seen.extend(rows) or ["no"] * len(rows)]
+    with pytest.warns(UserWarning, match="the models take 'odd', which maps onto the true labels"):
+        poqi.ask(models, table.assign(label=CLASSES * 2))
+    assert [*seen[0]] == ["age", "bmi", "odd"]
+
+
 def test_a_copy_of_the_labels_reaches_only_the_model_that_was_fitted_on_it() -> None:
     table = pd.DataFrame({"age": range(40), "bmi": 1.5, "code": [3, 7] * 20})
     tree, seen = DecisionTreeClassifier().fit(table, CLASSES * 20), []
