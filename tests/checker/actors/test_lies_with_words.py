@@ -7,6 +7,8 @@ from fractions import Fraction
 import pytest
 
 from poqi import Process, Protocol
+from poqi_checker.budget import Budget
+from poqi_checker.shares import Shares
 
 Access = Enum("Access", "DENIED WAITING GRANTED")
 GRANTED = "granted"
@@ -64,7 +66,8 @@ CASES = [
     ],
 )
 def test_a_liar_says_something_else(message: object, is_bad) -> None:
-    (result,) = believing(message, is_bad).check("full").results
+    search_alone = Budget(shares=Shares().only("searches"))
+    (result,) = believing(message, is_bad).check("full", search_alone).results
     assert result.verdict.value == "violated"
     believing(message, is_bad).replay(result.run, "fooled")
     assert believing(message, is_bad, quorum=2).check("full").verdict.value == "holds"

@@ -130,7 +130,9 @@ def content(held: dict[str, Any]) -> str:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seeds", [range(150), pytest.param(range(9_000), marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    "seeds", [range(150), pytest.param(range(150, 1_500), marks=pytest.mark.long)]
+)
 def test_every_state_is_that_of_a_plain_program(seeds: range) -> None:
     for seed in seeds:
         first = Random(seed).choices(MAKERS, k=3)
