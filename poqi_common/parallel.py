@@ -1,61 +1,42 @@
-"""Pools of forked worker processes, which stop on Ctrl-C or when their parent dies."""
+"""Pools of forked worker processes, which stop on Ctrl-C or when their parent dies.
+
+Each worker has a pipe of its own, and the parent starts no thread.  So a worker can be forked or
+killed at any moment.  ``ProcessPoolExecutor`` allows neither: a forked process may inherit a lock
+that one of its threads holds, and a killed worker may leave half a result in the common pipe.
+"""
 
 import multiprocessing
 import os
+import pickle
 import signal
+import sys
 import threading
-from collections import deque
-from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import Future, as_completed
-from concurrent.futures import wait as wait_for_futures
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Generator, Iterable, Iterator
+from contextlib import closing, contextmanager, suppress
 from itertools import islice
 from multiprocessing import parent_process
-from multiprocessing.connection import wait
+from multiprocessing.connection import Connection, wait
 from multiprocessing.context import BaseContext
-from typing import TYPE_CHECKING, TypeVar, TypeVarTuple, cast
+from traceback import format_exc
+from typing import Generic, TypeVar, cast
 
 from poqi_common.interrupt import interrupted, remember_ctrl_c
 
-if TYPE_CHECKING:
-    from concurrent.futures import ProcessPoolExecutor
+Item = TypeVar("Item")
+Result = TypeVar("Result")
 
-
-Given = TypeVarTuple("Given")
-
-
-@contextmanager
-def worker_pool(
-    workers: int, begin: Callable[[*Given], None], *given: *Given
-) -> Iterator["ProcessPoolExecutor | None"]:
-    """Yield a pool of forked worker processes, each initialized with ``begin(*given)``.
-
-    Yields None if ``workers`` is 1 or this process cannot fork: Windows has no ``fork``, and some
-    containers lack the shared memory that a pool needs.  An exception in the ``with`` block kills
-    the workers instead of waiting for them.
-    """
-    context = fork_context() if workers > 1 else None
-    if context is None:
-        yield None
-        return
-    # Lazy import: it is slow, and a single worker does not need it.
-    from concurrent.futures import ProcessPoolExecutor
-
-    pool = ProcessPoolExecutor(workers, context, begin, given)
-    try:
-        yield pool
-        pool.shutdown(cancel_futures=True)
-    except BaseException:
-        for process in multiprocessing.active_children():
-            process.kill()
-        raise
-    finally:
-        pool.shutdown(wait=False, cancel_futures=True)
+_PAUSE = 0.1
+"""Seconds for which the parent waits for a result before it does something else."""
+_AHEAD = 16
+"""The results of each worker that may wait for an earlier one."""
 
 
 def fork_context() -> BaseContext | None:
-    """Return the ``fork`` context of :mod:`multiprocessing`; None if it is unavailable."""
-    if not hasattr(os, "fork"):
+    """Return the ``fork`` context of :mod:`multiprocessing`; None if this process cannot use it.
+
+    Windows has no ``fork``, some containers lack shared memory, and a worker has no workers.
+    """
+    if not hasattr(os, "fork") or multiprocessing.current_process().daemon:
         return None
     context = multiprocessing.get_context("fork")
     try:
@@ -78,26 +59,28 @@ def _end_with_parent() -> None:
         os._exit(1)
 
 
-Item = TypeVar("Item")
-Result = TypeVar("Result")
-
-
 def in_processes(
     work: Callable[[Item], Result], items: Iterable[Item], workers: int
-) -> Iterator[tuple[Item, Result]]:
+) -> Generator[tuple[Item, Result], None, None]:
     """Apply ``work`` to each item in a process pool; yield ``(item, result)`` as each finishes.
 
-    The workers exit when the parent process does.
+    The workers inherit ``work``, so it need not be picklable.  Closing the generator kills them.
+
+    Raises:
+        BrokenProcessPool: a worker was killed.
     """
-    # Forked workers inherit the function, so it need not be picklable.
-    with worker_pool(workers, _begin, cast("Callable[[object], object]", work)) as pool:
-        if pool is None:
-            for item in items:
-                yield item, work(item)
-            return
-        asked = {pool.submit(_do, item): item for item in items}
-        for future in as_completed(asked):
-            yield asked[future], cast("Result", future.result())
+    if workers < 2 or fork_context() is None:
+        yield from ((item, work(item)) for item in items)
+        return
+    listed = list(items)
+    left = enumerate(listed)
+    with closing(_Pool(work, workers)) as pool:
+        pool.hand_out(left)
+        while pool.is_busy:
+            finished = pool.finished(None)
+            pool.hand_out(left)
+            for number, outcome in finished.items():
+                yield listed[number], _result_of(outcome)
 
 
 def in_order(
@@ -107,86 +90,166 @@ def in_order(
     *,
     is_fresh: bool = False,
     meanwhile: Callable[[], object] = lambda: None,
-) -> Iterator[Result]:
+) -> Generator[Result, None, None]:
     """Apply ``work`` to each item in a process pool, and yield the results in order.
+
+    Closing the generator kills the workers.
 
     Args:
         work: the function, which the workers inherit.
         items: its arguments, which may be endless.
         workers: the number of processes.
         is_fresh: whether each item gets a new process, so that no item can affect another.
-        meanwhile: called ten times a second while the next result is awaited.
+        meanwhile: called at least ten times a second while the next result is awaited.
+
+    Raises:
+        BrokenProcessPool: a worker was killed.
     """
-    left, asked = iter(items), deque[Future[object]]()
-    inherited = cast("Callable[[object], object]", work)
-    with worker_pool(workers, _begin, inherited) as pool:
-        if pool is None:
-            yield from map(work, left)
-            return
+    if workers < 2 or fork_context() is None:
+        yield from map(work, items)
+        return
+    left, due = enumerate(items), 0
+    early: dict[int, Result | _Failure] = {}
+    with closing(_Pool(work, workers, is_fresh=is_fresh)) as pool:
         while True:
-            for item in islice(left, (workers if is_fresh else 16 * workers) - len(asked)):
-                if is_fresh:
-                    single = type(pool)(1, fork_context(), _begin, (inherited,))
-                    asked.append(single.submit(_do, item))
-                    single.shutdown(wait=False)
-                else:
-                    asked.append(pool.submit(_do, item))
-            if not asked:
-                return
-            while wait_for_futures([asked[0]], 0.1).not_done:
+            pool.hand_out(islice(left, max(0, _AHEAD * workers - len(early))))
+            if due in early:
+                yield _result_of(early.pop(due))
+                due += 1
+                early |= pool.finished(0)
+            elif pool.is_busy:
+                early |= pool.finished(_PAUSE)
                 meanwhile()
-            yield cast("Result", asked.popleft().result())
-
-
-_work: list[Callable[[object], object]] = []
-"""One-element list with the function that this worker runs; empty in the main process."""
+            else:
+                return
 
 
 @contextmanager
 def in_background(work: Callable[[], Result], workers: int) -> Iterator[Callable[[], Result]]:
     """Begin ``work`` in a forked process, and yield a function that waits for its result.
 
-    With one worker, or if this process cannot fork, ``work`` is done at once.  Unlike a pool, this
-    starts no thread here, so the caller can go on to fork workers of its own.
+    With one worker, or if this process cannot fork, ``work`` is done at once.
     """
-    if workers == 1 or fork_context() is None:
+    if workers < 2 or fork_context() is None:
         result = work()
         yield lambda: result
         return
-    context = multiprocessing.get_context("fork")
-    receiving, sending = context.Pipe(duplex=False)
+    with closing(_Worker[None, Result](lambda _: work())) as worker:
 
-    def serve() -> None:
-        serve_as_worker()
-        with suppress(Exception):  # The parent then repeats the work, and so gets the error.
-            sending.send(work())
+        def wait_for_result() -> Result:
+            while not worker.pipe.poll(_PAUSE):
+                if interrupted():
+                    worker.interrupt()
+            return _result_of(worker.outcome())
 
-    def wait_for_result() -> Result:
-        while not receiving.poll(0.1):
-            if interrupted() and process.pid is not None:
-                os.kill(process.pid, signal.SIGINT)
-        try:
-            return cast("Result", receiving.recv())
-        except EOFError:
-            return work()
-
-    process = context.Process(target=serve)
-    process.start()
-    sending.close()
-    try:
+        worker.begin(None)
         yield wait_for_result
-    finally:
-        process.kill()
-        process.join()
-        receiving.close()
 
 
-def _begin(work: Callable[[object], object]) -> None:
-    """Initialize a worker process, and store the function that it runs."""
+class _Failure:
+    """An error in a worker, with its traceback as text, since a traceback cannot be pickled."""
+
+    def __init__(self, error: BaseException) -> None:
+        self.traceback = format_exc()
+        try:
+            self.error: BaseException = pickle.loads(pickle.dumps(error))
+        except Exception:
+            self.error = RuntimeError(f"{type(error).__name__}: {error}")
+
+
+def _result_of(outcome: Result | _Failure) -> Result:
+    if isinstance(outcome, _Failure):
+        raise outcome.error from Exception(f"in a worker process:\n{outcome.traceback}")
+    return outcome
+
+
+class _Worker(Generic[Item, Result]):
+    """A forked process that applies a function to one item at a time."""
+
+    def __init__(self, work: Callable[[Item], Result]) -> None:
+        self.pipe, other_end = multiprocessing.Pipe()
+        context = multiprocessing.get_context("fork")
+        self._process = context.Process(target=_serve, args=(work, other_end), daemon=True)
+        with other_end:  # Only the worker keeps it, so the pipe ends when the worker does.
+            self._process.start()
+
+    def begin(self, item: Item) -> None:
+        with suppress(OSError):  # The worker has died, which ``outcome`` reports.
+            self.pipe.send(item)
+
+    def outcome(self) -> Result | _Failure:
+        try:
+            return cast("Result | _Failure", self.pipe.recv())
+        except (EOFError, OSError):
+            from concurrent.futures.process import BrokenProcessPool  # Lazy import: it is slow.
+
+            raise BrokenProcessPool("a worker process was killed") from None
+
+    def interrupt(self) -> None:
+        if self._process.pid is not None and self._process.is_alive():
+            os.kill(self._process.pid, signal.SIGINT)
+
+    def close(self) -> None:
+        self._process.kill()
+        self._process.join()
+        self.pipe.close()
+
+
+def _serve(work: Callable[[Item], Result], pipe: "Connection[Result | _Failure, Item]") -> None:
     serve_as_worker()
-    _work.append(work)
+    with suppress(EOFError, ConnectionError):  # The parent has died.
+        while True:
+            item = pipe.recv()
+            try:
+                result = work(item)
+                _flush_output()
+                pipe.send(result)
+            except BaseException as error:
+                _flush_output()
+                pipe.send(_Failure(error))
 
 
-def _do(item: object) -> object:
-    """Apply the function that :func:`_begin` stored to one item."""
-    return _work[0](item)
+def _flush_output() -> None:
+    """Write what the work has printed; it would be lost when the worker is killed."""
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(AttributeError, OSError, ValueError):  # The stream is missing or closed.
+            stream.flush()
+
+
+class _Pool(Generic[Item, Result]):
+    """Up to ``size`` workers, which are forked when there is an item for them."""
+
+    def __init__(
+        self, work: Callable[[Item], Result], size: int, *, is_fresh: bool = False
+    ) -> None:
+        self._work, self._size, self._is_fresh = work, size, is_fresh
+        self._idle: list[_Worker[Item, Result]] = []
+        self._busy: dict[_Worker[Item, Result], int] = {}
+        """The number of the item that each worker has."""
+
+    @property
+    def is_busy(self) -> bool:
+        return bool(self._busy)
+
+    def hand_out(self, items: Iterator[tuple[int, Item]]) -> None:
+        """Give the next of the numbered ``items`` to each worker that has none."""
+        for number, item in islice(items, self._size - len(self._busy)):
+            worker = self._idle.pop() if self._idle else _Worker(self._work)
+            self._busy[worker] = number
+            worker.begin(item)
+
+    def finished(self, seconds: float | None) -> dict[int, Result | _Failure]:
+        """Return the outcomes by the numbers of their items; wait up to ``seconds`` for one."""
+        ready, outcomes = wait([worker.pipe for worker in self._busy], seconds), {}
+        for worker in [worker for worker in self._busy if worker.pipe in ready]:
+            outcomes[self._busy[worker]] = worker.outcome()
+            del self._busy[worker]
+            if self._is_fresh:
+                worker.close()
+            else:
+                self._idle.append(worker)
+        return outcomes
+
+    def close(self) -> None:
+        for worker in (*self._idle, *self._busy):
+            worker.close()

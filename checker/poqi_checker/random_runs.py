@@ -141,7 +141,7 @@ def _drawn_batches(
         return _draw_batch(source, series, *batch, count_run)
 
     def report() -> None:
-        progress(shared.value)
+        progress(shared.get_obj().value)  # Without the lock, which a killed worker may hold.
 
     # A fresh worker for each batch begins with what this process has learnt, and nothing more.
     for drawn in in_order(draw, batches, series.workers, is_fresh=source.learns, meanwhile=report):

@@ -1,8 +1,6 @@
 """Random runs never contradict the exhaustive search, and cover every kind of fault."""
 
 import json
-import threading
-import time
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import islice
@@ -23,7 +21,6 @@ from poqi_checker.poqi_protocol.simulation.run import random_run, simulate
 from poqi_checker.question import Question
 from poqi_checker.random_runs import Series
 from poqi_checker.verdict import Verdict
-from poqi_common.parallel import in_order
 from poqi_core.messages.events import Crash, Received
 from poqi_core.properties import PROPERTIES
 from poqi_core.readings import PAPER, PROFILES
@@ -219,16 +216,3 @@ def test_a_run_stops_at_its_deadline(capsys: Capture) -> None:
     )
     assert report["runs"] == 0
     assert report["verdict"] == "undetermined"
-
-
-def test_abandoned_runs_end_without_output(monkeypatch: pytest.MonkeyPatch) -> None:
-    """If a user presses Ctrl-C, the remaining random runs end without an error message."""
-    said: list[object] = []
-    monkeypatch.setattr(threading, "excepthook", said.append)
-    runs = in_order(time.sleep, iter([0, *[60] * 9]), 2)
-    next(runs)
-    runs.close()
-    for thread in threading.enumerate():
-        if type(thread).__name__ == "_ExecutorManagerThread":
-            thread.join(30)
-    assert said == []

@@ -51,9 +51,9 @@ class RandomWorker:
     @staticmethod
     def fits(budget: Budget) -> bool:
         """Return whether there is a core and memory for a worker, and this process can fork."""
-        if budget.threads < 2 or multiprocessing.current_process().daemon:
+        if budget.threads < 2 or fork_context() is None:
             return False
-        return budget.has_memory(budget.memory() + _ROOM) and fork_context() is not None
+        return budget.has_memory(budget.memory() + _ROOM)
 
     @property
     def kibibytes(self) -> int:
