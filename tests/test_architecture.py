@@ -131,6 +131,7 @@ def imports(path: Path, tree: ast.Module) -> Iterator[Import]:
                 yield Import(path, f"{node.module}.{alias.name}")
 
 
+@cache
 def imports_of(package: str) -> list[Import]:
     return [found for path, tree in trees(package) for found in imports(path, tree)]
 

@@ -45,7 +45,9 @@ PARAPHRASE = re.compile(rf"\b({'|'.join(TERMS)})\b", re.IGNORECASE)
 
 
 @pytest.mark.parametrize(
-    "command", ["ruff format --check .", "ruff check .", "mypy"], ids=["format", "lint", "types"]
+    "command",
+    ["ruff format --check .", "ruff check .", pytest.param("mypy", marks=pytest.mark.slow)],
+    ids=["format", "lint", "types"],
 )
 def test_the_tree_passes(command: str) -> None:
     ran = subprocess.run(

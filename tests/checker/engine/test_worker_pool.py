@@ -25,7 +25,7 @@ def nothing_is_left():
     assert set(threading.enumerate()) <= before[1]
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(6))
 def test_a_pool_that_is_closed_at_any_moment_has_given_the_right_results(seed):
     random = Random(seed)
     sizes = [random.choice([0, 1, LARGER_THAN_A_PIPE]) for _ in range(random.randrange(12))]

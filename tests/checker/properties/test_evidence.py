@@ -109,7 +109,7 @@ def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(node
     assert found.states == 0
 
 
-@pytest.mark.parametrize("network", ["rounds", "lossy"])
+@pytest.mark.parametrize("network", ["rounds", pytest.param("lossy", marks=pytest.mark.slow)])
 def test_the_proof_for_asynchronous_messages_also_covers_rounds(network: str) -> None:
     found = answer(Question(4, 1, HARDENED, network=network, losses=int(network == "lossy")))
     assert {(result.verdict.value, result.engine) for result in found.results} == {

@@ -194,6 +194,7 @@ def test_a_core_in_which_it_matters_who_gives_an_answer_is_noticed(
     assert not counts(Config(4, 1, HARDENED))
 
 
+@pytest.mark.slow  # The link to the proof takes long with seven nodes.
 @pytest.mark.parametrize(
     ("text", "labels", "conflict"),
     [("??AAAAA", {0}, False), ("?AAAAAB", {0}, False), ("??AAAAB", {0, 1}, True)],

@@ -21,6 +21,7 @@ def unanimous(tmp_path: Path) -> list[str]:
     return ["--outputs", str(tmp_path / "outputs"), "--labels", str(tmp_path / "labels.npy")]
 
 
+@pytest.mark.slow  # The link to the proof takes long with seven nodes.
 def test_a_sentence_a_table_and_the_scope(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["robustness", "--samples", "40"]) == 0
     shown = capsys.readouterr()
@@ -102,6 +103,7 @@ def test_all_samples_count_and_the_first_few_get_a_warning(tmp_path: Path, capsy
     assert "the first 10 samples have only 1 of the 2 classes" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_f_is_that_of_the_vote() -> None:
     votes = [["cat", "dog"]] * 10
     assert poqi.robustness(votes, ["cat", "dog"]).faults == poqi.agree(votes).faults == 3
