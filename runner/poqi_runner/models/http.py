@@ -180,12 +180,23 @@ def _status_of_failure(reply: HttpReply) -> int | None:
 
 def _refusal(address: str, status: int, words: str) -> ValueError:
     message = f"{address} refuses: {status} {reason_in(words)}".rstrip()
-    # OpenAI also says 429 if an account has no credit, which waiting does not mend.
-    if status in _BUSY and "insufficient_quota" not in words:
+    if status in _BUSY and not _lacks_credit(words):
         return OverloadedError(message)
     if status in (*_BUSY, *_GATEWAYS):
         return UnansweredError(message)
     return RefusedError(message, status, words)
+
+
+def _lacks_credit(words: str) -> bool:
+    """Return whether a refusal has OpenAI's code for an account without credit.
+
+    Its status is also 429, but waiting does not help.
+    """
+    try:
+        error = json.loads(words)["error"]
+        return "insufficient_quota" in (error.get("code"), error.get("type"))
+    except (ValueError, AttributeError, LookupError, TypeError):
+        return False
 
 
 def _in_time(request: Request, deadline: Deadline) -> HttpReply:

@@ -157,6 +157,18 @@ def test_a_rate_limit_with_the_status_200_is_waited_for() -> None:
         assert answers(f"chat:m@{api}", ["one"]) == ["yes"]
 
 
+@pytest.mark.slow
+def test_only_its_code_tells_an_account_without_credit_from_a_busy_server() -> None:
+    replies = [reply("yes"), (429, {"error": {"message": "busy, but no insufficient_quota"}})]
+    with chat_server(lambda _: replies.pop()) as (api, _):
+        assert answers(f"chat:m@{api}", ["one"]) == ["yes"]
+    refusal = 429, {"error": {"message": "Check your plan.", "code": "insufficient_quota"}}
+    with chat_server(lambda _: refusal) as (api, requests):
+        with pytest.raises(ValueError, match="429 Check your plan"):
+            answers(f"chat:poor@{api}", ["one"])
+        assert len(requests) == 1
+
+
 def test_answers_of_release_0_5_stay_except_the_empty_ones() -> None:
     with chat_server(lambda asked: reply(asked.question.strip("-"), "m")) as (api, requests):
         with pytest.warns(UserWarning, match="the reply is empty"):
