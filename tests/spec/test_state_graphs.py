@@ -58,7 +58,8 @@ def assert_same(
     """
     if tlc.missing():
         pytest.skip(tlc.missing())
-    checked = tlc.run(model_of(instance, network, inputs), folder, graph=True)
+    is_long = expected.graph.transitions.total() > 20_000
+    checked = tlc.run(model_of(instance, network, inputs), folder, graph=True, is_long=is_long)
     graph = checked.graph(VARIABLES[network])
     assert list(differences(graph, expected.graph)) == []
     assert checked.states == expected.states

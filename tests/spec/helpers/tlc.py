@@ -21,7 +21,9 @@ from tla_value import Reader, Value, parsed
 
 SPEC = Path(__file__).parents[3] / "spec"
 
-_JAVA_OPTIONS = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-Xmx1500m")
+_JAVA_OPTIONS = ("-XX:+UseSerialGC", "-Xshare:auto", "-Xmx1500m")
+_QUICK_START = "-XX:TieredStopAtLevel=1"
+"""Switches off Java's optimising compiler, which pays only in runs of more than some seconds."""
 
 
 class TlcError(Exception):
@@ -203,6 +205,7 @@ def run(
     *options: str,
     graph: bool = False,
     spec: Path = SPEC,
+    is_long: bool = False,
 ) -> Checked:
     """Run TLC on ``model``, and write all files to ``folder``.
 
@@ -212,6 +215,7 @@ def run(
         options: more options for TLC, such as ``-simulate``.
         graph: True if TLC must write the state graph.
         spec: the folder with the modules of the specification.
+        is_long: True if the run will take more than some seconds.
 
     Raises:
         TlcError: TLC took too long, or found an error other than a violated property.
@@ -220,11 +224,17 @@ def run(
     (folder / "Run.tla").write_text(model.module(), encoding="utf-8")
     (folder / "Run.cfg").write_text(model.configuration(), encoding="utf-8")
     dump = ("-dump", "dot,actionlabels", "graph.dot") if graph else ()
-    return check("Run.tla", "Run.cfg", folder, folder, *dump, *options, spec=spec)
+    return check("Run.tla", "Run.cfg", folder, folder, *dump, *options, spec=spec, is_long=is_long)
 
 
 def check(
-    module: str, configuration: str, within: Path, folder: Path, *options: str, spec: Path = SPEC
+    module: str,
+    configuration: str,
+    within: Path,
+    folder: Path,
+    *options: str,
+    spec: Path = SPEC,
+    is_long: bool = False,
 ) -> Checked:
     """Run TLC on ``module`` and ``configuration``, with ``within`` as the working directory.
 
@@ -240,6 +250,7 @@ def check(
     command = [
         "java",
         *_JAVA_OPTIONS,
+        *(() if is_long else (_QUICK_START,)),
         f"-XX:SharedArchiveFile={archive}"
         if archive.is_file()
         else f"-XX:ArchiveClassesAtExit={new_archive}",
