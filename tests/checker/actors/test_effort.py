@@ -4,6 +4,7 @@ import math
 import multiprocessing
 import os
 from dataclasses import replace
+from statistics import mean
 
 import pytest
 from random_protocols import draw
@@ -128,6 +129,13 @@ def test_a_method_loses_its_share_without_progress_and_keeps_it_with() -> None:
     later_proof, later_random = shares_after(2 * shares.proof_patience)
     assert later_proof == proof
     assert later_random < random / 2
+
+
+def test_random_runs_lose_nothing_to_a_search_that_only_seemed_short() -> None:
+    accounts, short = Accounts(Budget(), has_liars=False), Shares().short_search
+    due = [accounts.random_share(work) for work in range(0, 2 * short, short // 10)]
+    assert mean(due[:10]) < 0.1
+    assert mean(due) >= Shares().random_runs
 
 
 @pytest.mark.parametrize(

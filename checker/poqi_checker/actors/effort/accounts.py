@@ -95,5 +95,7 @@ class Accounts:
             return share * shares.random_beside_short
         if self.searches.is_advancing or self.proof.is_advancing:
             return share * shares.random_beside_progress
+        if not self.has_liars and others < 2 * shares.short_search:
+            return share * shares.random_after_short
         have_stalled = all(it.has_stalled or not it.is_open for it in (self.searches, self.proof))
         return share * (shares.random_beside_stalled if self.has_liars and have_stalled else 1)
