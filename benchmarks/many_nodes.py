@@ -77,9 +77,9 @@ def time_commands(names: tuple[str, ...]) -> None:
             print(indent(ran.stdout.split("\n\n")[1], " " * 12))
         if not arguments.startswith("check"):
             continue
-        verdicts, _, rest = ran.stdout.partition("\n\n")
+        verdicts = ran.stdout.partition("\n\n")[0]
         broken = [line.split()[0] for line in verdicts.splitlines() if " violated " in line]
-        print(f"{'':12}violated: {', '.join(broken) or 'nothing'}; {rest.splitlines()[0]}")
+        print(f"{'':12}violated: {', '.join(broken) or 'nothing'}")
 
 
 def divided(nodes: int, faulty: int) -> Iterator[Pattern]:
