@@ -30,6 +30,24 @@ _ACTORS = {
 }
 """Folder of ``poqi_checker.actors`` -> the former names of the modules that moved into it."""
 
+_POQI_PROTOCOL = {
+    "assumptions.independence": "compositional.independence",
+    "assumptions.notes": "planner.notes",
+    "broadcast_search": "evidence.broadcast_search",
+    "byzantine": "adversary.byzantine",
+    "declared_parts": "results.declared_parts",
+    "membership": "analyses.membership",
+    "outcomes": "analyses.outcomes",
+    "planner.counterexamples": "results.counterexamples",
+    "planner.vacuity": "results.vacuity",
+    "planner.verdicts": "results.verdicts",
+    "proofs.guards": "conformance.guards",
+    "simulation.adversary": "adversary.forger",
+    "simulation.run": "adversary.simulation",
+    "worst_case": "analyses.worst_case",
+}
+"""Former module of ``poqi_checker.poqi_protocol`` -> its name today."""
+
 MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     "checker.ever_shown": ("poqi_checker.system",),
     "checker.model": ("poqi_checker.model",),
@@ -51,6 +69,10 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
         for old in modules.split()
     },
     "poqi_checker.actors.scheduler": ("poqi_checker.actors.search.engines",),
+    **{
+        f"poqi_checker.poqi_protocol.{old}": (f"poqi_checker.poqi_protocol.{new}",)
+        for old, new in _POQI_PROTOCOL.items()
+    },
     "poqi_core.faults_and_partitions": ("poqi_core.runs.faults_and_networks",),
     "poqi_core.history": (),
     "poqi_core.messages": ("poqi_core.messages.events", "poqi_core.messages.message_types"),

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from changed_cores import run_with
 
-from poqi_checker.poqi_protocol.assumptions import sampling
+from poqi_checker.poqi_protocol.results import cache
 
 ROOT = Path(__file__).parent.parent
 CORE = ROOT / "poqi_core"
@@ -77,11 +77,11 @@ def test_votes_that_expire_and_come_again(tmp_path: Path) -> None:
 
 
 def test_a_changed_checker_tries_the_core_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    read, before = Path.read_bytes, sampling._digest()
+    read, before = Path.read_bytes, cache._digest()
     monkeypatch.setattr(
         Path, "read_bytes", lambda file: b"" if file.stem == "byzantine" else read(file)
     )
-    assert sampling._digest() != before
+    assert cache._digest() != before
 
 
 def test_a_reward_that_depends_on_the_path_through_a_view(tmp_path: Path) -> None:

@@ -10,10 +10,10 @@ from test_edited_rules import answered, copy_with
 from poqi_checker import answer as answering
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.assumptions.notes import failure_notes
-from poqi_checker.poqi_protocol.planner.counterexamples import violates
+from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
-from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult
+from poqi_checker.poqi_protocol.results.counterexamples import violates
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
 

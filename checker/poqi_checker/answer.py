@@ -9,10 +9,12 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
-from poqi_checker.poqi_protocol.broadcast_search import broadcast_holds, searches_broadcast
+from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
 from poqi_checker.poqi_protocol.conformance.link import forbidden_step
-from poqi_checker.poqi_protocol.declared_parts import UndeclaredPartError
-from poqi_checker.poqi_protocol.evidence import (
+from poqi_checker.poqi_protocol.evidence.broadcast_search import broadcast_holds, searches_broadcast
+from poqi_checker.poqi_protocol.evidence.engine import (
     agreement_is_proved,
     evidence_first_applies,
     proof_covers,
@@ -20,8 +22,9 @@ from poqi_checker.poqi_protocol.evidence import (
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.second_opinion import with_second_opinion
 from poqi_checker.poqi_protocol.planner.shortest import in_readable_order, with_shorter_runs
-from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult, unanswered
 from poqi_checker.poqi_protocol.planner.without_proof import answer_without_proof
+from poqi_checker.poqi_protocol.results.declared_parts import UndeclaredPartError
+from poqi_checker.poqi_protocol.results.verdicts import QuestionResult, unanswered
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
 from poqi_common.resources import occupied_kibibytes
@@ -82,10 +85,15 @@ def answer(
 
 
 def _with_checked_premises(question: Question, budget: Budget) -> Question:
-    """Check what the engine for evidence assumes; return ``question``, or one that goes without it.
+    """Check what the engines assume; return ``question``, or one that goes without it.
 
     The search finds these results in the cache, so that no worker process needs to repeat them.
     """
+    if question.engine == "composed" and (obstacle := obstacle_to_composition(question)):
+        raise QuestionError(obstacle)
+    config = question.config
+    if question.predictions is None and not (config.orders_labels or compares_labels(config)):
+        question = replace(question, renames_labels=False)
     if evidence_first_applies(question) and searches_broadcast(question):
         if not broadcast_holds(question, budget):
             return replace(question, engine="reduced")

@@ -13,7 +13,7 @@ from poqi.checking.scope import scope_of, table_of_scope
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import QuestionError, parse_patterns
-from poqi_checker.poqi_protocol.assumptions.notes import failure_notes
+from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.planner.shortest import work_for_shortest
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict

@@ -23,7 +23,7 @@ from poqi_checker.actors.saving.user_files import noting_files
 from poqi_checker.actors.search.engines import advice_on_speed
 from poqi_checker.budget import STOP_REASONS, Budget
 from poqi_checker.model import ENGINES, EngineError, Findings, Model, ModelError, ModelResult
-from poqi_checker.poqi_protocol.membership import check_changes
+from poqi_checker.poqi_protocol.analyses.membership import check_changes
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.random_runs import Series
 from poqi_checker.verdict import Verdict

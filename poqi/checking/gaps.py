@@ -4,7 +4,7 @@ import shlex
 from typing import NamedTuple
 
 from poqi_checker.instance import pattern_text
-from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question
 from poqi_core.properties import OF_THE_PAPER
 from poqi_core.readings import PROFILES

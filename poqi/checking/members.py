@@ -6,7 +6,11 @@ from typing import NoReturn
 
 from poqi.checking.loading import Own
 from poqi_checker.instance import QuestionError
-from poqi_checker.poqi_protocol.membership import MembersChange, member_changes, model_of_change
+from poqi_checker.poqi_protocol.analyses.membership import (
+    MembersChange,
+    member_changes,
+    model_of_change,
+)
 from poqi_common.errors import CommandError
 from poqi_core.config import ConfigError
 from poqi_core.runs.possible_events import DepartureError

@@ -13,7 +13,7 @@ from pathlib import Path
 from poqi.checking.loading import run_as_text
 from poqi_checker.budget import STOP_REASONS
 from poqi_checker.model import Findings
-from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import Exit
 from poqi_common.output import STANDARD_STREAM, print_answer, write_result

@@ -24,9 +24,10 @@ from poqi.checking.scope import scope_of, table_of_scope
 from poqi.command_line.options import seconds, whole_number_from
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.assumptions.notes import failure_notes
+from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.planner.shortest import FEW_NODES, work_for_shortest
-from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import SearchProgress
 from poqi_checker.question import ENGINES, Question
 from poqi_checker.verdict import Verdict
@@ -138,7 +139,10 @@ def _search(arguments: argparse.Namespace) -> CheckReport:
             limits = replace(limits, partitions=partitions, workers=1)
         stack.enter_context(ctrl_c_ends_searches())
         progress = stack.enter_context(SearchProgress())
-        answered = answer(question, limits.since(started), progress.report)
+        try:
+            answered = answer(question, limits.since(started), progress.report)
+        except QuestionError as error:
+            raise CommandError(str(error)) from error
     return _report(arguments, question, answered)
 
 

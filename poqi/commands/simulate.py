@@ -23,7 +23,7 @@ from poqi.checking.scope import rows_of_subject, subject_of
 from poqi.checking.scope_table import scope_table
 from poqi.command_line.options import seconds, whole_number_from
 from poqi_checker.instance import pattern_text
-from poqi_checker.poqi_protocol.simulation.run import (
+from poqi_checker.poqi_protocol.adversary.simulation import (
     Simulated,
     SimulatedProperty,
     simulate,

@@ -20,7 +20,7 @@ from poqi.evaluating.harm import (
     number_of,
 )
 from poqi_checker.instance import Pattern, QuestionError
-from poqi_checker.poqi_protocol.worst_case import (
+from poqi_checker.poqi_protocol.analyses.worst_case import (
     PublishedProtocol,
     RepairedProtocol,
     WorstCase,

@@ -11,7 +11,7 @@ import numpy as np
 from poqi.checking.scope_table import scope_table
 from poqi.evaluating.certification import CertificationRequest, certify_protocol
 from poqi.evaluating.harm import Placement
-from poqi_checker.poqi_protocol.worst_case import RepairedProtocol
+from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores

@@ -9,7 +9,11 @@ from poqi_checker.budget import Budget
 from poqi_checker.engine.interleavings import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
-from poqi_checker.poqi_protocol.membership import PROPERTIES, ChangingMembers, MembersChange
+from poqi_checker.poqi_protocol.analyses.membership import (
+    PROPERTIES,
+    ChangingMembers,
+    MembersChange,
+)
 
 CHANGE = MembersChange((0, 0), ((0, 0), (0, 0)), (1, None))
 """A change in a group of two nodes: node 0 leaves, node 1 becomes node 0, a new node 1 joins."""

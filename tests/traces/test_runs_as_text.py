@@ -24,7 +24,7 @@ from trace_runs import (
 )
 
 import poqi_traces
-from poqi_checker.poqi_protocol.simulation.run import random_run
+from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_core.config import Config
 from poqi_core.messages.events import (
     CollectionClosed,

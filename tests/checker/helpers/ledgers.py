@@ -13,8 +13,8 @@ from itertools import combinations
 from operator import add
 from typing import NamedTuple, TypeAlias
 
-from poqi_checker.poqi_protocol import membership
-from poqi_checker.poqi_protocol.membership import (
+from poqi_checker.poqi_protocol.analyses import membership
+from poqi_checker.poqi_protocol.analyses.membership import (
     NEW,
     OLD,
     ChangingMembers,

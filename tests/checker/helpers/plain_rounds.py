@@ -10,7 +10,7 @@ from itertools import chain, compress, product
 from typing import NamedTuple, TypeAlias
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_core.config import Config
 from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import Event, Received, RoundEnded, Sample

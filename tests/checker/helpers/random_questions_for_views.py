@@ -10,7 +10,7 @@ from random import Random
 
 from random_questions import COUNTS
 
-from poqi_checker.poqi_protocol.compositional.conditions import unmet_condition
+from poqi_checker.composable import unmet_condition
 from poqi_checker.question import Question
 from poqi_core.config import ConfigError
 from poqi_core.readings import PAPER, REGISTER, Reading, with_changes

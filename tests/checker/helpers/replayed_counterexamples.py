@@ -1,6 +1,6 @@
 """Validate the counterexamples of ``poqi check`` by replaying them."""
 
-from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_core.properties import property_named
 from poqi_core.runs.possible_events import Execution
 

@@ -11,8 +11,8 @@ from poqi_checker.poqi_protocol.conformance.ballots import BallotModel
 from poqi_checker.poqi_protocol.conformance.broadcast import BroadcastModel
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.conformance.exploration import SAMPLES, first_forbidden_step
+from poqi_checker.poqi_protocol.conformance.guards import GUARDS
 from poqi_checker.poqi_protocol.conformance.link import forbidden_step
-from poqi_checker.poqi_protocol.proofs.guards import GUARDS
 from poqi_checker.question import Question
 from poqi_core import Config
 from poqi_core.messages import valid_evidence

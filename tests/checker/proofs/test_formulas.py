@@ -9,8 +9,8 @@ from random import Random
 import pytest
 import z3
 
+from poqi_checker.poqi_protocol.conformance.guards import GUARDS, is_true
 from poqi_checker.poqi_protocol.proofs import agreement
-from poqi_checker.poqi_protocol.proofs.guards import GUARDS, is_true
 
 SIZES = {"Node": 3, "Ballot": 3, "Value": 2}
 SORTS = {

@@ -12,8 +12,8 @@ from check_command import refusal
 import poqi_traces
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.byzantine import EvidenceAdversary
-from poqi_checker.poqi_protocol.evidence import agreement_is_proved
+from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
+from poqi_checker.poqi_protocol.evidence.engine import agreement_is_proved
 from poqi_checker.question import Question
 from poqi_core.messages.message_types import Evidence
 from poqi_core.properties import Predicted, Records, property_named

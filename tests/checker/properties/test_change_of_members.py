@@ -7,8 +7,8 @@ import pytest
 
 from poqi.main import main
 from poqi_checker.model import Model
-from poqi_checker.poqi_protocol import membership
-from poqi_checker.poqi_protocol.membership import (
+from poqi_checker.poqi_protocol.analyses import membership
+from poqi_checker.poqi_protocol.analyses.membership import (
     PROPERTIES,
     ChangingMembers,
     member_changes,

@@ -8,8 +8,8 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol import evidence as evidence_engine
-from poqi_checker.poqi_protocol.evidence import agreement_is_proved, evidence_first_applies
+from poqi_checker.poqi_protocol.evidence import engine as evidence_engine
+from poqi_checker.poqi_protocol.evidence.engine import agreement_is_proved, evidence_first_applies
 from poqi_checker.poqi_protocol.planner import engines
 from poqi_checker.question import Question
 from poqi_core.config import Config

@@ -15,7 +15,7 @@ from poqi_checker.engine.interleavings import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.model import Model
-from poqi_checker.poqi_protocol.membership import PROPERTIES, member_changes
+from poqi_checker.poqi_protocol.analyses.membership import PROPERTIES, member_changes
 from poqi_core import ledger
 
 needs_tlc = pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())

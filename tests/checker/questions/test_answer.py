@@ -10,10 +10,10 @@ from poqi_checker import budget
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.evidence import EvidenceEngine
-from poqi_checker.poqi_protocol.planner.counterexamples import CheckerError
+from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine
 from poqi_checker.poqi_protocol.planner.engines import InstanceQuestion, answer_instance
-from poqi_checker.poqi_protocol.planner.verdicts import InstanceResult, QuestionResult
+from poqi_checker.poqi_protocol.results.counterexamples import CheckerError
+from poqi_checker.poqi_protocol.results.verdicts import InstanceResult, QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
 from poqi_core.properties import property_named

@@ -8,7 +8,7 @@ from typing import get_args
 import pytest
 
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.question import Question
 from poqi_core.messages.message_types import EvidenceMessage, LabelMessage, Relay
 from poqi_core.readings import PROFILES

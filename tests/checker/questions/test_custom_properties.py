@@ -10,7 +10,7 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
-from poqi_checker.poqi_protocol.simulation.run import random_run
+from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.question import Question
 from poqi_core.history import Facet, Record
 from poqi_core.properties import Predicted, Property, Records, Violation, property_named

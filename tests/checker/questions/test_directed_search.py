@@ -11,8 +11,8 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.planner.counterexamples import violates
 from poqi_checker.poqi_protocol.planner.directed import DirectedSearch
+from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED

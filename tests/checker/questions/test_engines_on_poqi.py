@@ -15,8 +15,8 @@ from replayed_counterexamples import assert_replays
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.evidence import evidence_first_applies
-from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.evidence.engine import evidence_first_applies
+from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.question import Question
 from poqi_core.properties import PROPERTIES
 from poqi_core.runs.faults_and_networks import SILENCE

@@ -16,8 +16,8 @@ from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError, parse_patterns
-from poqi_checker.poqi_protocol.byzantine import byzantine_messages
-from poqi_checker.poqi_protocol.simulation.run import random_run, simulate
+from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.adversary.simulation import random_run, simulate
 from poqi_checker.question import Question
 from poqi_checker.random_runs import Series
 from poqi_checker.verdict import Verdict

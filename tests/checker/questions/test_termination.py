@@ -23,7 +23,7 @@ from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
 from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
-from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question
 from poqi_checker.system import Event, Message, Seen, Shown, State
 from poqi_core.properties import property_named

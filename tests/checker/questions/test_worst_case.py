@@ -15,9 +15,8 @@ from hypothesis import strategies as st
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import Pattern, QuestionError, parse_patterns
-from poqi_checker.poqi_protocol import outcomes
-from poqi_checker.poqi_protocol.assumptions import symmetry
-from poqi_checker.poqi_protocol.worst_case import (
+from poqi_checker.poqi_protocol.analyses import outcomes
+from poqi_checker.poqi_protocol.analyses.worst_case import (
     PublishedProtocol,
     RepairedProtocol,
     WorstCase,
@@ -188,7 +187,7 @@ def test_a_core_in_which_it_matters_who_gives_an_answer_is_noticed(
         *before, evidence = given
         return compute_outcome(*before, tuple(one for one in evidence if one.node))
 
-    counts = symmetry.counts_answers.__wrapped__.__wrapped__  # Without the cache.
+    counts = outcomes.counts_answers.__wrapped__.__wrapped__  # Without the cache.
     assert counts(Config(4, 1, HARDENED))
     monkeypatch.setattr(outcomes, "compute_outcome", without_node_0)
     assert not counts(Config(4, 1, HARDENED))

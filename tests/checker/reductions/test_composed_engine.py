@@ -14,7 +14,7 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.compositional.conditions import composes, obstacle_to_composition
-from poqi_checker.poqi_protocol.planner.counterexamples import rank_of
+from poqi_checker.poqi_protocol.results.counterexamples import rank_of
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
 

@@ -18,20 +18,20 @@ from random_questions_for_views import composable_questions, composable_question
 from silent_observer import SilentObserver
 
 from poqi_checker.budget import Budget
+from poqi_checker.composable import is_composable
 from poqi_checker.engine.interleavings import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.compositional.conditions import is_composable
-from poqi_checker.poqi_protocol.compositional.engine import ComposedEngine
-from poqi_checker.poqi_protocol.compositional.samples import SeveralSamplesViews
-from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
-from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
-from poqi_checker.poqi_protocol.worst_case import (
+from poqi_checker.poqi_protocol.analyses.worst_case import (
     PublishedProtocol,
     by_frequency,
     labels_after_conflict,
 )
+from poqi_checker.poqi_protocol.compositional.engine import ComposedEngine
+from poqi_checker.poqi_protocol.compositional.samples import SeveralSamplesViews
+from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
+from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
 from poqi_checker.question import Question
 from poqi_core.history import Record
 from poqi_core.properties import PROPERTIES, Property, property_named

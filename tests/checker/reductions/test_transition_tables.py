@@ -14,7 +14,7 @@ from poqi_checker.engine.interleavings import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.instance import Instance, parse_patterns
-from poqi_checker.poqi_protocol.byzantine import label_messages
+from poqi_checker.poqi_protocol.adversary.byzantine import label_messages
 from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
 from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
 from poqi_checker.question import Question

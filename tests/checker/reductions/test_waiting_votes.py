@@ -6,14 +6,14 @@ import pytest
 
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.assumptions import independence
+from poqi_checker.poqi_protocol.monolithic import premises
 from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem, can_wait
 from poqi_core.config import Config
 from poqi_core.messages.events import Received
 from poqi_core.node.state import NodeState
 from poqi_core.readings import HARDENED, LITERAL, PAPER, Readings
 
-UNCACHED_TEST = independence.lets_votes_wait.__wrapped__.__wrapped__
+UNCACHED_TEST = premises.lets_votes_wait.__wrapped__.__wrapped__
 """The function ``lets_votes_wait`` without its caches, so that each call tests the protocol's code.
 
 It returns whether a node behaves the same if votes of faulty nodes are delayed."""
@@ -30,7 +30,7 @@ def test_a_core_with_a_smaller_quorum_is_noticed(
 
     config = Config(4, 1, readings)
     assert UNCACHED_TEST(config)
-    monkeypatch.setattr(independence, "can_wait", counts_to_more)
+    monkeypatch.setattr(premises, "can_wait", counts_to_more)
     assert not UNCACHED_TEST(config)
 
 

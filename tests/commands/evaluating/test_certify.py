@@ -9,7 +9,7 @@ import pytest
 
 import poqi
 from poqi.main import main
-from poqi_checker.poqi_protocol.worst_case import RepairedProtocol
+from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
 
 SAMPLES = 12
 

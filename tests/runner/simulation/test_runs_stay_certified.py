@@ -7,7 +7,7 @@ from itertools import combinations
 import numpy as np
 import pytest
 
-from poqi_checker.poqi_protocol.worst_case import PublishedProtocol, RepairedProtocol
+from poqi_checker.poqi_protocol.analyses.worst_case import PublishedProtocol, RepairedProtocol
 from poqi_core import Config
 from poqi_core.readings import HARDENED, PAPER, Readings
 from poqi_runner.load import read

@@ -12,7 +12,7 @@ from itertools import islice
 from tla_value import Name, Value, function, record, written
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.byzantine import EvidenceAdversary
+from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.monolithic.system import HonestMessage
 from poqi_core.config import Config
 from poqi_core.history import Record

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import poqi_traces
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.simulation.run import simulate
+from poqi_checker.poqi_protocol.adversary.simulation import simulate
 from poqi_checker.question import Question
 from poqi_checker.random_runs import Series
 from poqi_core.config import Config

@@ -6,5 +6,5 @@ to the protocol can silently break such an assumption, so each one has a test th
 first search that relies on it.  Most tests feed one node more than a thousand random events.
 
 If a test fails, a slower search answers the question, and the answer includes a note
-(:mod:`.notes`).  The tests can miss rare cases.
+(:mod:`..planner.notes`).  The tests can miss rare cases.
 """

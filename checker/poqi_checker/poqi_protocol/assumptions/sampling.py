@@ -3,27 +3,20 @@
 A node with its sequence of random events is called a *random walk*.  The checker uses random walks
 to test its assumptions about the protocol's code.  Messages mostly arrive in protocol order, so
 that the node soon reaches the later stages: preparing, deciding, and declaring a conflict.  The
-liars of random runs (:mod:`..simulation.adversary`) send in any order, which would test less.
+liars of random runs (:mod:`..adversary.forger`) send in any order, which would test less.
 
 Many tests run a node beside a copy whose events differ in something that should not matter, such as
 the names of labels.  A test that has passed is remembered on disk until the source changes.
 """
 
-import re
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Hashable, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import fields, is_dataclass, replace
-from functools import cache, lru_cache, wraps
-from hashlib import sha256
+from functools import lru_cache
 from itertools import cycle
-from pathlib import Path
 from random import Random
 from typing import TypeAlias, TypeVar
 
-import poqi_checker
-import poqi_core
-from poqi_common.fileio import cache_folder
 from poqi_core.config import Config
 from poqi_core.messages.events import (
     BallotCollectionClosed,
@@ -58,7 +51,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import Label
 from poqi_core.misbehaviour import without_reward
 from poqi_core.node.state import awaited_sample, finished, initial
-from poqi_core.node.step_outputs import Decided, Output, Send
+from poqi_core.node.step_outputs import AppliedRule, Decided, IgnoredEvent, Output, Send
 from poqi_core.step import step
 
 LABELS = 3
@@ -362,56 +355,6 @@ def walk_of(config: Config, random: Random) -> Walk:
     return WalkInRounds(config, random) if config.has_broadcast else WalkInViews(config, random)
 
 
-Subject = TypeVar("Subject", bound=Hashable)
-
-
-def cached_on_disk(trial: Callable[[Subject], bool]) -> Callable[[Subject], bool]:
-    """Decorate a test of the protocol's code, so that it is skipped if it has passed before.
-
-    A test that has passed leaves an empty file, whose name is a digest of the source code, the test
-    and its argument.  So the results for edited and for unchanged code stand side by side.  If the
-    user's cache folder is not writable, the test runs again in every process.
-    """
-
-    @lru_cache
-    @wraps(trial)
-    def cached(subject: Subject) -> bool:
-        name = sha256(f"{_source_digest()} {trial.__name__} {_text_of(subject)}".encode())
-        try:
-            file = cache_folder() / "core-checks" / name.hexdigest()
-            if file.exists():
-                return True
-        except (OSError, RuntimeError):  # Such as a user without a home folder.
-            return trial(subject)
-        if not trial(subject):
-            return False
-        with suppress(OSError):
-            file.parent.mkdir(parents=True, exist_ok=True)
-            file.touch()
-        return True
-
-    return cached
-
-
-def _text_of(subject: Hashable) -> str:
-    """Return ``repr(subject)`` without the addresses of functions, which differ in each process."""
-    return re.sub(r" at 0x[0-9a-fA-F]+", "", repr(subject))
-
-
-@cache
-def _source_digest() -> str:
-    return _digest()
-
-
-def _digest() -> str:
-    """Return a digest of all source files of ``poqi_core`` and ``poqi_checker``."""
-    read = sha256()
-    for folder in (*poqi_core.__path__, *poqi_checker.__path__):
-        for file in sorted(Path(folder).rglob("*.py")):
-            read.update(file.read_bytes())
-    return read.hexdigest()
-
-
 Thing = TypeVar("Thing")
 
 ChangeOfEvent: TypeAlias = Callable[[Event, Random], Event]
@@ -495,3 +438,8 @@ def _renamed(thing: object, names: Sequence[Label]) -> object:
         if field.name in _NAMING
     }
     return replace(thing, **changes) if changes else thing
+
+
+def results_in(outputs: Iterable[Output]) -> list[Output]:
+    """Return the messages, decisions and other results among the outputs of a step."""
+    return [output for output in outputs if not isinstance(output, (AppliedRule, IgnoredEvent))]

@@ -1,7 +1,7 @@
 """Test the symmetries that searches rely on.
 
-Nodes only compare labels, and ignore the rewards that messages quote.  Outcomes depend only on how
-many nodes predict each label.  Of the signers of a certificate, only the number matters.
+Nodes only compare labels, and ignore the rewards that messages quote.  Outcomes do not depend on
+the order of the nodes.
 """
 
 from collections.abc import Sequence
@@ -11,15 +11,11 @@ from random import Random
 
 from poqi_checker.poqi_protocol.assumptions.sampling import (
     LABELS,
-    Walk,
-    cached_on_disk,
     is_alike,
-    passes_on_random_walks,
     renamed,
     unchanged,
 )
-from poqi_checker.poqi_protocol.monolithic.signers import anonymous_message, anonymous_output
-from poqi_checker.poqi_protocol.outcomes import possible_outcomes
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import (
@@ -33,7 +29,6 @@ from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.node.state import Conflict
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_core.protocols.published import resolve_conflict
-from poqi_core.step import step
 
 _REWARDS = (Fraction(1), Fraction(1000))
 """The rewards that the test puts into messages."""
@@ -119,23 +114,6 @@ def _settled(
 
 
 @cached_on_disk
-def counts_answers(config: Config) -> bool:
-    """Return whether permuting the nodes' predictions leaves the possible outcomes unchanged.
-
-    The test tries 20 random patterns.
-    """
-    random = Random(0)
-    for _ in range(20):
-        labels, absent = random.choice((2, 3, LABELS)), config.nodes - config.evidence_size
-        said: list[Label | None] = [None] * random.randint(0, absent)
-        said += (random.randrange(ABSTAINS, labels) for _ in range(config.nodes - len(said)))
-        exchanged = random.sample(said, len(said))
-        if possible_outcomes(config, tuple(said)) != possible_outcomes(config, tuple(exchanged)):
-            return False
-    return True
-
-
-@cached_on_disk
 def ignores_order_of_nodes(config: Config) -> bool:
     """Return whether the outcome of evidence stays the same if the nodes are renumbered.
 
@@ -160,21 +138,3 @@ def ignores_order_of_nodes(config: Config) -> bool:
         if found[0] != found[1]:
             return False
     return True
-
-
-@cached_on_disk
-def counts_signers(config: Config) -> bool:
-    """Return whether nodes only count the signers of a certificate, ignoring their identity."""
-
-    def trial(walk: Walk, random: Random) -> bool:
-        copy = walk.state
-        for event in walk.events():
-            walk.state, outputs = step(walk.config, walk.state, event)
-            if isinstance(event, Received):
-                event = replace(event, message=anonymous_message(event.message))
-            copy, said = step(walk.config, copy, event)
-            if list(map(anonymous_output, outputs)) != list(map(anonymous_output, said)):
-                return False
-        return True
-
-    return not config.has_ballots or passes_on_random_walks(config, trial)

@@ -18,9 +18,9 @@ from poqi_checker.poqi_protocol.compositional.search import (
     OneSampleSearch,
 )
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
-from poqi_checker.poqi_protocol.declared_parts import guarded
-from poqi_checker.poqi_protocol.planner.counterexamples import violates
-from poqi_checker.poqi_protocol.planner.verdicts import Finding, SearchResult, Status
+from poqi_checker.poqi_protocol.results.counterexamples import violates
+from poqi_checker.poqi_protocol.results.declared_parts import guarded
+from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
 from poqi_core.config import Config
 from poqi_core.history import FACETS_OF_VIEWS, Record
 from poqi_core.messages.prediction import Label

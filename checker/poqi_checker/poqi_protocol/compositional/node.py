@@ -15,6 +15,7 @@ from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import check_budget
+from poqi_checker.poqi_protocol.assumptions.sampling import results_in
 from poqi_core.config import Config
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
 from poqi_core.messages.message_content import (
@@ -28,7 +29,7 @@ from poqi_core.messages.message_types import LABEL_MESSAGES, view_of
 from poqi_core.messages.prediction import Label
 from poqi_core.node.counted_messages import Tally
 from poqi_core.node.state import NodeState, initial
-from poqi_core.node.step_outputs import AppliedRule, Decided, IgnoredEvent, Output, Send
+from poqi_core.node.step_outputs import Decided, Output, Send
 from poqi_core.step import step
 
 _PRIMARY = 0
@@ -413,11 +414,6 @@ def _rejection(after: NodeState) -> Leave:
 def only_counts(before: NodeState, after: NodeState, outputs: Iterable[Output]) -> bool:
     """Return whether a step did nothing but add the sender of a message to a count."""
     return not results_in(outputs) and uncounted(after) == uncounted(before)
-
-
-def results_in(outputs: Iterable[Output]) -> list[Output]:
-    """Return the messages, decisions and other results among the outputs of a step."""
-    return [output for output in outputs if not isinstance(output, (AppliedRule, IgnoredEvent))]
 
 
 def uncounted(state: NodeState) -> NodeState:

@@ -7,7 +7,7 @@ and names the first premise that the code breaks (``docs/design/reductions.md``,
 That is done once for each *kind* of view (:func:`_kind`), such as "the last view before a conflict,
 at the primary, while an earlier conflict sample waits".  Views of one kind differ only in the
 numbers of nodes and views, in labels and in rewards.  Random events test that these make no
-difference (:mod:`..assumptions.independence`).
+difference (:mod:`.independence`).
 """
 
 from collections import Counter
@@ -18,7 +18,7 @@ from itertools import product
 from typing import NamedTuple
 
 from poqi_checker.budget import bounded_by
-from poqi_checker.poqi_protocol.assumptions.sampling import LABELS, cached_on_disk
+from poqi_checker.poqi_protocol.assumptions.sampling import LABELS, results_in
 from poqi_checker.poqi_protocol.compositional.node import (
     EndlessViewError,
     Leave,
@@ -26,11 +26,11 @@ from poqi_checker.poqi_protocol.compositional.node import (
     Sent,
     ViewEvent,
     only_counts,
-    results_in,
     tabulate,
     uncounted,
 )
 from poqi_checker.poqi_protocol.compositional.transitions import concrete_events, ways_to_leave
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_core.config import Config
 from poqi_core.history import EVERY_FACET, Facet, Record, extend_record
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut

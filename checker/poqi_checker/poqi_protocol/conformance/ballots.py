@@ -15,6 +15,7 @@ from functools import cache
 
 from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS, BallotEvents
 from poqi_checker.poqi_protocol.conformance.exploration import NodeModel, NotAllowedError
+from poqi_checker.poqi_protocol.conformance.guards import GUARDS, is_true
 from poqi_checker.poqi_protocol.conformance.knowledge import (
     EVERY_BALLOT,
     NO_LOCK,
@@ -27,7 +28,6 @@ from poqi_checker.poqi_protocol.conformance.knowledge import (
     own_past,
 )
 from poqi_checker.poqi_protocol.conformance.settling import Settling, check_state
-from poqi_checker.poqi_protocol.proofs.guards import GUARDS, is_true
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.messages.message_types import (

@@ -1,8 +1,8 @@
 """A step that a proof does not allow, and the bounds of the check, in words."""
 
 from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS
-from poqi_checker.poqi_protocol.conformance.exploration import ForbiddenStep
 from poqi_checker.poqi_protocol.conformance.link import MOST_NODES, explored_config
+from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_core.config import Config
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.text.steps import delivery_in_words

@@ -3,9 +3,9 @@
 from abc import ABC, abstractmethod
 from collections.abc import Hashable, Iterator, Sequence
 from fractions import Fraction
-from typing import NamedTuple
 
 from poqi_checker.budget import check_budget
+from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_core.config import Config
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState, initial
@@ -21,21 +21,6 @@ _MOST_STATES = 50_000
 
 class NotAllowedError(Exception):
     """A step is not one of the proved model; the text says what the node does."""
-
-
-class ForbiddenStep(NamedTuple):
-    """A step of one node that a proof does not allow.
-
-    Attributes:
-        start: the state in which the node begins.
-        events: the events that lead from there to the step; the last is that of the step itself.
-        reason: what the node does, as a sentence without its subject, such as "signs ...".
-    """
-
-    config: Config
-    start: NodeState
-    events: tuple[Event, ...]
-    reason: str
 
 
 class NodeModel(ABC):

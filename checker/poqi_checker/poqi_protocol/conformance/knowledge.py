@@ -11,7 +11,7 @@ from itertools import pairwise
 from typing import NamedTuple, TypeAlias
 
 from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS
-from poqi_checker.poqi_protocol.proofs.guards import GUARDS, is_true
+from poqi_checker.poqi_protocol.conformance.guards import GUARDS, is_true
 from poqi_core.config import Config
 from poqi_core.messages.message_types import (
     BallotChange,

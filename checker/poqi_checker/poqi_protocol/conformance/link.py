@@ -4,16 +4,16 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import NamedTuple
 
-from poqi_checker.poqi_protocol.assumptions.sampling import cached_on_disk
 from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS
 from poqi_checker.poqi_protocol.conformance.ballots import BallotModel
 from poqi_checker.poqi_protocol.conformance.broadcast import BroadcastModel
 from poqi_checker.poqi_protocol.conformance.exploration import (
     SAMPLES,
-    ForbiddenStep,
     NodeModel,
     first_forbidden_step,
 )
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk
+from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_core.config import Config
 from poqi_core.node.state import initial
 

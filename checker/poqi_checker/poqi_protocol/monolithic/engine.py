@@ -11,21 +11,21 @@ from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables, acyclic
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
-from poqi_checker.poqi_protocol.assumptions.independence import (
-    ignored_events_have_no_effect,
-    lets_votes_wait,
-)
-from poqi_checker.poqi_protocol.assumptions.symmetry import counts_signers
 from poqi_checker.poqi_protocol.monolithic.observers import (
     Facts,
     PropertyObserver,
     RecordObserver,
     SignedObserver,
 )
+from poqi_checker.poqi_protocol.monolithic.premises import (
+    counts_signers,
+    ignored_events_have_no_effect,
+    lets_votes_wait,
+)
 from poqi_checker.poqi_protocol.monolithic.rounds import LockStepStateSpace, LockStepTables
 from poqi_checker.poqi_protocol.monolithic.signers import with_real_signers
 from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem, PossibleEvent
-from poqi_checker.poqi_protocol.planner.verdicts import Finding, SearchResult, Status
+from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
 from poqi_checker.question import Question
 from poqi_checker.system import Exploration, Seen, ViolatingRun
 from poqi_core.node.state import NodeState

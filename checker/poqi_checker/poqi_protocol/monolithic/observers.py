@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple, Protocol
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.declared_parts import guarded
+from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.system import Observer, Seen
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.messages.message_types import Message

@@ -16,7 +16,7 @@ from typing import Generic, NamedTuple, TypeAlias, TypeVar
 from poqi_checker.budget import check_budget, count_work
 from poqi_checker.engine.search import StateSpace, Successors
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.monolithic.observers import Facts, observed_outputs
 from poqi_checker.poqi_protocol.monolithic.signers import anonymous_output, anonymous_state
 from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem

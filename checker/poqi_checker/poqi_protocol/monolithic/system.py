@@ -2,7 +2,7 @@
 
 Each honest node is a process, and takes its steps with the protocol's own code
 (:func:`poqi_core.step.step`).  Faulty nodes are not processes: each message that they could send is
-an event that can happen at any time (:mod:`.byzantine`).  Nodes do not crash here, since a
+an event that can happen at any time (:mod:`..adversary`).  Nodes do not crash here, since a
 crash is indistinguishable from a delay.  Crashes are explored in lock-step rounds.
 
 States that differ only in who signed a certificate are merged (:mod:`.signers`).
@@ -16,7 +16,7 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import count_work
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.monolithic.observers import (
     OBSERVED_OUTPUTS,
     Facts,

@@ -16,11 +16,11 @@ from random import Random
 
 from poqi_checker.budget import Budget, ExhaustedError, Work, bounded_by, check_budget, count_work
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.byzantine import EvidenceAdversary
+from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.compositional.conditions import composes
-from poqi_checker.poqi_protocol.planner.counterexamples import without_needless_events
 from poqi_checker.poqi_protocol.planner.engines import searched_together
 from poqi_checker.poqi_protocol.planner.lagging import LaggingRun, can_lag
+from poqi_checker.poqi_protocol.results.counterexamples import without_needless_events
 from poqi_checker.question import Question
 from poqi_core.messages.message_types import Evidence
 from poqi_core.node.state import initial

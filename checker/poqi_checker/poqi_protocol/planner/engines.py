@@ -18,15 +18,15 @@ from typing import NamedTuple
 
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.broadcast_search import searches_broadcast
 from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.compositional.engine import engine_for
-from poqi_checker.poqi_protocol.evidence import (
+from poqi_checker.poqi_protocol.evidence.broadcast_search import searches_broadcast
+from poqi_checker.poqi_protocol.evidence.engine import (
     EvidenceEngine,
     agreement_is_proved,
     evidence_first_applies,
 )
-from poqi_checker.poqi_protocol.planner.verdicts import (
+from poqi_checker.poqi_protocol.results.verdicts import (
     Finding,
     InstanceResult,
     SearchResult,

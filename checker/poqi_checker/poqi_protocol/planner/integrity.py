@@ -6,12 +6,10 @@ from functools import partial
 from statistics import mode
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
+from poqi_checker.composable import has_separate_views
 from poqi_checker.instance import Instance, largest_agreement
 from poqi_checker.poqi_protocol.compositional.alone import finishes_samples_once
-from poqi_checker.poqi_protocol.compositional.conditions import (
-    has_separate_views,
-    obstacle_in_rules,
-)
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.question import Question
 from poqi_core.properties import Predicted, Records, Violation, property_named
 
@@ -53,7 +51,7 @@ def _labels_in(instance: Instance) -> int:
 def _somebody_decides(question: Question, instances: Sequence[Instance], budget: Budget) -> bool:
     """Return whether an honest node decides in one of some random runs of ``question``."""
     # Lazy import: most questions draw no random run.
-    from poqi_checker.poqi_protocol.simulation.run import random_run
+    from poqi_checker.poqi_protocol.adversary.simulation import random_run
 
     for asked, honest, number in _runs_to_try(question, instances):
         if not budget.spend(0, 0):

@@ -11,7 +11,7 @@ from random import Random
 
 from poqi_checker.budget import check_budget, count_work
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import LABEL_MESSAGES, view_of

@@ -22,8 +22,7 @@ from random import Random
 from poqi_checker.budget import Budget, Limits, Resource
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.conditions import composes
-from poqi_checker.poqi_protocol.evidence import EvidenceEngine, evidence_first_applies
-from poqi_checker.poqi_protocol.planner.counterexamples import Rank, confirm, rank_of
+from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine, evidence_first_applies
 from poqi_checker.poqi_protocol.planner.directed import directed_properties
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.engines import (
@@ -33,8 +32,10 @@ from poqi_checker.poqi_protocol.planner.engines import (
     engine_of_verdict,
 )
 from poqi_checker.poqi_protocol.planner.integrity import INTEGRITY, integrity_holds
-from poqi_checker.poqi_protocol.planner.vacuity import vacuity_of
-from poqi_checker.poqi_protocol.planner.verdicts import (
+from poqi_checker.poqi_protocol.planner.workers import Share, results_in_order
+from poqi_checker.poqi_protocol.results.counterexamples import Rank, confirm, rank_of
+from poqi_checker.poqi_protocol.results.vacuity import vacuity_of
+from poqi_checker.poqi_protocol.results.verdicts import (
     UNSETTLED,
     InstanceResult,
     PropertyResult,
@@ -43,7 +44,6 @@ from poqi_checker.poqi_protocol.planner.verdicts import (
     result_without_run,
     violated,
 )
-from poqi_checker.poqi_protocol.planner.workers import Share, results_in_order
 from poqi_checker.progress import Progress, WorkerProgress
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict

@@ -4,10 +4,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
+from poqi_checker.poqi_protocol.adversary.simulation import simulate
 from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS
-from poqi_checker.poqi_protocol.planner.counterexamples import confirm, without_needless_events
-from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult, QuestionResult, violated
-from poqi_checker.poqi_protocol.simulation.run import simulate
+from poqi_checker.poqi_protocol.results.counterexamples import confirm, without_needless_events
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult, violated
 from poqi_checker.question import Question
 from poqi_checker.random_runs import Series
 from poqi_checker.verdict import Verdict

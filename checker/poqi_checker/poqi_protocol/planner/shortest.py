@@ -13,7 +13,7 @@ from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.bounds import LowerBounds, can_be_bounded
 from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
-from poqi_checker.poqi_protocol.planner.verdicts import PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
 from poqi_core.properties import Property

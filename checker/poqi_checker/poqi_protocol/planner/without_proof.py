@@ -11,11 +11,11 @@ from dataclasses import replace
 
 from poqi_checker.budget import Budget, ExhaustedError
 from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS
-from poqi_checker.poqi_protocol.conformance.exploration import ForbiddenStep
-from poqi_checker.poqi_protocol.planner.counterexamples import confirm
 from poqi_checker.poqi_protocol.planner.directed import DirectedSearch, directed_properties
 from poqi_checker.poqi_protocol.planner.second_opinion import RandomBatch
-from poqi_checker.poqi_protocol.planner.verdicts import (
+from poqi_checker.poqi_protocol.results.counterexamples import confirm
+from poqi_checker.poqi_protocol.results.verdicts import (
+    ForbiddenStep,
     PropertyResult,
     QuestionResult,
     unanswered,

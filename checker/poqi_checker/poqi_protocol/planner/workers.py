@@ -10,7 +10,7 @@ from typing import TypeAlias
 
 from poqi_checker.budget import Budget
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.planner.verdicts import InstanceResult
+from poqi_checker.poqi_protocol.results.verdicts import InstanceResult
 from poqi_checker.progress import SharedProgress, WorkerProgress, report_progress
 from poqi_common.interrupt import interrupted
 from poqi_common.parallel import fork_context, in_order

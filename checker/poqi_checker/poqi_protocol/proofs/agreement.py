@@ -5,7 +5,7 @@ z3 shows that every action of the model preserves the invariant, and that it imp
 The model covers one sample.  A state records what honest nodes have signed, and an action adds a
 signature.  Leaders, timers and each node's current ballot are abstracted away, since agreement does
 not depend on them.  Faulty nodes can propose anything, so only the honest members of a quorum
-count.  The guards of the actions are in :mod:`.guards`, and :mod:`..conformance` checks that the
+count.  The guards of the actions are in :mod:`..conformance`, which also checks that the
 protocol's code takes only steps of this model.
 
 The only assumption about quorums is that two of them share an honest node.  :mod:`.quorums`
@@ -22,7 +22,7 @@ from dataclasses import dataclass
 
 import z3
 
-from poqi_checker.poqi_protocol.proofs import guards
+from poqi_checker.poqi_protocol.conformance import guards
 from poqi_checker.poqi_protocol.proofs.solver import Query, Theorem
 
 NODE, QUORUM, BALLOT = map(z3.DeclareSort, ("Node", "Quorum", "Ballot"))

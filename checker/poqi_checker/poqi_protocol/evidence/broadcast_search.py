@@ -2,14 +2,14 @@
 
 The search covers one sample, and is split by author: every honest node broadcasts every label once,
 and the liars try all lies beside one of these patterns.  That is enough, since a node treats each
-author and each sample by itself.  :mod:`.conformance.broadcast` checks this on the code.
+author and each sample by itself.  :mod:`..conformance.broadcast` checks this on the code.
 """
 
 from collections.abc import Iterator
 
 from poqi_checker.budget import Budget, ExhaustedError
-from poqi_checker.poqi_protocol.assumptions.sampling import cached_on_disk
-from poqi_checker.poqi_protocol.planner.verdicts import Status
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk
+from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.question import Question, properties_named
 from poqi_core.messages.prediction import ABSTAINS
 

@@ -21,11 +21,11 @@ from operator import or_
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
-from poqi_checker.poqi_protocol.byzantine import EvidenceAdversary
 from poqi_checker.poqi_protocol.conformance.link import forbidden_step, treats_samples_alone
-from poqi_checker.poqi_protocol.declared_parts import guarded
-from poqi_checker.poqi_protocol.planner.verdicts import Finding, SearchResult, Status
+from poqi_checker.poqi_protocol.results.declared_parts import guarded
+from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
 from poqi_checker.question import Question
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.node.state import NodeState, initial

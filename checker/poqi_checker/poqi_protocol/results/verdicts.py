@@ -7,10 +7,27 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import Resource
 from poqi_checker.instance import Instance, pattern_text
-from poqi_checker.poqi_protocol.conformance.exploration import ForbiddenStep
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
+from poqi_core.config import Config
+from poqi_core.messages.events import Event
+from poqi_core.node.state import NodeState
 from poqi_core.runs.run import Run
+
+
+class ForbiddenStep(NamedTuple):
+    """A step of one node that a proof does not allow.
+
+    Attributes:
+        start: the state in which the node begins.
+        events: the events that lead from there to the step; the last is that of the step itself.
+        reason: what the node does, as a sentence without its subject, such as "signs ...".
+    """
+
+    config: Config
+    start: NodeState
+    events: tuple[Event, ...]
+    reason: str
 
 
 @dataclass(frozen=True)

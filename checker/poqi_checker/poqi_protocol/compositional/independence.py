@@ -1,40 +1,18 @@
-"""Test that views, ignored events and waiting votes have no effect where searches assume none.
+"""Test on random events that views are independent, as the ``composed`` engine assumes.
 
-- The ``composed`` engine simulates only view 0, and one node of those that predict the same label.
-  In the test, a node gets random events in any view.  A copy gets the same events translated to
-  view 0, with labels and nodes renumbered.  Both must send and decide the same.
-- Searches skip an event that a node has ignored, forever or until its next view, sample or ballot.
-  The test delivers such events anyway, and the node must still do nothing.
-- Searches defer the votes (prepares and commits) of faulty nodes until they can complete a quorum.
-  The test checks that a vote has no effect before that.
+The engine simulates only view 0, and one node of those that predict the same label.  In the test,
+a node gets random events in any view.  A copy gets the same events translated to view 0, with
+labels and nodes renumbered.  Both must send and decide the same.
 """
 
 from collections import Counter
-from collections.abc import Hashable, Iterable, Sequence
-from dataclasses import replace
+from collections.abc import Iterable, Sequence
 from itertools import chain
 from random import Random
 
-from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.assumptions.sampling import (
-    Walk,
-    cached_on_disk,
-    passes_on_random_walks,
-)
-from poqi_checker.poqi_protocol.compositional.node import (
-    only_counts,
-    representative,
-    results_in,
-    within_a_view,
-)
-from poqi_checker.poqi_protocol.monolithic.signers import anonymous_output
-from poqi_checker.poqi_protocol.monolithic.system import (
-    HonestMessage,
-    PoqiSystem,
-    PossibleEvent,
-    can_wait,
-)
-from poqi_checker.system import Ignored, Outcome
+from poqi_checker.poqi_protocol.assumptions.sampling import Walk, passes_on_random_walks
+from poqi_checker.poqi_protocol.compositional.node import only_counts, representative, within_a_view
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_core.config import Config
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
 from poqi_core.messages.message_content import MessageContent, content_of, exchanged, message_of
@@ -187,95 +165,3 @@ def _said(outputs: Iterable[Output], view: int, sample: int) -> Counter[object]:
             case Rejected() if output.view == view:
                 said["rejected"] += 1
     return said
-
-
-_EVER = 10**6
-"""A bound on views and ballots that is too high to be reached in this test."""
-
-
-@cached_on_disk
-def ignored_events_have_no_effect(config: Config) -> bool:
-    """Test on random runs whether a node that has ignored an event ignores its repeats, too."""
-    return passes_on_random_walks(replace(config, proofs=0), _ignores_repeated_events)
-
-
-def _ignores_repeated_events(walk: Walk, random: Random) -> bool:
-    config, node = walk.config, walk.node
-    predicted = ((0,) * config.nodes,) * (config.samples or 1)
-    system = PoqiSystem(Instance(config, predicted, _EVER, ballots=_EVER))
-    ignored: list[tuple[Hashable, PossibleEvent]] = []
-    """The events that the node must ignore, as ``(stage, event)`` pairs.
-
-    An event must be ignored as long as the node is in that stage (see :meth:`.PoqiSystem.stage`).
-    A stage of None means that the event must be ignored forever.
-    """
-
-    def has_effect(possible: PossibleEvent) -> bool:
-        return isinstance(system.step(node, walk.state, possible), Outcome)
-
-    for event in walk.events():
-        stage, slots = system.stage(node, walk.state), system.slots(node, walk.state)
-        again = [possible for when, possible in ignored if when in (None, stage)]
-        if again and has_effect(random.choice(again)):
-            return False
-        # Searches skip messages for other views, ballots and samples, so these must have no effect.
-        elsewhere = PossibleEvent(walk.elsewhere(), None)
-        if slots is None or system.slot(elsewhere) not in slots:
-            if has_effect(elsewhere):
-                return False
-        possible = PossibleEvent(event, None)
-        answer = system.step(node, walk.state, possible)
-        if isinstance(answer, Outcome):
-            if slots is not None and system.slot(possible) not in slots:
-                return False
-            walk.state = answer.state
-            stage = system.stage(node, walk.state)
-            answer = system.step(node, walk.state, possible)
-        if answer is Ignored.LASTING:
-            ignored.append((stage, possible))
-        if isinstance(event, Received):
-            packet = HonestMessage(event.sender, (node,), event.message)
-            if not system.heeds(node, walk.state, packet):
-                ignored.append((None, possible))
-    return True
-
-
-@cached_on_disk
-def lets_votes_wait(config: Config) -> bool:
-    """Return whether votes (prepares and commits) have no effect until they form a quorum."""
-    return config.has_broadcast or passes_on_random_walks(config, _acts_alike_with_late_votes)
-
-
-def _acts_alike_with_late_votes(walk: Walk, random: Random) -> bool:
-    """Return whether a copy of the node behaves identically if liars' votes are delayed.
-
-    The node gets random events.  The copy gets the same events, except that each vote of a faulty
-    node is held back until the vote can complete a quorum.
-    """
-    config, copy = walk.config, walk.state
-    liars = random.sample(walk.peers, min(config.faults, len(walk.peers)))
-    faulty, held = sum(1 << liar for liar in liars), list[Received]()
-    for event in walk.events():
-        before = walk.state
-        walk.state, outputs = step(config, before, event)
-        told: tuple[Output, ...] = ()
-        if isinstance(event, Received) and event.sender in liars and not _results(outputs):
-            if walk.state != before:
-                held.append(event)
-        else:
-            copy, told = step(config, copy, event)
-        while due := [vote for vote in held if not can_wait(config, faulty, copy, vote)]:
-            held.remove(due[0])
-            copy, more = step(config, copy, due[0])
-            told += more
-        if _results(outputs) != _results(told):
-            return False
-    return True
-
-
-def _results(outputs: Iterable[Output]) -> Counter[Output]:
-    """Return the messages, decisions and other results of a step as a multiset.
-
-    Signers of certificates are anonymised, since only their number matters.
-    """
-    return Counter(map(anonymous_output, results_in(outputs)))

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.planner.verdicts import Finding, Status
+from poqi_checker.poqi_protocol.results.verdicts import Finding, Status
 from poqi_core.properties import EVERY_PROPERTY, Property
 
 

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from poqi_checker.budget import ExhaustedError
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.simulation.adversary import (
+from poqi_checker.poqi_protocol.adversary.forger import (
     UNSURE_IS_LOST,
     Forger,
     draw_instance,

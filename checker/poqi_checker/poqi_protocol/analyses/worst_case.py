@@ -23,14 +23,15 @@ from itertools import combinations, product, repeat
 from random import Random
 
 from poqi_checker.instance import Instance, Pattern, QuestionError
-from poqi_checker.poqi_protocol.assumptions.sampling import cached_on_disk
-from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels, counts_answers
+from poqi_checker.poqi_protocol.analyses.outcomes import counts_answers, possible_outcomes
+from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
 from poqi_checker.poqi_protocol.compositional.liveness import BlockedNodes
 from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.conformance.link import forbidden_step
-from poqi_checker.poqi_protocol.outcomes import possible_outcomes
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_checker.question import Question
 from poqi_core.config import Config
 from poqi_core.messages.message_types import SignedPrediction
@@ -134,6 +135,8 @@ class PublishedProtocol:
                 readings; the message says why.
         """
         question = Question(nodes, faults, readings, engine="composed", byzantine=())
+        if obstacle := obstacle_to_composition(question):
+            raise QuestionError(obstacle)
         if readings.reward_when != "decided":
             raise QuestionError(
                 f"samples cannot be certified with reward_when={readings.reward_when}, as rewards "

@@ -2,12 +2,15 @@
 
 from fractions import Fraction
 from itertools import product
+from random import Random
 from typing import NamedTuple
 
 from poqi_checker.instance import Pattern
+from poqi_checker.poqi_protocol.assumptions.sampling import LABELS
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_core.config import Config
 from poqi_core.messages.message_types import SignedPrediction
-from poqi_core.messages.prediction import Label
+from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.node.step_outputs import Conflicted, Decided
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 
@@ -50,3 +53,20 @@ def possible_outcomes(config: Config, said: Pattern) -> PossibleOutcomes:
             decided.add(last.label)
         conflict |= any(isinstance(fact, Conflicted) for fact in facts)
     return PossibleOutcomes(frozenset(decided), conflict)
+
+
+@cached_on_disk
+def counts_answers(config: Config) -> bool:
+    """Return whether permuting the nodes' predictions leaves the possible outcomes unchanged.
+
+    The test tries 20 random patterns.
+    """
+    random = Random(0)
+    for _ in range(20):
+        labels, absent = random.choice((2, 3, LABELS)), config.nodes - config.evidence_size
+        said: list[Label | None] = [None] * random.randint(0, absent)
+        said += (random.randrange(ABSTAINS, labels) for _ in range(config.nodes - len(said)))
+        exchanged = random.sample(said, len(said))
+        if possible_outcomes(config, tuple(said)) != possible_outcomes(config, tuple(exchanged)):
+            return False
+    return True

@@ -7,18 +7,15 @@ search runs without that reduction, and a note tells the user.
 
 from collections.abc import Iterator
 
-from poqi_checker.poqi_protocol.assumptions.independence import ignored_events_have_no_effect
+from poqi_checker.composable import is_composable, unmet_condition
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels, ignores_quotes
-from poqi_checker.poqi_protocol.compositional.conditions import (
-    is_composable,
-    obstacle_in_rules,
-    unmet_condition,
-)
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
-from poqi_checker.poqi_protocol.evidence import is_split_unsound
+from poqi_checker.poqi_protocol.evidence.engine import is_split_unsound
+from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.planner.integrity import can_follow_one_node
 from poqi_checker.poqi_protocol.planner.second_opinion import RANDOM
-from poqi_checker.poqi_protocol.planner.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.question import Question
 
 

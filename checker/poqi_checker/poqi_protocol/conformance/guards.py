@@ -1,10 +1,10 @@
 """The guards of the proved model: when an honest node may sign a prepare, a commit and so on.
 
-The guards are data, so that there is one copy of them.  :mod:`.agreement` gives them to z3, and
-:mod:`..conformance` evaluates them on the steps of the protocol's code, without z3.
+The guards are data, so that there is one copy of them.  :mod:`..proofs` gives them to z3, and
+:mod:`.ballots` evaluates them on the steps of the protocol's code, without z3.
 
 A variable is one letter, which also gives its sort: ``n`` and ``m`` are nodes, ``b`` to ``e`` are
-ballots, and ``v`` and ``w`` are evidence.  :mod:`.agreement` says what the relations mean.
+ballots, and ``v`` and ``w`` are evidence.  :mod:`..proofs` says what the relations mean.
 """
 
 from collections.abc import Collection, Mapping

@@ -13,7 +13,7 @@ from random import Random
 from typing import NamedTuple
 
 from poqi_checker.instance import Instance, Pattern
-from poqi_checker.poqi_protocol.byzantine import (
+from poqi_checker.poqi_protocol.adversary.byzantine import (
     BroadcastAdversary,
     EvidenceAdversary,
     accepted_forgeries,

@@ -1,0 +1,1 @@
+"""What liars can send: every message for the searches, and random runs."""

@@ -1,0 +1,1 @@
+"""The engine for the repaired protocols, whose nodes agree on evidence."""

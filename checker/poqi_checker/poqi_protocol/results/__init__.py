@@ -1,0 +1,1 @@
+"""What the engines return: verdicts, counterexamples, and the checks that have passed."""

@@ -1,1 +1,0 @@
-"""``poqi simulate``: random runs, for questions too large for exhaustive search."""
