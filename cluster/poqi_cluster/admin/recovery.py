@@ -5,7 +5,8 @@ client the new ``cluster.toml`` and ``epochs.json``.
 """
 
 import secrets
-from collections.abc import Collection, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -38,9 +39,17 @@ from poqi_cluster.membership.epochs import (
     write_epochs,
 )
 from poqi_cluster.membership.keys import write_first_keys
+from poqi_cluster.network.signatures import WireFormat
 from poqi_cluster.network.wire import StateFrame
-from poqi_cluster.storage.journal import JOURNAL, has_run, latest_entries, latest_writer
+from poqi_cluster.storage.journal import (
+    JOURNAL,
+    has_run,
+    latest_entries,
+    latest_unsigned_ballot,
+    latest_writer,
+)
 from poqi_cluster.storage.lock import lock_folder
+from poqi_cluster.storage.outdated import UnprovedMarkError
 from poqi_cluster.storage.records import MessageEntry
 from poqi_common.errors import CommandError
 from poqi_common.ownership import inherit_owner
@@ -87,12 +96,17 @@ def recover(folder: Path, model: str | None, without: Collection[int]) -> Recove
     before, copies = operator.cluster, operator.nodes()
     if _is_unused_recovery(operator):
         _check_that_a_quorum_is_lost(operator, copies)
-    states = _states_of_survivors(operator)
+    states, doubts = _states_of_survivors(operator)
     restored = {
         number: path
         for path, backup in backups.items()
         if (number := before.number_of(backup.key)) is not None and number not in states
     }
+    if doubts and len(states) < before.config.nodes_needed:
+        raise CommandError(
+            f"nothing was changed.  {doubts[0]}.  If too few nodes are left for that, move the "
+            f"folder out of {folder}, and repeat this command"
+        )
     if not states and not restored:
         raise CommandError(
             f"{folder} has no node with an undamaged journal; copy the folders of the nodes that "
@@ -151,35 +165,58 @@ def _is_unused_recovery(operator: Operator) -> bool:
     return not read_backups(operator.folder)
 
 
-def _states_of_survivors(operator: Operator) -> dict[int, StateFrame]:
+def _states_of_survivors(operator: Operator) -> tuple[dict[int, StateFrame], list[str]]:
     """Map each remaining node to its last state, and keep only these as the operator's originals.
 
     A node without its journal could contradict itself, so it counts as lost.  So does a folder that
     has never run, or whose node the others have heard from later than its journal says.  Such a
     folder is a copy, and its keys are also on the machine that was lost.
 
+    Returns:
+        The states, and a sentence for each folder that only an unproved mark calls an old copy.
+
     Raises:
         CommandError: a node is still running.
     """
-    states = {}
-    for number, node in operator.originals.items():
+    folders, states, marked = operator.originals, {}, {}
+    for number, node in folders.items():
         try:
             states[number] = last_state(node)
         except RunsError as error:
             raise CommandError(f"{error}; stop all nodes first") from None
+        except UnprovedMarkError as error:
+            marked[number] = str(error)
         except ClusterError:
             continue
-    outdated = {
-        entry.sender
-        for number in states
-        for entry in latest_entries(operator.originals[number].path)
-        if isinstance(entry, MessageEntry)
-        and entry.sender in states
-        and entry.frame.sample > states[entry.sender].sample
-    }
+    reached = _samples_reached(operator.cluster, [folders[number] for number in states])
+    states = {number: one for number, one in states.items() if one.sample >= reached[number]}
     # The settings of a copy must not reach new nodes either.
-    operator.originals = {number: operator.originals[number] for number in states.keys() - outdated}
-    return {number: states[number] for number in operator.originals}
+    operator.originals = {number: folders[number] for number in states}
+    doubts = []
+    for number, doubt in marked.items():
+        with suppress(ClusterError):  # A node whose journal is damaged is lost in any case.
+            end = latest_unsigned_ballot(folders[number].path / JOURNAL)
+            if end is None or end.state.sample >= reached[number]:
+                doubts.append(doubt)
+    return states, doubts
+
+
+def _samples_reached(cluster: ClusterDescription, witnesses: Iterable[NodeFolder]) -> Counter[int]:
+    """Return the sample that each node has reached, by its signature or by f+1 other journals."""
+    wire, reached = WireFormat(cluster), Counter[int]()
+    claims = defaultdict[int, Counter[int]](Counter)
+    for witness in witnesses:
+        for entry in reversed(latest_entries(witness.path)):
+            if not isinstance(entry, MessageEntry) or not 0 <= entry.sender < len(cluster.members):
+                continue
+            node, sample = entry.sender, entry.frame.sample
+            claims[node][witness.number] = max(claims[node][witness.number], sample)
+            if sample > reached[node] and wire.proves(wire.signature_of_sender(entry.frame), node):
+                reached[node] = sample
+    for node, claimed in claims.items():
+        vouched = sorted(claimed.values(), reverse=True)[cluster.faults :]
+        reached[node] = max([reached[node], *vouched])
+    return reached
 
 
 def _restore(

@@ -242,7 +242,7 @@ def _response(
             f"the keys of {address} differ from those in cluster.toml; the node was replaced, or "
             "belongs to another cluster"
         )
-    except (OSError, HTTPException, DecodeError, RecursionError) as error:
+    except (OSError, HTTPException, DecodeError, ValueError, RecursionError) as error:
         connection.close()
         return _no_response(address, reason_of(error))
     if isinstance(document, dict) and response.status == HTTPStatus.OK:

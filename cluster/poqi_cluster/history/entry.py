@@ -18,6 +18,7 @@ from poqi_cluster.history.tree import digest, leaf_bytes, read_leaf
 from poqi_cluster.inputs import batch_digest
 from poqi_cluster.network.signatures import has_signed, statement_hash
 from poqi_cluster.network.wire import (
+    MALFORMED,
     MOST_DECLARATIONS,
     BatchPart,
     Declaration,
@@ -107,7 +108,7 @@ class DecisionBody(Struct, array_like=True, frozen=True):
         return tuple(SignedPrediction(node, sample, Batch(batch, own)) for node, own in self.votes)
 
 
-class _Proof(Struct, array_like=True, frozen=True):
+class _Proof(Struct, array_like=True, frozen=True, forbid_unknown_fields=True):
     """The quorum that has committed a batch, with the signatures of the votes and the commits."""
 
     ballot: int
@@ -187,7 +188,7 @@ def body_of(entry: HistoryEntry) -> MembersBody | DecisionBody | None:
         if leaf.begins_epoch:
             return msgpack.decode(entry.body, type=MembersBody)
         return msgpack.decode(entry.body, type=DecisionBody)
-    except MsgspecError as error:
+    except MALFORMED as error:
         raise ValueError(f"its content is not valid: {error}") from None
 
 
@@ -280,6 +281,14 @@ class EntryChecker:
         Raises:
             ValueError: the entry is not right; the message says how.
         """
+        try:
+            return self._check(entry, verified or Verified())
+        except (WireError, MsgspecError) as error:
+            raise ValueError(f"its votes or their signatures are not valid: {error}") from None
+        except MALFORMED as error:
+            raise ValueError(str(error)) from None
+
+    def _check(self, entry: HistoryEntry, verified: Verified) -> CheckedEntry:
         leaf, body = read_leaf(entry.leaf), check_form(entry, may_be_pruned=True)
         epoch = self._epochs.get(leaf.epoch)
         if not isinstance(body, DecisionBody):
@@ -290,17 +299,13 @@ class EntryChecker:
             return CheckedEntry(leaf, body, after=None if body is None else body.state)
         if epoch is None:
             return CheckedEntry(leaf, body)
-        verified = verified or Verified()
-        try:
-            evidence, proof = body.evidence(), msgpack.decode(entry.proof, type=_Proof)
-            committers = _committers(epoch, evidence, proof, verified)
-            if (epoch, entry.leaf) not in verified.states:
-                expected, after = _recomputed(epoch, body, evidence)
-                if expected != entry.leaf:
-                    raise ValueError("its labels do not follow from its votes")
-                verified.states[epoch, entry.leaf] = after
-        except (WireError, MsgspecError) as error:
-            raise ValueError(f"its votes or their signatures are not valid: {error}") from None
+        evidence, proof = body.evidence(), msgpack.decode(entry.proof, type=_Proof)
+        committers = _committers(epoch, evidence, proof, verified)
+        if (epoch, entry.leaf) not in verified.states:
+            expected, after = _recomputed(epoch, body, evidence)
+            if expected != entry.leaf:
+                raise ValueError("its labels do not follow from its votes")
+            verified.states[epoch, entry.leaf] = after
         return CheckedEntry(leaf, body, committers, verified.states[epoch, entry.leaf])
 
 

@@ -239,10 +239,12 @@ class Transfer:
             signed = SignedHead.of(frame.checkpoint)
             offer = offer._replace(head=signed.head, signers=signed.signers(cluster))
         grown = ledger.taken(SHA256, cluster.faults, store.end, offer)
+        for entry, one in zip(frame.entries, checked[: len(grown)], strict=False):
+            self._checker.learn(one)
+            if isinstance(one.body, DecisionBody) and not one.committers:
+                self._checker.check(entry)  # The keys of its epoch may be known by now.
         if grown and offer.base is not None:
             store.skip_to(offer.base)
-        for one in checked[: len(grown)]:
-            self._checker.learn(one)
         now = time.time()
         past = (structs.replace(entry, time=min(entry.time, now)) for entry in frame.entries)
         dated = (

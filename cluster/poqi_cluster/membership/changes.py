@@ -174,18 +174,35 @@ def approved_cluster(before: ClusterDescription, data: bytes) -> ClusterDescript
     """
     change = read_change(data)
     cluster = next_cluster(before, change)
-    signed, members = _approval(before, change.cluster), before.members
-    approving = [
-        node
-        for node, signature in change.approvals.items()
-        if 0 <= node < len(members) and has_signed(members[node].key, signed, signature)
-    ]
+    approving = _valid_approvals(before, change)
     if len(approving) < before.config.quorum:
         raise ClusterError(
-            f"{len(approving)} of {len(members)} nodes have approved the change; it needs "
+            f"{len(approving)} of {len(before.members)} nodes have approved the change; it needs "
             f"{before.config.quorum}"
         )
     return cluster
+
+
+def _valid_approvals(before: ClusterDescription, change: MemberChange) -> dict[int, bytes]:
+    signed, members = _approval(before, change.cluster), before.members
+    return {
+        node: signature
+        for node, signature in change.approvals.items()
+        if 0 <= node < len(members) and has_signed(members[node].key, signed, signature)
+    }
+
+
+def approved_part(before: ClusterDescription, data: bytes) -> bytes:
+    """Return a membership change without anything that its approvals do not cover.
+
+    Nodes accept a change only in this form, since they keep its bytes in ``epochs.json``.
+
+    Raises:
+        ClusterError: the change does not fit the cluster ``before``, or too few nodes approve it.
+    """
+    approved_cluster(before, data)
+    change = read_change(data)
+    return json.encode(MemberChange(change.cluster, _valid_approvals(before, change)))
 
 
 def change_request(change: bytes) -> tuple[bytes, bytes]:

@@ -10,12 +10,13 @@ or has old keys, so such a node requests them over HTTPS, like a client.
 """
 
 import asyncio
+import math
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from ssl import SSLContext
 
 from aiohttp import ClientError, ClientSession, ClientTimeout
-from msgspec import MsgspecError, Struct, json, structs
+from msgspec import Struct, json, structs
 
 from poqi_cluster.certificate import Certificate, CertificateError, result_hash, signers
 from poqi_cluster.config import ClusterDescription, Member, NodeFolder, read_cluster, write_cluster
@@ -23,7 +24,15 @@ from poqi_cluster.errors import ClusterError, trying_to
 from poqi_cluster.membership.changes import ACCEPTED, approved_cluster, change_request
 from poqi_cluster.network.names import LONGEST_LOOKUP
 from poqi_cluster.network.tls import client_context
-from poqi_cluster.network.wire import MemberChangesFrame, StateFrame, WireError, hashed, packed
+from poqi_cluster.network.wire import (
+    LARGEST_FRAME,
+    MALFORMED,
+    MemberChangesFrame,
+    StateFrame,
+    WireError,
+    hashed,
+    packed,
+)
 from poqi_cluster.storage.documents import FORMAT, read_json
 from poqi_common.fileio import write_file
 from poqi_core import initial
@@ -52,12 +61,11 @@ class EpochLink(Struct, frozen=True):
         certificate = self.certificate
         try:
             signers(before, certificate)
-        except CertificateError as error:
+            is_about_it = certificate.is_about(change_request(self.change)[0])
+            state = result_hash(*state_to_sign(self.state)).hex()
+        except (CertificateError, *MALFORMED) as error:
             raise ClusterError(f"the membership change is not proved: {error}") from None
-        is_about_it = certificate.is_about(change_request(self.change)[0])
-        is_about_state = certificate.results[-1:] == (
-            result_hash(*state_to_sign(self.state)).hex(),
-        )
+        is_about_state = certificate.results[-1:] == (state,)
         if not is_about_it or not is_about_state or certificate.labels != (ACCEPTED,):
             raise ClusterError(
                 "the membership change is not proved: the certificate is for a different change "
@@ -285,7 +293,7 @@ def read_proofs(frame: MemberChangesFrame, cluster: ClusterDescription) -> Seque
     try:
         links = json.decode(frame.links, type=tuple[EpochLink, ...])
         clusters_after(cluster, links)
-    except (ValueError, RecursionError, ClusterError) as error:
+    except (*MALFORMED, ClusterError) as error:
         raise WireError(str(error)) from None
     return links
 
@@ -299,7 +307,7 @@ async def missed_changes(folder: NodeFolder) -> Sequence[EpochLink]:
     """
     context = client_context(folder.cluster)
     head = {"Authorization": f"Bearer {folder.token}"}
-    async with ClientSession(timeout=_PATIENCE, headers=head) as session:
+    async with ClientSession(timeout=_PATIENCE, headers=head, auto_decompress=False) as session:
         others = (one for one in folder.cluster.members if one != folder.member)
         found = await asyncio.gather(*(_ask(session, context, folder, one) for one in others))
     return max(found, key=len, default=())
@@ -311,9 +319,11 @@ async def _ask(
     cluster = folder.cluster
     where = f"https://{member.http}/v1/members?since={cluster.epoch}"
     try:
-        async with session.get(where, ssl=context) as answer:
+        async with session.get(where, ssl=context, allow_redirects=False) as answer:
+            if (answer.content_length or math.inf) > LARGEST_FRAME:
+                return ()  # A faulty peer could fill the memory.
             links = json.decode(await answer.read(), type=_Members).links
         clusters_after(cluster, links)
-    except (ClientError, OSError, MsgspecError, ClusterError):
+    except (ClientError, OSError, ClusterError, *MALFORMED):
         return ()
     return links

@@ -68,7 +68,8 @@ def labels_from_numbers(answer: object, inputs: int, decimals: int) -> tuple[Lab
     numbers = np.array([np.nan if one is None else float(one) for one in said])
     steps = np.rint(numbers * 10.0**decimals)
     _warn_of_lost_digits(numbers, steps, decimals)
-    has_label = np.abs(steps) <= ZERO  # The comparison is false for NaN.
+    # The comparisons are false for NaN.  A median of LARGEST_LABEL would end the epoch.
+    has_label = (steps > LARGEST_LABEL - ZERO) & (steps <= ZERO)
     labels = np.where(has_label, steps, ABSTAINS - ZERO) + ZERO
     odd = [one for one, known in zip(said, has_label, strict=True) if one is not None and not known]
     return tuple(map(int, labels.tolist())), _reason_without_label(odd, decimals) if odd else ""
@@ -90,9 +91,12 @@ def _reason_without_label(without: Sequence[float], decimals: int) -> str:
     too_large = next((number for number in without if isfinite(number)), None)
     if too_large is None:
         return f"it gave NaN or infinity for {counted(len(without), 'input')}"
+    limit = f"largest possible number is {number_of(LARGEST_NUMBER, decimals):g}"
+    if too_large < 0:
+        limit = f"smallest possible number is {number_text(LARGEST_LABEL + 1, decimals)}"
     return (
-        f"it gave {too_large:g}, but with {decimals} decimals the largest possible number is "
-        f"{number_of(LARGEST_NUMBER, decimals):g}; create the cluster with fewer --decimals"
+        f"it gave {too_large:g}, but with {decimals} decimals the {limit}; create the cluster with "
+        "fewer --decimals"
     )
 
 

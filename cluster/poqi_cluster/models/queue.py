@@ -124,7 +124,10 @@ class _Call:
         except ClusterError as error:
             return str(error)
         self._began = time.monotonic()
-        inputs = cast("Inputs", np.concatenate([request.inputs for request in self.requests]))
+        try:
+            inputs = cast("Inputs", np.concatenate([request.inputs for request in self.requests]))
+        except ValueError as error:  # Arrays without elements can have axes of any length.
+            return str(error)
         if self.in_parts:
             return await self._model.classify(inputs, in_parts=True)
         return await self._model.classify(inputs)

@@ -13,12 +13,19 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import lru_cache
 
-from msgspec import DecodeError, json
+from msgspec import json
 from nacl.exceptions import BadSignatureError
 from nacl.signing import SigningKey, VerifyKey
 
 from poqi_cluster.config import ClusterDescription
-from poqi_cluster.network.wire import BatchPart, MessageFrame, SignedStatement, WireError, hashed
+from poqi_cluster.network.wire import (
+    MALFORMED,
+    BatchPart,
+    MessageFrame,
+    SignedStatement,
+    WireError,
+    hashed,
+)
 from poqi_core.messages.message_types import (
     EVIDENCE_MESSAGES,
     Evidence,
@@ -43,6 +50,9 @@ _MESSAGE_DECODERS: dict[str, json.Decoder[EvidenceMessage]] = {
     kind.__name__: json.Decoder(kind) for kind in EVIDENCE_MESSAGES
 }
 
+SIGNED_KINDS = {kind.__name__ for kind in EVIDENCE_MESSAGES if issubclass(kind, Statement)}
+"""Names of the message types that their sender signs.  The others only quote signatures."""
+
 
 @lru_cache(maxsize=16)
 def _evidence_hash(evidence: Evidence) -> bytes:
@@ -59,6 +69,14 @@ def _split(message: EvidenceMessage | Statement) -> tuple[bytes, bytes]:
         fields = {"node": message.node, "sample": message.sample, "ballot": message.ballot}
         return _evidence_hash(message.evidence), json.encode(fields | {"evidence": ()})
     return b"", json.encode(message)
+
+
+def canonical(
+    frame: MessageFrame, message: EvidenceMessage, parts: tuple[BatchPart, ...]
+) -> MessageFrame:
+    """Encode the decoded ``message`` of a frame again, with its signatures and these ``parts``."""
+    evidence, fields = _split(message)
+    return MessageFrame(frame.kind, frame.sample, fields, evidence, frame.signatures, parts)
 
 
 def _signed_statements(message: EvidenceMessage) -> Iterable[Statement]:
@@ -122,7 +140,7 @@ class WireFormat:
         """
         try:
             message = _MESSAGE_DECODERS[frame.kind].decode(frame.message)
-        except (DecodeError, KeyError) as error:
+        except (*MALFORMED, KeyError) as error:
             raise WireError(f"it is not a valid message: {error}") from None
         if message.sample != frame.sample:
             raise WireError("its message is about another sample")
@@ -159,12 +177,31 @@ class WireFormat:
         return self._signatures[signed]
 
     def signature_of_sender(self, frame: MessageFrame) -> SignedStatement:
-        """Return the sender's own signature in a frame, with the hash that the signature covers."""
-        signed = hashed(self._identity, frame.kind.encode(), frame.evidence, frame.message)
-        return SignedStatement(frame.sample, signed, b"".join(frame.signatures[:1]))
+        """Return the sender's own signature in a frame, with what the signature covers."""
+        signed, signature = self._hash_of(frame), b"".join(frame.signatures[:1])
+        return SignedStatement(
+            frame.sample, signed, signature, frame.kind, frame.message, frame.evidence
+        )
+
+    def _hash_of(self, shown: MessageFrame | SignedStatement) -> bytes:
+        return hashed(self._identity, shown.kind.encode(), shown.evidence, shown.message)
+
+    def proves(self, statement: SignedStatement, node: int) -> bool:
+        """Return whether ``statement`` proves that ``node`` has signed a message about its sample.
+
+        A valid signature alone does not: it may be about another sample or epoch, or an answer.
+        """
+        if statement.kind not in SIGNED_KINDS or statement.signed != self._hash_of(statement):
+            return False
+        try:
+            message = _MESSAGE_DECODERS[statement.kind].decode(statement.message)
+        except MALFORMED:
+            return False
+        is_signed = has_signed(self._keys[node], statement.signed, statement.signature)
+        return is_signed and message.sample == statement.sample
 
     def lacks_signature(self, statement: SignedStatement) -> bool:
-        """Return whether this node validly signed ``statement`` but no longer remembers it."""
+        """Return whether this node has made a signature, but knows it of no current message."""
         assert self._key is not None
         is_own = has_signed(bytes(self._key.verify_key), statement.signed, statement.signature)
         return is_own and statement.signed not in self._signatures

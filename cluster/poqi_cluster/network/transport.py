@@ -21,14 +21,21 @@ from time import monotonic
 from typing import NamedTuple, cast
 
 from aiohappyeyeballs import start_connection
-from msgspec import DecodeError, msgpack
+from msgspec import msgpack
 
 from poqi_cluster.config import NodeFolder, host_and_port
 from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.network.names import addresses_of
 from poqi_cluster.network.sockets import listen_for_nodes
 from poqi_cluster.network.tls import tls_context
-from poqi_cluster.network.wire import ALPN_NAME, LARGEST_FRAME, THIRD_FORMAT, Greeting, WireError
+from poqi_cluster.network.wire import (
+    ALPN_NAME,
+    LARGEST_FRAME,
+    MALFORMED,
+    THIRD_FORMAT,
+    Greeting,
+    WireError,
+)
 
 PIECE = 1 << 16
 """Size in bytes of the pieces into which longer frames are split."""
@@ -139,10 +146,12 @@ class Outgoing(_PeerConnection):
             return
         self._arrived += data
         ends = _LENGTH + int.from_bytes(self._arrived[:_LENGTH], "big")
-        if len(self._arrived) >= ends:
+        if ends > PIECE:  # A faulty peer could fill the memory.
+            self.greeted.set_exception(ConnectionError())
+        elif len(self._arrived) >= ends:
             try:
                 self.greeted.set_result(msgpack.decode(self._arrived[_LENGTH:ends], type=Greeting))
-            except DecodeError:
+            except MALFORMED:
                 self.greeted.set_exception(ConnectionError())
 
     def check_alive(self) -> None:
@@ -288,7 +297,7 @@ class Incoming(_PeerConnection):
                 self._pass_on(peer, data)
         elif not self._greeted:
             self._greeted = True  # Format compatibility is checked by the sending end.
-            with suppress(DecodeError):
+            with suppress(*MALFORMED):
                 self._their_epoch = msgpack.decode(data, type=Greeting).epoch
         elif data or not self.greets:
             self._pass_on(peer, data)

@@ -5,11 +5,12 @@ Clients send one or several inputs in a *request*, and nodes decide several requ
 of a batch.
 """
 
+import struct
 from fractions import Fraction
 from hashlib import blake2b
 from typing import Annotated, TypeAlias
 
-from msgspec import DecodeError, Meta, Struct, msgpack
+from msgspec import Meta, MsgspecError, Struct, msgpack
 
 from poqi_core import Config, NodeState, initial
 from poqi_core.version import __version__, too_new_error
@@ -33,6 +34,9 @@ HASH_BYTES = 32
 class WireError(Exception):
     """Error for a received message that no honest node would send."""
 
+
+MALFORMED = (MsgspecError, ValueError, ArithmeticError, RecursionError, struct.error)
+"""What Python raises when it decodes data that a faulty peer has made up, or computes with it."""
 
 LONGEST_NAME = 64
 """Maximum length of a client's name, in characters."""
@@ -89,8 +93,11 @@ class BatchFrame(Struct, array_like=True, frozen=True, tag=2):
     parts: tuple[BatchPart, ...]
 
 
-class InputsFrame(Struct, array_like=True, frozen=True, tag=3):
-    """Inputs of a request, as a serialized array whose first axis indexes them."""
+class InputsFrame(Struct, array_like=True, frozen=True, tag=3, forbid_unknown_fields=True):
+    """Inputs of a request, as a serialized array whose first axis indexes them.
+
+    Nodes keep its bytes and decode them again, so it may have nothing that they have not checked.
+    """
 
     kind: str
     """NumPy dtype string of the array, or a marker for JSON inputs or a membership change."""
@@ -180,12 +187,19 @@ class ForwardedFrame(Struct, array_like=True, frozen=True, tag=10):
 
 
 class SignedStatement(Struct, array_like=True, frozen=True):
-    """A node's signature on a message, with a hash in place of the message."""
+    """A node's signature on a message, as another node reports it.
+
+    The last three fields are those of the :class:`MessageFrame`.  PoQI 0.7 and earlier leave them
+    out, and then nothing shows that the signature is about ``sample``.
+    """
 
     sample: int
     signed: bytes
     """Hash of the message.  The signature covers this hash."""
     signature: bytes
+    kind: str = ""
+    message: bytes = b""
+    evidence: bytes = b""
 
 
 class KnownSignaturesFrame(Struct, array_like=True, frozen=True, tag=11):
@@ -309,7 +323,7 @@ def unpacked(data: bytes) -> Frame:
     """
     try:
         return _DECODER.decode(data)
-    except DecodeError as error:
+    except MALFORMED as error:
         raise WireError(str(error)) from None
 
 

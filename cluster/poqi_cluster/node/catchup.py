@@ -5,15 +5,17 @@ how often), and buffers messages about later batches meanwhile.
 
 After a restart, the peers report the latest signatures that they have seen from this node.  If the
 journal lacks one, it is an old copy and the node could contradict that signature, so it must stop.
-It signs nothing until enough peers have reported.  Peers forget these signatures when they restart,
-so the node notes the finding in its folder (:mod:`.outdated`).
+It believes a report that has the signed message, and one without it only from f+1 peers.  It signs
+nothing until enough peers have reported.  Peers forget these signatures when they restart, so the
+node notes the finding in its folder (:mod:`.outdated`).
 """
 
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable
 
 from poqi_cluster.config import NodeFolder
-from poqi_cluster.network.signatures import UnknownEvidenceError
+from poqi_cluster.monitoring.log import LOG
+from poqi_cluster.network.signatures import SIGNED_KINDS, UnknownEvidenceError
 from poqi_cluster.network.transport import Connections
 from poqi_cluster.network.wire import (
     THIRD_FORMAT,
@@ -28,11 +30,15 @@ from poqi_cluster.network.wire import (
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.storage.outdated import mark_outdated
 from poqi_cluster.storage.records import MessageEntry
-from poqi_core.messages.message_types import EVIDENCE_MESSAGES, BallotChange
-from poqi_core.messages.quoted_signatures import Statement
+from poqi_core.messages.message_types import BallotChange, DecisionProof
+from poqi_traces.text.words import node_names
 
 _MOST_EARLY = 64
 """Maximum number of early messages buffered per peer."""
+
+_MOST_JOURNALED = 64
+"""Maximum number of a peer's messages that get into the journal while this node stays in one
+ballot.  An honest peer has five at most in each ballot, and sends them again after a timeout."""
 
 
 class MissedDecisions:
@@ -56,6 +62,9 @@ class MissedDecisions:
         this node needs."""
         self._missing_from: dict[int, int] = {}
         """Lagging peer -> number of the first input whose decision it needs."""
+        self._journaled = Counter[int]()
+        """Peer -> number of its messages that had an effect in the ballot ``_journaled_in``."""
+        self._journaled_in: object = None
         self.must_ask = False
 
     def handle(self, sender: int, frame: MessageFrame) -> bool:
@@ -72,12 +81,23 @@ class MissedDecisions:
             self.must_ask = True
         elif frame.sample == sample:
             try:
-                return self._core.process(MessageEntry(sender, frame))
+                return self._process(sender, frame)
             except UnknownEvidenceError:
                 self._early[sender].append(frame)
         elif frame.kind == BallotChange.__name__:
             self._missing_from[sender] = frame.sample
         return False
+
+    def _process(self, sender: int, frame: MessageFrame) -> bool:
+        """Give a message to the protocol, unless its sender is about to fill the disk."""
+        ballot = frame.sample, self._core.state.ballots.ballot
+        if ballot != self._journaled_in:
+            self._journaled_in, self._journaled = ballot, Counter()
+        if self._journaled[sender] >= _MOST_JOURNALED and frame.kind != DecisionProof.__name__:
+            return False
+        has_effect = self._core.process(MessageEntry(sender, frame))
+        self._journaled[sender] += has_effect
+        return has_effect
 
     def retry_early_messages(self) -> bool:
         """Retry messages that came too early, if this node has advanced since the last try.
@@ -174,10 +194,6 @@ class Lag:
         return max(ahead[0] - self._core.state.sample, 0) if ahead else 0
 
 
-_STATEMENTS = {kind.__name__ for kind in EVIDENCE_MESSAGES if issubclass(kind, Statement)}
-"""Names of the message types for which a node remembers each peer's latest signature."""
-
-
 class JournalCheck:
     """Detector of an outdated journal: an old copy that lacks some of the node's signatures."""
 
@@ -187,11 +203,14 @@ class JournalCheck:
         """Peer number -> message type -> that peer's latest signature."""
         self._answered: set[int] = set()
         """Peers that have reported which of this node's signatures they have seen."""
-        self._is_outdated = False
+        self._claiming: set[int] = set()
+        """Peers that say that the journal lacks a signature, but have not proved it."""
+        self._finding = ""
+        """What shows that the journal is an old copy; "" as long as nothing does."""
 
     def note(self, sender: int, frame: MessageFrame) -> None:
         """Remember the latest signatures of another node, in case that node loses its journal."""
-        if frame.kind in _STATEMENTS:
+        if frame.kind in SIGNED_KINDS:
             known = self._signatures[sender]
             if any(frame.sample > before.sample for before in known.values()):
                 known.clear()
@@ -212,8 +231,24 @@ class JournalCheck:
 
     def compare(self, peer: int, frame: KnownSignaturesFrame) -> None:
         """Check that this node's journal contains each signature that ``peer`` has seen it make."""
-        self._is_outdated |= any(map(self._core.lacks_signature, frame.statements))
+        for statement in filter(self._core.lacks_signature, frame.statements[: len(SIGNED_KINDS)]):
+            if self._core.wire.proves(statement, self._folder.number):
+                self._finding = f"node {peer} has shown its signature on sample {statement.sample}"
+            elif peer not in self._claiming:
+                self._note_claim(peer)
         self._count_answer(peer)
+
+    def _note_claim(self, peer: int) -> None:
+        self._claiming.add(peer)
+        if len(self._claiming) > self._core.config.faults:
+            self._finding = f"{node_names(sorted(self._claiming))} have reported newer signatures"
+        else:
+            LOG.warning(
+                "node %d says that this node's journal is an old copy, but gives no proof: it is "
+                "faulty, or runs PoQI 0.7 or earlier.  Only if the folder was put back from a "
+                "copy, stop this node and give it new keys: poqi cluster replace",
+                peer,
+            )
 
     def _count_answer(self, peer: int) -> None:
         """Count ``peer`` as having reported; once enough peers have, this node may sign again."""
@@ -227,5 +262,5 @@ class JournalCheck:
         Raises:
             ClusterError: the journal is an old copy, or has lost its end.
         """
-        if self._is_outdated:
-            raise mark_outdated(self._folder)
+        if self._finding:
+            raise mark_outdated(self._folder, self._finding)

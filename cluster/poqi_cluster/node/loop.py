@@ -29,6 +29,7 @@ from poqi_cluster.history.tree import TILE
 from poqi_cluster.inputs import MOST_INPUTS, Inputs, batch_digest, read_inputs, request_of
 from poqi_cluster.membership.changes import (
     approved_cluster,
+    approved_part,
     cannot_keep_history,
     change_request,
     check_enough,
@@ -346,6 +347,7 @@ class ClusterNode:
             BusyError: too many requests are already waiting.
         """
         before = self.folder.cluster
+        change = approved_part(before, change)
         after = approved_cluster(before, change)
         if change_request(change)[0] not in self._core.changes:  # It is not being decided yet.
             await check_enough(self._running, before, after)
@@ -369,8 +371,7 @@ class ClusterNode:
             ClusterError: the change does not fit the cluster, or too few operators approve it.
             BusyError: too many requests are already waiting.
         """
-        approved_cluster(self.folder.cluster, change)
-        name, data = change_request(change)
+        name, data = change_request(approved_part(self.folder.cluster, change))
         is_new = self._requests.add(name, self._change(name, data, self.number))
         self._sender.send_request(name, ForwardedFrame("", data), is_new)
         self._wake()

@@ -20,14 +20,14 @@ from msgspec import structs
 from poqi_cluster.certificate import Certificate
 from poqi_cluster.config import NodeFolder, read_cluster
 from poqi_cluster.errors import ClusterError, NotYetError
-from poqi_cluster.membership.changes import ACCEPTED, approved_cluster, change_request
+from poqi_cluster.membership.changes import ACCEPTED, approved_part, change_request
 from poqi_cluster.membership.epochs import EpochLink
 from poqi_cluster.membership.keys import read_new_node
 from poqi_cluster.models.worker import Labels, ModelProcess
 from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.network.sockets import CLOSING, listen_for_clients, listen_for_nodes
 from poqi_cluster.network.tls import tls_context
-from poqi_cluster.network.wire import StateFrame
+from poqi_cluster.network.wire import MALFORMED, StateFrame
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.replies import ClientAnswers
 from poqi_cluster.storage.lock import lock_folder
@@ -63,10 +63,10 @@ class VotesOnChanges:
     def vote(self, name: bytes, change: bytes) -> Labels:
         """Return this node's vote on a membership change: :data:`.ACCEPTED`, or -1 to abstain."""
         try:
-            approved_cluster(self._cluster, change)
-        except ClusterError:
+            approved = approved_part(self._cluster, change)
+        except (ClusterError, *MALFORMED):
             return (ABSTAINS,)
-        if name != change_request(change)[0]:
+        if name != change_request(approved)[0]:
             return (ABSTAINS,)
         self._core.changes[name] = change
         self._wait(name)
@@ -79,7 +79,7 @@ class VotesOnChanges:
             self._certificates[name].add_done_callback(lambda _: self._wake())
 
     def resume(self) -> None:
-        """Resume collecting signatures if the node accepted a change before it restarted."""
+        """Begin again to collect signatures if a change is accepted, as after a restart."""
         name = self._decided()
         own = None if name is None else self._answers.remembered(name)
         if name is not None and own is not None:
@@ -103,6 +103,10 @@ class VotesOnChanges:
         name = self._decided()
         certificate = None if name is None else self._certificates.get(name)
         if name is None or certificate is None or not certificate.done():
+            return ()
+        if certificate.result().labels != (ACCEPTED,):  # A faulty leader made an earlier vote fail.
+            self.resume()
+            self._wake()
             return ()
         state = StateFrame.of(self._core.state)
         return (EpochLink(self._core.changes[name], state, certificate.result()),)

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from typing import cast
 from zlib import crc32
 
 from msgspec import structs
@@ -23,7 +24,7 @@ from poqi_cluster.membership.changes import ACCEPTED, change_request
 from poqi_cluster.membership.epochs import first_state_of
 from poqi_cluster.models.worker import Labels
 from poqi_cluster.monitoring.log import LOG
-from poqi_cluster.network.signatures import WireFormat
+from poqi_cluster.network.signatures import WireFormat, canonical
 from poqi_cluster.network.wire import (
     BatchPart,
     MessageFrame,
@@ -49,6 +50,7 @@ from poqi_cluster.storage.records import (
     state_in,
 )
 from poqi_core import NodeState, step
+from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import BallotChange, DecisionProof, EvidenceMessage
 from poqi_core.messages.prediction import Batch
 from poqi_core.messages.valid_evidence import number_of_inputs
@@ -174,7 +176,7 @@ class CoreAndJournal:
         return self._journal.is_full and any(isinstance(one, StateFrame) for one in self._unwritten)
 
     def lacks_signature(self, statement: SignedStatement) -> bool:
-        """Return whether the node has signed ``statement``, but its journal lacks the signature."""
+        """Return whether the journal lacks a signature of the node, taking its sample as true."""
         is_over = statement.sample < max(self.state.sample, self._signs_from, self._remembers_from)
         return not is_over and self.wire.lacks_signature(statement)
 
@@ -271,6 +273,8 @@ class CoreAndJournal:
         ):
             return False
         event = event_of(entry, self.wire, self.config, before)
+        if isinstance(entry, MessageEntry) and isinstance(event, Received):
+            entry = _without_padding(entry, cast("EvidenceMessage", event.message))
         batches = _batches_in(entry)
         self.state, outputs = step(self.config, before, event)
         if self.state is before:
@@ -397,6 +401,22 @@ class CoreAndJournal:
 
 def _is_proof_of_decision(entry: JournalEntry) -> bool:
     return isinstance(entry, MessageEntry) and entry.frame.kind == DecisionProof.__name__
+
+
+def _without_padding(entry: MessageEntry, message: EvidenceMessage) -> MessageEntry:
+    """Return the entry of a decoded ``message`` as an honest sender would have made it.
+
+    So a faulty peer can neither fill the journal, nor write into it what a replay cannot read.
+
+    Raises:
+        WireError: the requests in the frame are not a valid batch.
+    """
+    votes = message.evidence if isinstance(message, DecisionProof) else ()
+    decided = {vote.label.digest for vote in votes[:1] if isinstance(vote.label, Batch)}
+    parts = entry.frame.parts
+    if parts and batch_digest(parts) not in decided:
+        parts = ()
+    return MessageEntry(entry.sender, canonical(entry.frame, message, parts))
 
 
 def _batches_in(entry: JournalEntry) -> dict[int, tuple[BatchPart, ...]]:

@@ -9,7 +9,8 @@ from poqi_cluster.errors import ClusterError, trying_to
 from poqi_common.fileio import write_file
 
 OUTDATED = "journal.outdated"
-"""Name of the mark.  It contains the node's public key in hex."""
+"""Name of the mark.  Its first line is the node's public key in hex.  The second says what has
+shown the journal to be old; PoQI 0.7.0 wrote none, and believed any single peer."""
 
 _FINDING = (
     "other nodes have messages that this node signed but that its journal lacks: the journal is an "
@@ -17,11 +18,15 @@ _FINDING = (
 )
 
 
-def mark_outdated(folder: NodeFolder) -> ClusterError:
+class UnprovedMarkError(ClusterError):
+    """Error for a folder that PoQI 0.7.0 has marked, perhaps wrongly."""
+
+
+def mark_outdated(folder: NodeFolder, evidence: str) -> ClusterError:
     """Mark the folder of a node, and return the error with which the node must stop."""
     mark = folder.path / OUTDATED
     try:
-        write_file(mark, folder.public.hex() + "\n")
+        write_file(mark, f"{folder.public.hex()}\n{evidence}\n")
     except OSError as error:
         return ClusterError(f"{_FINDING}.  It cannot note this in {mark}: {error.strerror}")
     return ClusterError(_FINDING)
@@ -38,10 +43,18 @@ def refuse_if_marked(folder: NodeFolder) -> None:
         if not mark.exists():
             return
         content = mark.read_bytes()
+    first_line, _, evidence = content.strip().partition(b"\n")
     try:
-        key = bytes.fromhex(content.decode())
+        key = bytes.fromhex(first_line.decode())
     except ValueError:
         key = b""
+    if key == folder.public and not evidence:
+        raise UnprovedMarkError(
+            f"PoQI 0.7.0 has taken the journal in {folder.path} for an old copy, on the word of "
+            "one other node, which may have lied.  If neither the journal nor the folder was put "
+            f"back from a copy or a snapshot, delete {mark} and start the node.  Otherwise leave "
+            "it stopped, and give it new keys: poqi cluster replace"
+        )
     # A mark that is damaged counts, too.
     if key == folder.public or len(key) != len(folder.public):
         raise ClusterError(

@@ -54,7 +54,10 @@ class QuickModel(ModelProcess):
     async def classify(self, inputs: Inputs) -> Labels | str:
         """Return the first number of each input as its label."""
         await asyncio.sleep(self.seconds)
-        return self.answer or tuple(int(row[0]) for row in inputs)
+        try:
+            return self.answer or tuple(int(row[0]) for row in inputs)
+        except (IndexError, TypeError, ValueError) as error:
+            return str(error)
 
 
 @cache
