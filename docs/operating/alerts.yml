@@ -21,8 +21,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} requests wait at {{ $labels.instance }}, and nothing is decided"
+      - alert: PoqiNoLabels
+        expr: poqi_problem{name="labels"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the models give no labels; poqi cluster status has the error at {{ $labels.instance }}"
       - alert: PoqiProblem
-        expr: poqi_problem > 0
+        expr: poqi_problem{name!="labels"} > 0
         for: 2m
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.name }}; poqi cluster status says more"

@@ -167,6 +167,9 @@ class AwaitedFrame(Struct, array_like=True, frozen=True, tag=8):
     """Requests that are ready to be decided.  The recipient asks for any inputs that it lacks."""
     coming: tuple[bytes, ...]
     """Requests whose inputs the sender is still sending."""
+    stuck_at: int = -1
+    """Sample at which the sender has voted in vain.  A recipient at that sample decides the ready
+    requests again, even if it has their answers.  PoQI 0.7 and earlier ignore this."""
 
 
 class MemberChangesFrame(Struct, array_like=True, frozen=True, tag=9):

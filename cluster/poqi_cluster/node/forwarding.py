@@ -5,6 +5,9 @@ A client sends its request to one node, which forwards the inputs to its peers. 
 each listed request, a peer sends the answer if it has one, or fetches the inputs if it lacks them.
 The peer drops any request that came from the list's sender but is not on the list.
 
+A node that has no cached answer, as after a restart, votes on a repeated request alone.  It cannot
+take that vote back, so it then asks its peers to decide the request again.
+
 A *long* request, one above 64 KiB, is kept out of batches until enough peers have received its
 inputs, so that the transfer does not delay short requests.
 """
@@ -33,6 +36,7 @@ class InputSender:
         unsent: new requests of up to 64 KiB, which :meth:`send_short` will forward together.
         relayed: names of the requests in a batch that this node began without the leader, because
             the leader was late.  Peers may lack these requests, so :meth:`announce` lists them too.
+        stuck_at: the latest sample at which too few peers have joined this node's vote.
         must_update: True if a client has stopped waiting for its answer, so the peers need a new
             list of waiting requests.
     """
@@ -56,7 +60,10 @@ class InputSender:
         self._wake = wake
         self.unsent: list[ForwardedFrame] = []
         self.relayed: list[bytes] = []
+        self.stuck_at = -1
         self.must_update = False
+        self._asked_again: dict[int, frozenset[bytes]] = {}
+        """Peer -> the requests for which it needs a decision, and not a cached answer."""
         self._arriving: dict[int, frozenset[bytes]] = {}
         """Sender -> names of the requests whose inputs it is still sending to this node."""
 
@@ -97,9 +104,21 @@ class InputSender:
                 lists: tuple[list[bytes], list[bytes]] = [], []
                 for name in awaited:
                     lists[self._is_sending(name, peer)].append(name)
-                self._connections.send(peer, packed(AwaitedFrame(*map(tuple, lists))))
+                frame = AwaitedFrame(tuple(lists[0]), tuple(lists[1]), self.stuck_at)
+                self._connections.send(peer, packed(frame))
             else:  # Nodes of release 0.1 do not understand the frame, and need the inputs.
                 self._send_inputs(awaited, [peer])
+
+    def ask_to_join(self, names: list[bytes], sample: int) -> None:
+        """Ask the peers to decide these waiting requests, even if they have answered them."""
+        if names:
+            self.relayed, self.stuck_at = names, sample
+            self.announce()
+
+    def end_batch(self) -> None:
+        """Forget what concerned only the batch that has been decided."""
+        self.relayed = []
+        self._asked_again.clear()
 
     def _is_sending(self, name: bytes, peer: int) -> bool:
         return self._requests.is_held(name) or self._connections.is_sending(peer, name)
@@ -125,41 +144,52 @@ class InputSender:
         An unknown request yields nothing.  When the iterator is exhausted, the request is marked as
         received by ``peer``.
         """
+        is_long = False
         for forwarded in self._requests.frames([name]):
             knows = self._connections.understands(peer, THIRD_FORMAT)
+            is_long = len(forwarded.inputs) > PIECE
             yield packed(forwarded) if knows else forwarded.inputs
         if self._requests.arrived(name, peer, self._needed):
             self.announce()
+            self._wake()
+        elif is_long:  # The peer holds the request until a list comes, even if it is answered.
+            self.must_update = True
             self._wake()
 
     # Requests of other nodes' clients
 
     def update_awaited(
-        self, peer: int, frame: AwaitedFrame, in_progress: Collection[bytes]
+        self, peer: int, frame: AwaitedFrame, in_progress: Collection[bytes], sample: int
     ) -> Iterable[AnswerFrame]:
         """Handle a peer's list of waiting requests, and return the cached answers to them.
 
         Requests that came from ``peer`` but are not on the list are dropped, unless they are being
         decided (``in_progress``).  If this node lacks the inputs of a listed request, it asks
-        ``peer`` for them.
+        ``peer`` for them.  ``sample`` is the next one that this node decides.
         """
+        self._asked_again[peer] = frozenset(frame.ready if frame.stuck_at == sample else ())
         self._arriving[peer] = frozenset(frame.coming)
         self.drop_requests(peer, (*frame.ready, *frame.coming, *in_progress))
         answers, undecided = {}, []
         for name in frame.ready:
             answer = None if name in in_progress else self._answers.remembered(name)
-            if answer is None:
+            if answer is None or name in self._asked_again[peer]:
                 undecided.append(name)
-            else:
+            if answer is not None:
                 answers[answer.signature] = answer
         lacking = self._requests.release(undecided)
         if lacking:
             self._connections.send(peer, packed(FetchFrame(tuple(lacking[:MOST_INPUTS]))))
         return answers.values()
 
+    def is_asked_again(self, name: bytes, peer: int) -> bool:
+        """Return whether ``peer`` needs a new decision on a request, and not its cached answer."""
+        return name in self._asked_again.get(peer, ())
+
     def disconnect(self, peer: int) -> None:
-        """Handle a broken connection to the node ``peer``."""
+        """Handle a broken connection to the node ``peer``, which may never release its requests."""
         self._arriving.pop(peer, None)
+        self.drop_requests(peer, (name for name, _ in self._requests.in_order()))
 
     def drop_requests(self, source: int, kept: Iterable[bytes]) -> None:
         """Drop the requests that came from the node ``source``.

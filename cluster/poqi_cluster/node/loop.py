@@ -300,7 +300,7 @@ class ClusterNode:
         self._missed.must_ask |= not self._batch.parts
         self._waits_since = None
         self._batch.end()
-        self._sender.relayed = []
+        self._sender.end_batch()
 
     def _completed(self, parts: tuple[BatchPart, ...]) -> tuple[BatchPart, ...]:
         """Add the time and new declarations to a batch, if enough nodes would understand them."""
@@ -509,7 +509,8 @@ class ClusterNode:
             case ForwardedFrame(client, inputs):
                 self._store_inputs(sender, inputs, client)
             case AwaitedFrame():
-                for answer in self._sender.update_awaited(sender, frame, self._batch.names):
+                names, sample = self._batch.names, self.state.sample
+                for answer in self._sender.update_awaited(sender, frame, names, sample):
                     self._send_written((sender,), packed(answer))
                 self._wake()
             case FetchFrame(names):
@@ -535,7 +536,8 @@ class ClusterNode:
         """Store inputs forwarded by a peer, or reply with the cached answer if there is one."""
         name, frame = hashed(data), inputs_frame(data)
         self.old_clients.note_forwarded(client, name)
-        given, is_needed = self._answers.remembered(name), name in self._batch.names
+        given = self._answers.remembered(name)
+        is_needed = name in self._batch.names or self._sender.is_asked_again(name, sender)
         if given is not None and not is_needed:
             self._send_written((sender,), packed(given))
             return
@@ -562,6 +564,7 @@ class ClusterNode:
         if self._missed.handle_state(sender, frame):
             LOG.info("continues with sample %d, which f+1 other nodes have reached", frame.sample)
             self._batch.end()
+            self._sender.end_batch()
             self._wake()
 
     @property
@@ -570,6 +573,15 @@ class ClusterNode:
         if self._after_decision.has_voted:
             return None
         return self._requests.model_queue.last_failure or "it did not answer in time"
+
+    @property
+    def labels_problem(self) -> str | None:
+        """What shows that the cluster's models give no labels any more; None if nothing does."""
+        unlabelled, queue = self._after_decision.unlabelled, self._requests.model_queue
+        if not unlabelled.are_many:
+            return None
+        told = f"too few models gave a label for any of the latest {unlabelled.inputs:,} inputs"
+        return told if queue.has_answered else f"{told}; this node's model: {queue.last_failure}"
 
     @property
     def has_started(self) -> bool:

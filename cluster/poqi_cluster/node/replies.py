@@ -262,6 +262,23 @@ def _answering(decision: DecidedBatch) -> Counter[bytes]:
     return found
 
 
+_MANY_REQUESTS, _MANY_INPUTS = 3, 10
+"""Numbers of requests, or of inputs, in a row without a label that are blamed on the models.  Fewer
+may well be a client's mistake."""
+
+
+class Unlabelled(NamedTuple):
+    """The requests since the last label that too few models have answered, and their inputs."""
+
+    requests: int = 0
+    inputs: int = 0
+
+    @property
+    def are_many(self) -> bool:
+        """Whether the models seem to fail on everything."""
+        return self.requests >= _MANY_REQUESTS or self.inputs >= _MANY_INPUTS
+
+
 class AfterDecision:
     """Handler that updates a node's counters and signs the labels after each decision.
 
@@ -269,6 +286,7 @@ class AfterDecision:
         counts: the counters of the node since its start.
         has_voted: True if the node's own model had a label for at least one decided input of the
             latest batch.
+        unlabelled: what has stayed without a label since the last one.
         latest: the time of the latest decision, or of the start.
     """
 
@@ -279,11 +297,13 @@ class AfterDecision:
         self._requests, self._answers = requests, answers
         self.counts = Counts()
         self.has_voted = True
+        self.unlabelled = Unlabelled()
         self.latest = time.monotonic()
 
     def continue_from(self, before: "AfterDecision") -> None:
         """Carry over the counters from ``before``, the previous epoch's handler."""
         self.counts, self.has_voted, self.latest = before.counts, before.has_voted, before.latest
+        self.unlabelled = before.unlabelled
 
     def count_and_sign(
         self, core: CoreAndJournal, decision: DecidedBatch, answers: Answers
@@ -306,6 +326,8 @@ class AfterDecision:
         final = []
         for name, said in answer.answers[: len(parts)]:
             answered = answering[name] >= core.config.nodes_needed
+            if lacking and not answered and not decision.labels:
+                self._note_unlabelled(name, len(said))
             is_tried_again = (
                 lacking
                 and None in said
@@ -319,11 +341,22 @@ class AfterDecision:
             core.send((peer,), data, at_once=peer in sources)
         core.after_flush.append(partial(self._answers.add_signature, self._number, answer))
 
+    def _note_unlabelled(self, name: bytes, inputs: int) -> None:
+        """Count a request at its first try, if this node's model was asked about it."""
+        request = self._requests.waiting(name)
+        if request is None or request.labels is None or request.needs_no_model:
+            return
+        if not request.tries and len(request.inputs) == inputs:
+            before = self.unlabelled
+            self.unlabelled = Unlabelled(before.requests + 1, before.inputs + inputs)
+
     def _count(self, config: Config, decision: DecidedBatch) -> None:
         sample, evidence, labels = decision.sample, decision.evidence, decision.labels
         self.counts.decisions += 1
         self.latest = time.monotonic()
         self.counts.labels += len(labels)
+        if labels and not decision.changes_members:
+            self.unlabelled = Unlabelled()
         self.counts.undecided += len(labels_of(evidence[0].label)) - len(labels)
         own = next((labels_of(one.label) for one in evidence if one.node == self._number), ())
         if not own and not self._requests.model_queue.has_answered:

@@ -15,6 +15,7 @@ from poqi_cluster.node.batching import (
     Leadership,
     RequestPause,
     SpeedOfNodes,
+    next_batch,
 )
 from poqi_cluster.node.catchup import MissedDecisions
 from poqi_cluster.node.forwarding import InputSender
@@ -182,10 +183,12 @@ class Timeouts:
     def _leave_ballot(self) -> None:
         """Stop waiting for the leader, and begin the next ballot.
 
-        If too few nodes have entered the current ballot, this node stays in it and resends its
-        latest messages.
+        If too few nodes have entered the current ballot, this node stays in it, resends its latest
+        messages, and asks the others to join.
         """
         if self.leadership.leave_ballot():
             self.count_failed()
         else:
             self.core.send_again()
+            waiting = [part.request for part in next_batch(self.requests)]
+            self.sender.ask_to_join(waiting, self.core.state.sample)

@@ -21,13 +21,14 @@ CHECK_EVERY = 2.0
 
 PEERS, ADDRESS, CERTIFICATE, MODEL, DISK = "peers", "address", "certificate", "model", "disk"
 _OUTVOTED, _STUCK, _LAG, _JOURNAL = "outvoted", "stuck", "lag", "journal"
-_HISTORY = "history"
+_HISTORY, _LABELS = "history", "labels"
 
 PROBLEMS = {
     PEERS: "It cannot reach some other nodes.",
     ADDRESS: "Other nodes cannot reach it.",
     CERTIFICATE: "Its tls.pem is not the certificate that cluster.toml names.",
     MODEL: "Its model gives no label for inputs that other models label.",
+    _LABELS: "The latest inputs got no label, as too few models gave one.",
     _OUTVOTED: "The others outvote its model most of the time.",
     _STUCK: "Requests are waiting, but nothing is being decided.",
     DISK: "Its disk is nearly full.",
@@ -40,6 +41,7 @@ PROBLEMS = {
 _OVER = {
     ADDRESS: "the other nodes can reach this node again",
     MODEL: "the model gives labels again",
+    _LABELS: "inputs get labels again",
     _STUCK: "the nodes decide again",
     DISK: "there is room on the disk again",
     _LAG: "the node has caught up",
@@ -47,7 +49,7 @@ _OVER = {
 }
 """Problem name -> line to log when the problem is over."""
 
-_CHECKS_TO_REPORT = {MODEL: 2, ADDRESS: 5, _HISTORY: 5, _STUCK: 15}
+_CHECKS_TO_REPORT = {MODEL: 2, _LABELS: 2, ADDRESS: 5, _HISTORY: 5, _STUCK: 15}
 """Problem name -> consecutive checks that must find it before it is reported (default 1)."""
 
 _CHECKS_TO_REPORT_PEERS = 3
@@ -96,7 +98,7 @@ def why_no_answer(node: ClusterNode) -> str:
 
 
 def problems_of(node: ClusterNode) -> dict[str, str]:
-    """Find problems with a node's address, certificate, model, lag, journal, history or disk.
+    """Find problems with a node's address, certificate, labels, lag, journal, history or disk.
 
     The result maps the name of each problem to its description.
     """
@@ -117,6 +119,8 @@ def problems_of(node: ClusterNode) -> dict[str, str]:
         found[MODEL] = (
             f"its model gives no label for inputs that other models label: {node.model_problem}"
         )
+    if node.labels_problem is not None:
+        found[_LABELS] = node.labels_problem
     if node.lag.is_catching_up:
         found[_LAG] = f"catching up: {node.lag.samples:,} samples behind the other nodes"
     if node.has_lost_journal:

@@ -35,6 +35,7 @@ WRONG = {
     "PoqiNodeDown": {"up": lambda time: 0},
     "PoqiCannotDecide": {"poqi_connected": lambda time: 1},
     "PoqiNoAnswers": {"poqi_waiting": lambda time: 1},
+    "PoqiNoLabels": {'poqi_problem{name="labels"}': lambda time: 1},
     "PoqiProblem": {'poqi_problem{name="model"}': lambda time: 1},
     "PoqiSlow": {
         'poqi_latency_seconds_bucket{le="10.0"}': lambda time: 7 + time,

@@ -10,7 +10,7 @@ from urllib.request import Request, urlopen
 
 import numpy as np
 import pytest
-from cluster_world import PATIENCE, Lab, free_port, run_lab
+from cluster_world import PATIENCE, Lab, free_port, inputs, run_lab
 from msgspec import structs
 from new_members import NewMember, begun
 
@@ -99,7 +99,41 @@ def test_inputs_that_no_model_can_read_are_no_problem_of_a_node(tmp_path: Path) 
             model.answer = "ValueError: these are not pictures"
         certificate = await lab.nodes[0].classify(np.ones((1, 2), np.uint8))
         assert certificate.labels == (None,)
-        assert [node.model_problem for node in lab.nodes.values()] == [None] * 4
+        for node in lab.nodes.values():
+            assert not problems.problems_of(node).keys() & {"model", "labels"}
+
+    run_lab(tmp_path, scenario)
+
+
+@pytest.mark.parametrize(
+    ("failing", "answer", "requests"),
+    [
+        (range(4), "KeyError: expired", [[1], [2], [3]]),
+        pytest.param(range(4), (ABSTAINS,) * 10, [range(10)], marks=pytest.mark.slow),
+        pytest.param(range(1, 4), "KeyError: expired", [[1], [2], [3]], marks=pytest.mark.slow),
+    ],
+)
+def test_every_node_says_that_the_models_give_no_labels(tmp_path, failing, answer, requests):
+    async def scenario(lab: Lab) -> None:
+        for number in failing:
+            lab.models[number].answer = answer
+        for request in requests:
+            assert set((await lab.nodes[0].classify(inputs(*request))).labels) == {None}
+        await lab.until(lambda: all(one.detector.problems for one in lab.services.values()))
+        sentence = "The latest inputs got no label, as too few models gave one."
+        assert await health_of(lab, 3) == {"healthy": True, "problems": [sentence]}
+        interface = await HttpApi(lab.services[3]).open()
+        try:
+            assert 'poqi_problem{name="labels"} 1' in await said_at(lab, 3, "/metrics")
+        finally:
+            await interface.cleanup()
+        (told,) = lab.services[3].status().problems
+        assert f"the latest {sum(map(len, requests))} inputs" in told
+        assert told.endswith("KeyError: expired") == isinstance(answer, str)
+        for model in lab.models:
+            model.answer = None
+        await lab.ask(99)
+        await lab.until(lambda: not any(one.detector.problems for one in lab.services.values()))
 
     run_lab(tmp_path, scenario)
 
