@@ -68,18 +68,8 @@ def reloads_held() -> Iterator[None]:
 
 
 def end_in_time() -> None:
-    """End this process and its subprocesses in a few seconds, if it still runs then."""
-
-    def end() -> None:
-        from multiprocessing import active_children  # Lazy import: see the module's docstring.
-
-        try:
-            for process in active_children():
-                process.kill()
-        finally:
-            os._exit(0)
-
-    timer = Timer(_STOPPING, end)
+    """End this process in a few seconds, if it still runs then; its model ends with it."""
+    timer = Timer(_STOPPING, os._exit, (0,))
     timer.daemon = True
     timer.start()
 

@@ -2,39 +2,20 @@
 
 A node signs a declaration at its start and when it changes its model, and sends it to its peers.
 The leader attaches those that the history lacks to its next batch, so they need no decision of
-their own.  A declaration proves what a node has claimed to run, not what it has run.
+their own.  Until then the node abstains, as the history would name its earlier model for the vote.
+A declaration proves what a node has claimed to run, not what it has run.
 """
 
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
 
 from msgspec import msgpack, structs
 from nacl.signing import SigningKey
 
 from poqi_cluster.config import NodeFolder
 from poqi_cluster.history.entry import EpochKeys
+from poqi_cluster.models.identity import DeclaredModel as DeclaredModel
 from poqi_cluster.network.signatures import has_signed
-from poqi_cluster.network.wire import (
-    LONGEST_MODEL,
-    MOST_DECLARATIONS,
-    BatchPart,
-    Declaration,
-    WireError,
-)
-from poqi_common.words import without_passwords
-from poqi_runner.models.load import digest_of
-
-
-class DeclaredModel(NamedTuple):
-    """The name of a model, and its digest (:func:`.digest_of`); "" if it has none."""
-
-    name: str
-    digest: str = ""
-
-    @classmethod
-    def of(cls, model: str) -> "DeclaredModel":
-        """Identify a model, given as in ``node.toml``.  A password in an address is left out."""
-        return cls(without_passwords(model)[:LONGEST_MODEL], digest_of(model))
+from poqi_cluster.network.wire import MOST_DECLARATIONS, BatchPart, Declaration, WireError
 
 
 def _signed(identity: bytes, declared: Declaration) -> bytes:
@@ -44,6 +25,15 @@ def _signed(identity: bytes, declared: Declaration) -> bytes:
 def _is_signed(epoch: EpochKeys, declared: Declaration) -> bool:
     signed, node = _signed(epoch.identity, declared), declared.node
     return 0 <= node < len(epoch.keys) and has_signed(epoch.keys[node], signed, declared.signature)
+
+
+def _model_in(declared: Declaration) -> DeclaredModel:
+    return DeclaredModel(declared.name, declared.digest)
+
+
+def _latest(declarations: Iterable[Declaration]) -> tuple[Declaration, ...]:
+    """Return the declaration that counts among those of one node, if there is any."""
+    return tuple(sorted(declarations, key=lambda declared: declared.sample)[-1:])
 
 
 def declared_in(epoch: EpochKeys, parts: Iterable[BatchPart]) -> Iterator[Declaration]:
@@ -61,8 +51,10 @@ class Declarations:
     def __init__(self, folder: NodeFolder) -> None:
         self._folder, self._epoch = folder, EpochKeys.of(folder.cluster)
         self.latest: dict[int, Declaration] = {}
-        self._recorded: dict[int, tuple[str, str]] = {}
-        """Node number -> name and digest of its model, as the current tile has them."""
+        self._recorded: dict[int, Declaration] = {}
+        """Node number -> its latest declaration in the current tile."""
+        self._own: tuple[Declaration, ...] = ()
+        """This node's latest declaration in the history, if it has seen one being decided."""
         self._tile = -1
 
     def declare(self, model: DeclaredModel, sample: int) -> Declaration:
@@ -90,16 +82,27 @@ class Declarations:
         if tile != self._tile:
             self._tile, self._recorded = tile, {}
         for declared in declared_in(self._epoch, parts):
-            self._recorded[declared.node] = declared.name, declared.digest
+            if declared.sample >= self._recorded.get(declared.node, declared).sample:
+                self._recorded[declared.node] = declared
+            if declared.node == self._folder.number:
+                self._own = _latest((*self._own, declared))
             if declared.sample > self.latest.setdefault(declared.node, declared).sample:
                 self.latest[declared.node] = declared
+
+    def misnames_vote(self, sample: int, parts: Iterable[BatchPart]) -> bool:
+        """Return whether the history would name an earlier model for this node's vote."""
+        node = self._folder.number
+        attached = (one for part in parts for one in part.models if one.node == node)
+        known = (*self._own, *(one for one in attached if _is_signed(self._epoch, one)))
+        named = _latest(one for one in known if one.sample <= sample)
+        return any(_model_in(one) != _model_in(self.latest.get(node, one)) for one in named)
 
     def attached_to(self, parts: tuple[BatchPart, ...]) -> tuple[BatchPart, ...]:
         """Return a batch with the declarations that the history lacks."""
         new = [
             one
             for node, one in self.latest.items()
-            if self._recorded.get(node) != (one.name, one.digest)
+            if node not in self._recorded or _model_in(self._recorded[node]) != _model_in(one)
         ]
         if not new or not parts:
             return parts

@@ -6,12 +6,13 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import count
 from typing import NamedTuple, TypeAlias
 
-from poqi_cluster.history.declarations import DeclaredModel, declared_in
+from poqi_cluster.history.declarations import declared_in
 from poqi_cluster.history.entry import INDEX_SLACK, DecisionBody, EpochKeys, MembersBody
 from poqi_cluster.history.queries import SearchQuery
 from poqi_cluster.history.reader import HistoryReader, ReadEntry
 from poqi_cluster.history.tree import TILE
 from poqi_cluster.membership.changes import ACCEPTED
+from poqi_cluster.models.identity import DeclaredModel
 from poqi_core.messages.prediction import ABSTAINS
 
 _SHORT = 8

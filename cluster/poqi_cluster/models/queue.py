@@ -17,6 +17,7 @@ import numpy as np
 
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import MOST_INPUTS, Inputs
+from poqi_cluster.models.identity import DeclaredModel
 from poqi_cluster.models.worker import Labels, ModelProcess
 from poqi_cluster.monitoring.log import LOG, RepeatedWarning
 from poqi_core.messages.prediction import ABSTAINS
@@ -115,6 +116,8 @@ class _Call:
         self.inputs = sum(len(request.inputs) for request in requests)
         self.in_parts = any(request.in_parts for request in requests)
         self._began = time.monotonic()
+        self.began_with: DeclaredModel | None = None
+        """The model that the process had loaded when it was called."""
         self.answer = asyncio.ensure_future(self._ask())
 
     async def _ask(self) -> Labels | str:
@@ -123,7 +126,7 @@ class _Call:
             await self._model.be_ready()
         except ClusterError as error:
             return str(error)
-        self._began = time.monotonic()
+        self._began, self.began_with = time.monotonic(), self._model.loaded
         try:
             inputs = cast("Inputs", np.concatenate([request.inputs for request in self.requests]))
         except ValueError as error:  # Arrays without elements can have axes of any length.
@@ -158,6 +161,7 @@ class ModelQueue:
     """Queue of the requests that wait for the model of a node.
 
     Attributes:
+        model: the model that has given the labels of all waiting requests.
         failures: how often the model has failed for some or all inputs of a call.
         last_failure: the reason of the model's latest failure.
         has_answered: True if the latest call gave labels.
@@ -175,6 +179,7 @@ class ModelQueue:
         :class:`.RequestPool`.  ``answered`` is called after each model call.
         """
         self._model = model
+        self.model = model.latest
         self._second = self._own = model.copy()
         self._waiting, self._answered = waiting, answered
         self._needed, self._second_needed = asyncio.Event(), asyncio.Event()
@@ -196,12 +201,23 @@ class ModelQueue:
         before = self._model, self._second, self._own
         self._model, self._second = model, model.copy()
         self._own = self._second
-        self._needed.set()
+        self.note_model()
         for one in set(before):
             await one.retire()
 
+    def note_model(self) -> None:
+        """If another model has been loaded, let it label the waiting requests again."""
+        if self.model != (latest := self._model.latest):
+            self.model = latest
+            for request in self._waiting.values():
+                if not request.needs_no_model:
+                    request.labels = None
+            self.wake()
+            self._answered()
+
     def note_earlier(self, before: "ModelQueue") -> None:
-        """Carry over the failure statistics from ``before``, the previous epoch's queue."""
+        """Carry over the model and its failures from ``before``, the previous epoch's queue."""
+        self.model = before.model
         self.failures, self.last_failure = before.failures, before.last_failure
         self.has_answered = before.has_answered
 
@@ -394,7 +410,10 @@ class ModelQueue:
     def _end(self, call: _Call) -> None:
         """Store the labels of a finished call, or arrange a retry if it failed."""
         answer, requests, clients = call.answer.result(), call.requests, call.clients
+        self.note_model()
         if not isinstance(answer, str):
+            if call.began_with != self.model:
+                return  # The requests still lack labels, so the new model gets them.
             self.has_answered = any(label != ABSTAINS for label in answer) or not call.problem
             if call.problem:
                 self._note_failure(call.problem)

@@ -6,20 +6,13 @@ If the model raises an exception, hangs or crashes, it is retried with fewer inp
 that the other inputs still get labels.  The node continues without the labels that are missing.
 """
 
-import asyncio
-import multiprocessing
 import os
-import signal
 import sys
 from collections import deque
 from collections.abc import Callable, Sequence
-from contextlib import suppress
-from copy import copy
+from dataclasses import dataclass
 from functools import partial
-from multiprocessing import resource_tracker
-from multiprocessing.connection import Connection
 from time import monotonic
-from typing import Generic, Self, TypeVar, cast
 
 import numpy as np
 from msgspec import UNSET, UnsetType
@@ -27,15 +20,16 @@ from msgspec import UNSET, UnsetType
 from poqi_cluster.config import ClusterDescription
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import Inputs, values_of
+from poqi_cluster.models.identity import DeclaredModel, with_digest
 from poqi_cluster.models.labels import Labels as Labels
 from poqi_cluster.models.labels import ModelAnswer, labels_from_numbers, read_answer
+from poqi_cluster.models.process import FunctionProcess, ProcessEndedError
 from poqi_common.words import listed
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import (
     MODEL_SECONDS,
     LoadedModel,
-    ModelLoadError,
     Replies,
     RunOptions,
     are_unnamed,
@@ -43,176 +37,6 @@ from poqi_runner.models.model import (
     reason_of,
 )
 from poqi_runner.reading.spelling import classes_of_labels
-
-_LATE_CALLS = 0.1
-"""Seconds by which :meth:`FunctionProcess.retire` delays stopping the process.
-
-The delay lets calls that are scheduled, but have not begun yet, still reach the process.
-"""
-
-Argument = TypeVar("Argument")
-Returned = TypeVar("Returned")
-
-
-def _serve(
-    connection: "Connection[tuple[str | None, Returned | None], Argument]",
-    load: Callable[[], Callable[[Argument], Returned]],
-) -> None:
-    """Load the function, call it for each argument that arrives, and send back what it returns.
-
-    This is the subprocess's main loop.  If the function fails, an error message is sent back.
-    """
-    problem, function = None, None
-    try:
-        function = load()
-    except (ClusterError, ModelLoadError) as error:
-        problem = str(error)
-    with suppress(EOFError, ConnectionError):  # The connection breaks if the node is killed.
-        connection.send((problem, None))
-        while function is not None:
-            argument = connection.recv()
-            try:
-                connection.send((None, function(argument)))
-            except Exception as error:
-                connection.send((reason_of(error), None))
-
-
-class ProcessEndedError(ClusterError):
-    """Error for a call during which the process crashed, or was killed on timeout."""
-
-
-class FunctionProcess(Generic[Argument, Returned]):
-    """Function that runs in its own subprocess, one call at a time.
-
-    Attributes:
-        timeout: the seconds that one call may take.
-    """
-
-    def __init__(
-        self,
-        name: str,
-        seconds: float,
-        load: Callable[[], Callable[[Argument], Returned]],
-        loading_seconds: float,
-    ) -> None:
-        """Prepare the process; :meth:`start` starts it.
-
-        Args:
-            name: the name of the function in error messages.
-            seconds: the timeout for one call.
-            load: called in the new process; returns the function.
-            loading_seconds: the timeout for ``load``.
-        """
-        self._name = name
-        self.timeout = seconds
-        self._load, self._loading_seconds = load, loading_seconds
-        self._turn = asyncio.Lock()
-        self._process: multiprocessing.process.BaseProcess | None = None
-        self._connection: Connection[Argument, tuple[str | None, Returned | None]] | None = None
-
-    async def start(self) -> None:
-        """Start the process, and wait until the function is loaded.
-
-        Raises:
-            ClusterError: the function cannot be loaded.
-        """
-        context = multiprocessing.get_context("spawn")
-        self._connection, theirs = context.Pipe()
-        process = context.Process(target=_serve, args=(theirs, self._load), daemon=True)
-        # Ctrl-C and SIGHUP can reach the whole process group, but this process must end with the
-        # node.  The resource tracker is started first, since starting it unblocks SIGINT.
-        before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP})
-        try:
-            resource_tracker.ensure_running()
-            signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
-            process.start()
-            self._process = process
-        finally:
-            signal.pthread_sigmask(signal.SIG_SETMASK, before)
-        theirs.close()
-        try:
-            await self._answer(self._loading_seconds)
-        except (ClusterError, asyncio.CancelledError):
-            self.stop()
-            raise
-
-    def copy(self) -> Self:
-        """Return a copy that calls the same function in another process.
-
-        The new process starts with the first call.
-        """
-        other = copy(self)
-        other._turn, other._process, other._connection = asyncio.Lock(), None, None
-        return other
-
-    async def be_ready(self) -> None:
-        """Start the process if it is not running.
-
-        Raises:
-            ClusterError: the function cannot be loaded.
-        """
-        async with self._turn:
-            await self._start_if_ended()
-
-    async def _start_if_ended(self) -> None:
-        # The kernel may have killed an idle process for its memory.  No input is to blame for that.
-        if self._process is None or not self._process.is_alive():
-            self.stop()
-            await self.start()
-
-    async def call(self, argument: Argument, seconds: float | None = None) -> Returned:
-        """Call the function in its process, restarting the process if necessary.
-
-        ``seconds`` overrides the default timeout.
-
-        Raises:
-            ProcessEndedError: the process crashed, or was killed on timeout.
-            ClusterError: the function failed; the message says why.
-        """
-        # A cancelled call must still consume its reply, or the next call would get it.
-        return await asyncio.shield(self._call(argument, seconds or self.timeout))
-
-    async def _call(self, argument: Argument, seconds: float) -> Returned:
-        async with self._turn:
-            await self._start_if_ended()
-            return cast("Returned", await self._answer(seconds, argument))
-
-    async def _answer(self, seconds: float, *arguments: Argument) -> Returned | None:
-        """Send ``arguments`` and await the reply in a thread, since both steps can block."""
-        try:
-            told = await asyncio.to_thread(self._exchange, seconds, *arguments)
-        except (EOFError, OSError):
-            self.stop()
-            raise ProcessEndedError(f"the process of {self._name} died") from None
-        if told is None:
-            self.stop()
-            raise ProcessEndedError(f"{self._name} gave no answer in {seconds:g} s")
-        problem, answer = told
-        if problem is not None:
-            raise ClusterError(problem)
-        return answer
-
-    def _exchange(
-        self, seconds: float, *arguments: Argument
-    ) -> tuple[str | None, Returned | None] | None:
-        connection = self._connection
-        assert connection is not None
-        for argument in arguments:
-            connection.send(argument)
-        return connection.recv() if connection.poll(seconds) else None
-
-    async def retire(self) -> None:
-        """Stop the process once the calls in progress have finished."""
-        await asyncio.sleep(_LATE_CALLS)
-        async with self._turn:
-            self.stop()
-
-    def stop(self) -> None:
-        """Kill the process."""
-        if self._process is not None:
-            self._process.kill()
-            self._process = None
-
 
 _PARTS, _SHARE = 32, 0.1
 """Settings for finding the inputs that make a model hang or crash.
@@ -399,8 +223,18 @@ def _classifier(
     return lambda inputs: answer_in_parts(classify, inputs, seconds / 2)
 
 
+@dataclass
+class _LatestLoad:
+    """The digest that any process of a model has loaded last."""
+
+    digest: str = ""
+
+
 class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
     """Subprocess that runs a model, and is killed if a call times out.
+
+    Each start loads the model's file as it is then.  Once a copy has loaded another file, this
+    process starts again before its next call.
 
     Attributes:
         name: the model, as for :func:`.load_model`.
@@ -427,8 +261,38 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
                 classes.
         """
         load_it = partial(_classifier, model, tuple(classes), decimals, seconds)
-        super().__init__(f"the model {model}", seconds, load_it, _LOADING)
+        super().__init__(
+            f"the model {model}", seconds, partial(with_digest, model, load_it), _LOADING
+        )
         self.name = model
+        self._latest = _LatestLoad()
+
+    async def start(self) -> None:
+        """Start the process, and wait until the model is loaded.
+
+        Raises:
+            ClusterError: the model cannot be loaded.
+        """
+        await super().start()
+        if self.version is None:  # It is not known whether the old or the new file was read.
+            self.stop()
+            await super().start()
+        self.version = self._latest.digest = self.version or ""
+
+    async def _start_if_ended(self) -> None:
+        if self.version != self._latest.digest:
+            self.stop()
+        await super()._start_if_ended()
+
+    @property
+    def loaded(self) -> DeclaredModel:
+        """The model that this process has loaded."""
+        return DeclaredModel.of(self.name, self.version or "")
+
+    @property
+    def latest(self) -> DeclaredModel:
+        """The model that this process or one of its copies has loaded last."""
+        return DeclaredModel.of(self.name, self._latest.digest)
 
     def replaced_by(self, model: str, cluster: ClusterDescription) -> "ModelProcess":
         """Return a process for another ``model`` with the same timeout."""

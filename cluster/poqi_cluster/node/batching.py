@@ -13,11 +13,12 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
 from poqi_cluster.inputs import MOST_INPUTS, batch_digest
+from poqi_cluster.membership.changes import ACCEPTED
 from poqi_cluster.network.wire import BatchFrame, BatchPart
 from poqi_cluster.node.replica import CoreAndJournal
 from poqi_cluster.node.requests import RequestPool
 from poqi_cluster.storage.records import ClassifiedEntry, TimerEntry
-from poqi_core.messages.prediction import Batch
+from poqi_core.messages.prediction import ABSTAINS, Batch
 from poqi_core.node.state import has_begun
 
 _OUTLIER_MARGIN = 0.3
@@ -91,8 +92,18 @@ class CurrentBatch:
         lacks_inputs: True if the node must ask for missing inputs.
     """
 
-    def __init__(self, core: CoreAndJournal, requests: RequestPool) -> None:
-        self._core, self._requests = core, requests
+    def __init__(
+        self,
+        core: CoreAndJournal,
+        requests: RequestPool,
+        is_misnamed: Callable[[int, tuple[BatchPart, ...]], bool],
+    ) -> None:
+        """Begin without a batch.
+
+        ``is_misnamed`` returns whether the history would name the wrong model for a vote on the
+        batch with this first sample and these requests.
+        """
+        self._core, self._requests, self._is_misnamed = core, requests, is_misnamed
         self.announced: dict[int, BatchFrame] = {}
         self.end()
 
@@ -185,7 +196,10 @@ class CurrentBatch:
         if not self.parts or self.has_voted:
             return False
         labels = self._core.answers.get(self._current.digest)
-        labels = labels or self._requests.labels(self.parts, must_vote=self.must_vote)
+        if labels is None:
+            labels = self._requests.labels(self.parts, must_vote=self.must_vote)
+            if labels and self._is_misnamed(self._core.state.sample, self.parts):
+                labels = tuple(label if label == ACCEPTED else ABSTAINS for label in labels)
         return labels is not None and self._core.process(ClassifiedEntry(self.parts, labels))
 
 

@@ -23,7 +23,7 @@ from poqi_cluster.certificate import Certificate
 from poqi_cluster.config import NodeFolder
 from poqi_cluster.decision import DecidedBatch
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.history.declarations import Declarations, DeclaredModel
+from poqi_cluster.history.declarations import Declarations
 from poqi_cluster.history.keeper import HistoryFrame, HistoryKeeper
 from poqi_cluster.history.tree import TILE
 from poqi_cluster.inputs import MOST_INPUTS, Inputs, batch_digest, read_inputs, request_of
@@ -43,6 +43,7 @@ from poqi_cluster.membership.epochs import (
     with_known_history,
 )
 from poqi_cluster.membership.keys import next_key
+from poqi_cluster.models.identity import DeclaredModel
 from poqi_cluster.models.queue import Request
 from poqi_cluster.models.worker import ModelProcess
 from poqi_cluster.monitoring.log import LOG
@@ -131,7 +132,7 @@ class ClusterNode:
         self._missed = MissedDecisions(self._core, self.connections, self._count_refused)
         self._journal_check = JournalCheck(folder, self._core, self.connections)
         self.lag = Lag(self._core)
-        self._batch = CurrentBatch(self._core, self._requests)
+        self._batch = CurrentBatch(self._core, self._requests, self._is_misnamed)
         self._leadership = Leadership(
             self.number,
             self._core,
@@ -158,7 +159,7 @@ class ClusterNode:
             count_failed=self._count_failed_ballot,
         )
         self._changes = VotesOnChanges(folder, self._core, self._answers, self._wake)
-        self._model_name, self._model_seconds = model.name, model.timeout
+        self._model_seconds = model.timeout
         self.model: DeclaredModel | None = None
         """The model that this node declares; None until the node runs."""
         self._declarations = Declarations(folder)
@@ -206,7 +207,8 @@ class ClusterNode:
         try:
             for task in tasks:
                 task.add_done_callback(self._note_end)
-            self._declare(self.model or await asyncio.to_thread(DeclaredModel.of, self._model_name))
+            self._requests.model_queue.note_model()
+            self._declare_model()
             self._changes.resume()
             await self.connections.open()
             self._is_listening, self._waits_since = True, None
@@ -277,6 +279,9 @@ class ClusterNode:
     def _next_step(self) -> bool:
         """Take the next step towards a decision, such as a vote; return False if there is none."""
         self._journal_check.refuse_outdated()
+        if self.model != self._requests.model_queue.model:
+            self._answers.expire_soon()
+            self._declare_model()
         if self._pause.all_have_asked(len(self._sender.unsent)):
             self._sender.send_short()
         if batch := self._leadership.choose_batch():
@@ -292,6 +297,8 @@ class ClusterNode:
         waiting, sources = len(self._requests), self._requests.sources(decision.parts)
         answers = decision.answers(self.config)
         self._after_decision.count_and_sign(self._core, decision, answers)
+        # A vote that was withheld for the history's sake says nothing about the model.
+        self._after_decision.has_voted |= self._is_misnamed(decision.sample, decision.parts)
         if self.history and decision.parts:
             self._declarations.note_decision(decision.parts, self.history.recorder.size // TILE)
             self.history.record(decision, answers)
@@ -310,10 +317,14 @@ class ClusterNode:
         is_new = parts and not parts[0].models
         return self.history.clock.dated(self._declarations.attached_to(parts) if is_new else parts)
 
-    def _declare(self, model: DeclaredModel) -> None:
-        self.model = model
-        declared = self._declarations.declare(model, self.state.sample)
+    def _declare_model(self) -> None:
+        self.model = self._requests.model_queue.model
+        has_voted = self.state.prediction is not None  # That vote is of the model before.
+        declared = self._declarations.declare(self.model, self.state.sample + has_voted)
         self._send(self._running(FOURTH_FORMAT) - {self.number}, packed(declared))
+
+    def _is_misnamed(self, sample: int, parts: tuple[BatchPart, ...]) -> bool:
+        return self.history is not None and self._declarations.misnames_vote(sample, parts)
 
     # Calls for clients and operators
 
@@ -385,8 +396,6 @@ class ClusterNode:
     def continue_from(self, before: "ClusterNode") -> None:
         """Take over the waiting clients and the counters after a membership change."""
         self.connections.reconnects_until = before.connections.reconnects_until
-        if before._model_name == self._model_name:
-            self.model = before.model  # Its file may have changed since it was loaded.
         self._after_decision.continue_from(before._after_decision)
         self._requests.model_queue.note_earlier(before._requests.model_queue)
         for name in before._answers.awaited():
@@ -443,9 +452,6 @@ class ClusterNode:
 
         Start its process beforehand, or clients will wait while it loads.
         """
-        self._declare(await asyncio.to_thread(DeclaredModel.of, model.name))
-        self._model_name = model.name
-        self._answers.expire_soon()
         await self._requests.model_queue.change_model(model)
 
     def links_since(self, epoch: int) -> Sequence[EpochLink]:

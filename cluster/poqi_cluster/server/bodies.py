@@ -14,7 +14,7 @@ from aiohttp import web
 from msgspec import DecodeError, json
 
 from poqi_cluster.inputs import Inputs, inputs_of, read_inputs
-from poqi_cluster.models.worker import FunctionProcess
+from poqi_cluster.models.process import FunctionProcess
 from poqi_cluster.network.wire import MESSAGE_PACK, inputs_frame
 
 LARGEST_BODY = 1 << 25
@@ -60,8 +60,8 @@ def _from_json(body: bytes) -> Inputs | str:
         return str(error)
 
 
-def _reader() -> Callable[[bytes], Inputs | str]:
-    return _from_json
+def _reader() -> tuple[Callable[[bytes], Inputs | str], str]:
+    return _from_json, ""
 
 
 def _unpack(body: bytes) -> bytes:

@@ -2,7 +2,10 @@
 
 import multiprocessing
 import os
+import select
 import signal
+import subprocess
+import sys
 import threading
 import time
 from concurrent.futures import BrokenExecutor
@@ -106,6 +109,33 @@ def test_a_worker_that_is_killed_while_it_sends_is_reported():
 
     with pytest.raises(BrokenExecutor):
         list(in_order(die_while_sending, slowly(), 3))
+
+
+BUSY_WORKERS = """
+import os, time
+from poqi_common.parallel import in_background, in_order
+
+def work(_=None):
+    os.write(1, b".")
+    time.sleep(3600)
+
+with in_background(work, 2):
+    list(in_order(work, range(2), 2))
+"""
+
+
+def test_busy_workers_end_with_a_parent_that_is_killed():
+    command = sys.executable, "-c", BUSY_WORKERS
+    with subprocess.Popen(command, stdout=subprocess.PIPE, start_new_session=True) as parent:
+        try:
+            assert parent.stdout.read(3) == b"..."
+            parent.kill()
+            # The pipe ends when the last process that has it does.
+            assert select.select([parent.stdout], [], [], 30)[0]
+            assert parent.stdout.read() == b""
+        finally:
+            with suppress(ProcessLookupError):
+                os.killpg(parent.pid, signal.SIGKILL)
 
 
 def test_what_a_worker_prints_is_not_lost(tmp_path, monkeypatch):
