@@ -119,6 +119,7 @@ def read_answer(answer: object, inputs: int, classes: Sequence[str] = ()) -> Mod
 
     - a row of scores, which gives its argmax;
     - the number of a class, or a name in ``classes``;
+    - with two ``classes``, the probability of the second;
     - names with scores, as a pipeline of ``transformers`` returns them;
     - None, to abstain.
 
@@ -184,6 +185,10 @@ def _label_of(said: object, classes: Sequence[str]) -> int:
     if said is None:
         return ABSTAINS
     if not classes and isinstance(said, str) and said.isdecimal():
+        said = int(said)
+    if isinstance(said, float) and len(classes) == 2 and 0 < said < 1:
+        return ABSTAINS if said == 0.5 else round(said)
+    if isinstance(said, float) and said.is_integer() and said < len(classes):
         said = int(said)
     if isinstance(said, float):
         raise ValueError(

@@ -32,7 +32,7 @@ pytestmark = pytest.mark.long
 
 SECONDS = float(os.environ.get("POQI_SOAK_SECONDS", 30))
 ROOT, WITHOUT_HISTORY, WITHOUT_TIMES = Path(__file__).parents[3], "7d2d6f3d", "2c0ba706"
-WITHOUT_NOTED_LIMITS = "d921bf19"
+WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS = "d921bf19", "92c7ecd5"
 
 
 class Processes:
@@ -173,7 +173,7 @@ def code_of(commit, folder):
     return folder
 
 
-@pytest.mark.parametrize("release", [WITHOUT_TIMES, WITHOUT_NOTED_LIMITS])
+@pytest.mark.parametrize("release", [WITHOUT_TIMES, WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS])
 def test_a_history_is_continued_by_an_upgrade_under_load(nodes, tmp_path, release):
     released = code_of(release, tmp_path / "released")
     nodes.create(released)

@@ -23,6 +23,9 @@ from poqi_runner.models.model import ModelLoadError
         (["7", "3"], (), (7, 3)),
         ([[0.2, 0.8], [float("nan"), 1]], (), (1, ABSTAINS)),
         ([[0.2, float("-inf")], [1, float("inf")]], (), (0, ABSTAINS)),
+        ([0.9, 0.2], ("a", "b"), (1, 0)),
+        (np.array([[0.5], [1.0]], np.float32), ("a", "b"), (ABSTAINS, 1)),
+        (np.array([2.0, 0.0]), ("a", "b", "c"), (2, 0)),
     ],
 )
 def test_a_model_gives_scores_or_labels(
@@ -39,6 +42,8 @@ def test_a_model_gives_scores_or_labels(
         (["3", "2147483647"], (), "the model answers 2147483647"),
         ([[0.9], [0.2]], (), r"this score belongs to; .* numpy.column_stack\(\[1 - p, p\]\)"),
         ([0.9, 0.2], (), "which class this score belongs to"),
+        ([0.9, 0.2], ("a", "b", "c"), "which class this score belongs to"),
+        ([0.9, -1.2], ("a", "b"), "which class this score belongs to"),
         ([0, 2], ("a", "b"), "answers 2, but the classes are a, b"),
         ([0, -1], (), "answers -1"),
         (["a", "b"], (), "cluster.toml names no classes"),
