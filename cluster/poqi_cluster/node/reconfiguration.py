@@ -104,7 +104,7 @@ class VotesOnChanges:
         certificate = None if name is None else self._certificates.get(name)
         if name is None or certificate is None or not certificate.done():
             return ()
-        if certificate.result().labels != (ACCEPTED,):  # A faulty leader made an earlier vote fail.
+        if certificate.result().labels != (ACCEPTED,):  # It is of an earlier vote, which failed.
             self.resume()
             self._wake()
             return ()

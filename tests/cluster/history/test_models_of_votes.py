@@ -8,12 +8,13 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from cluster_world import QuickModel, inputs, run_lab
+from cluster_world import PATIENCE, QuickModel, inputs, run_lab
 from histories import create_single, files_of, one_history
 
 from poqi_cluster.history.listing import ListedInput, Listing, Selection
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.inputs import inputs_of
+from poqi_cluster.models.queue import ModelQueue, Request
 from poqi_cluster.models.worker import ModelProcess
 
 
@@ -58,6 +59,23 @@ def test_the_last_vote_has_the_model_that_was_loaded_for_it(tmp_path, monkeypatc
     monkeypatch.setattr("cluster_world.QuickModel", Versioned)
     votes = {(digest, label) for _, digest, label in votes_in(run_lab(tmp_path, scenario))}
     assert votes == {("1", 1), ("2", 2)}
+
+
+def test_waiting_requests_get_their_labels_from_the_new_model():
+    async def scenario():
+        model, waiting = Versioned(), {}
+        queue = ModelQueue(model, waiting, lambda: None)
+        running = asyncio.create_task(queue.run())
+        for name in b"early", b"late":
+            waiting[name] = Request(name, inputs(0), 0)
+            queue.wake()
+            while any(request.labels is None for request in waiting.values()):
+                await asyncio.sleep(0)
+            model.crash_after_a_new_file()
+        running.cancel()
+        assert (queue.model.digest, waiting[b"early"].labels) == ("2", (2,))
+
+    asyncio.run(asyncio.wait_for(scenario(), PATIENCE))
 
 
 @pytest.mark.parametrize(

@@ -164,7 +164,8 @@ def test_only_what_operators_have_approved_gets_into_the_list_of_members(tmp_pat
 def test_a_change_is_proved_although_an_earlier_vote_on_it_has_failed(tmp_path):
     async def scenario(lab):
         name, data = change_request(NewMember(lab, 4, (0, 1, 2)).change)
-        tell(lab.nodes[1], data, wire.AwaitedFrame((), ()))
+        tell(lab.nodes[1], data)
+        lab.nodes[1]._requests.decide(name, 1)  # As after its last try.
         for signer in 0, 3:  # Node 0 signs this if a leader announces a change that it lacks.
             failed = lab.nodes[signer]._answers.sign(0, ((name, (None,)),))
             lab.nodes[1]._receive(signer, packed(failed))
