@@ -80,6 +80,7 @@ class Request:
             make it hang or crash.
         not_before: the earliest time at which this node proposes the request again (backoff).
         needs_no_model: True if the node votes without its model, as on membership changes.
+        is_repeated: True once the request has stayed without labels, or if a peer has revived it.
     """
 
     frame: bytes
@@ -94,6 +95,7 @@ class Request:
     in_parts: bool = False
     not_before: float = 0.0
     needs_no_model: bool = False
+    is_repeated: bool = False
 
     @property
     def client_id(self) -> ClientId:

@@ -342,12 +342,12 @@ class AfterDecision:
         core.after_flush.append(partial(self._answers.add_signature, self._number, answer))
 
     def _note_unlabelled(self, name: bytes, inputs: int) -> None:
-        """Count a request at its first try, if this node's model was asked about it."""
+        """Count a request once, however often it is tried, if this node's model has had it."""
         request = self._requests.waiting(name)
         if request is None or request.labels is None or request.needs_no_model:
             return
-        if not request.tries and len(request.inputs) == inputs:
-            before = self.unlabelled
+        if not request.is_repeated and len(request.inputs) == inputs:
+            before, request.is_repeated = self.unlabelled, True
             self.unlabelled = Unlabelled(before.requests + 1, before.inputs + inputs)
 
     def _count(self, config: Config, decision: DecidedBatch) -> None:

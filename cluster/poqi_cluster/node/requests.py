@@ -65,7 +65,7 @@ class KeptForOthers:
         if not isinstance(kept, bytes):
             return kept
         source, client, frame = msgpack.decode(kept, type=tuple[int, str, bytes])
-        return Request(frame, read_inputs(inputs_frame(frame)), source, client)
+        return Request(frame, read_inputs(inputs_frame(frame)), source, client, is_repeated=True)
 
     def _add(self, key: bytes | int) -> None:
         """Account for a new entry, and evict the oldest entries while over the memory limit."""
