@@ -54,7 +54,7 @@ class Declarations:
         self._recorded: dict[int, Declaration] = {}
         """Node number -> its latest declaration in the current tile."""
         self._own: tuple[Declaration, ...] = ()
-        """This node's latest declaration in the history, if it has seen one being decided."""
+        """The latest own declaration that the node has seen in a decided batch, if any."""
         self._tile = -1
 
     def declare(self, model: DeclaredModel, sample: int) -> Declaration:

@@ -208,7 +208,7 @@ class ModelQueue:
             await one.retire()
 
     def note_model(self) -> None:
-        """If another model has been loaded, let it label the waiting requests again."""
+        """Let a newly loaded model label the waiting requests again."""
         if self.model != (latest := self._model.latest):
             self.model = latest
             for request in self._waiting.values():

@@ -85,6 +85,7 @@ class VotesOnChanges:
         if name is not None and own is not None:
             self._wait(name)
             self._core.after_flush.append(partial(self._answers.add_signature, self._number, own))
+            self._wake()
 
     def _decided(self) -> bytes | None:
         """Return the hash of the accepted membership change, or None if there is none."""
@@ -106,7 +107,6 @@ class VotesOnChanges:
             return ()
         if certificate.result().labels != (ACCEPTED,):  # It is of an earlier vote, which failed.
             self.resume()
-            self._wake()
             return ()
         state = StateFrame.of(self._core.state)
         return (EpochLink(self._core.changes[name], state, certificate.result()),)
