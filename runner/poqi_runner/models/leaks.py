@@ -1,6 +1,10 @@
-"""Columns of a table that would give the true labels away, and so are not among the inputs."""
+"""Columns of a table that would give the true labels away, and so are not among the inputs.
 
-from collections import Counter
+A *copy* spells the true labels: as they are, or by other names or codes of the classes.  A question
+also has one label, and may be the only question that has it, but is not a name of that label.
+"""
+
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from math import lgamma, log
 from typing import NamedTuple
@@ -8,8 +12,17 @@ from typing import NamedTuple
 from poqi_common.words import listed
 from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.cells import is_number_or_missing
+from poqi_runner.kinds.classes.numbering import is_sentence
 from poqi_runner.models.needs import ColumnNeeds
-from poqi_runner.reading.names import TRUE_ROLES, called_true, role_by_name, words_of
+from poqi_runner.reading.names import (
+    ANSWERS,
+    TRUE_ROLES,
+    called_true,
+    has_answers,
+    names_samples,
+    role_by_name,
+    words_of,
+)
 
 _REPEATED = 0.1
 """Share of the rows that must repeat a label before a one-to-one match means anything.
@@ -69,7 +82,9 @@ def leaks_among(
     stated = {*fitted, *needs.prompted(columns)}
     withheld, doubtful = [], []
     for name in [] if len(columns) in needs.widths else suspected:
-        if truth:
+        if name not in stated and _is_called_a_label(name if truth else suspected[0]):
+            is_sure = True
+        elif truth:
             is_sure = _is_kin(name, truth_column) or _is_surely_a_copy(
                 columns[name], truth, is_likely=has_one_text or name in of_classes
             )
@@ -111,16 +126,59 @@ def _suspects(
 ) -> list[str]:
     """Return the columns that match the true labels, or without these, that have only classes."""
     if truth:
-        found = [
-            name
-            for name, cells in columns.items()
-            if _is_copy(cells, truth, is_likely=name in of_classes or _is_kin(name, truth_column))
-        ]
+        found = _copies_among(columns, truth, truth_column, of_classes)
     else:
         found = _copies_of_classes(columns, of_classes)
     if len(found) == len(columns):
         found = [name for name in found if name in of_classes or _is_kin(name, truth_column)]
     return [] if len(found) == len(columns) else found
+
+
+def _copies_among(
+    columns: Mapping[str, Iterable[str]],
+    truth: Sequence[str],
+    truth_column: str,
+    of_classes: list[str],
+) -> list[str]:
+    """Return the columns that spell the true labels."""
+    likely = [name for name in columns if name in of_classes or _is_kin(name, truth_column)]
+    matching = [
+        name
+        for name, cells in columns.items()
+        if _is_one_to_one(cells, truth, is_likely=name in likely)
+    ]
+    others = [cells for name, cells in columns.items() if name not in matching]
+    return [
+        name
+        for name in matching
+        if name in likely
+        or _is_spelled_as(columns[name], truth)
+        or not _has_questions(name, columns[name], others, truth)
+    ]
+
+
+def _is_spelled_as(cells: Iterable[str], truth: Sequence[str]) -> bool:
+    pairs = zip(map(_spelled, cells), map(_spelled, truth), strict=True)
+    return all(cell == label for cell, label in pairs if cell and label)
+
+
+def _has_questions(
+    name: str, cells: Iterable[str], others: Sequence[Iterable[str]], truth: Sequence[str]
+) -> bool:
+    """Return whether a column that matches the true labels is what the models are asked.
+
+    Names of classes are not sentences, and stand beside ``others`` that tell the classes apart.
+    """
+    if names_samples(name) and role_by_name(name) is None:  # Such as "question" or "prompt"
+        return True
+    texts = {*map(_spelled, cells)} - {""}
+    if 2 * sum(is_sentence(text) or text.endswith("?") for text in texts) > len(texts):
+        return True
+    labels_of: defaultdict[tuple[str, ...], Counter[str]] = defaultdict(Counter)
+    for label, *row in zip(truth, *others, strict=True):
+        labels_of[(*row,)][label] += 1
+    answerable = sum(max(labels.values()) for labels in labels_of.values())
+    return 2 * answerable <= len(truth)
 
 
 def _is_surely_a_copy(cells: Iterable[str], truth: Sequence[str], *, is_likely: bool) -> bool:
@@ -174,19 +232,16 @@ def _doubts_about(inputs: list[str], of_classes: list[str]) -> list[str]:
 def _copies_of_classes(columns: Mapping[str, Iterable[str]], of_classes: list[str]) -> list[str]:
     """Return a column of nothing but classes with its copies, where no column is called the truth.
 
-    If such columns contradict each other, they may be features such as yes and no.
+    If such columns contradict each other, they may be features such as yes and no, unless one is
+    called like a label.
     """
     if not of_classes:
         return []
-    first = of_classes[0]
-    labels = [*columns[first]]
-    others = [
-        name
-        for name, cells in columns.items()
-        if name != first
-        if _is_copy(cells, labels, is_likely=name in of_classes or _is_kin(name, first))
-    ]
-    return [first, *others] if {*of_classes} <= {first, *others} else []
+    named = [*filter(_is_called_a_label, of_classes)]
+    first = (named or of_classes)[0]
+    beside = {name: cells for name, cells in columns.items() if name != first}
+    found = [first, *_copies_among(beside, [*columns[first]], first, of_classes)]
+    return found if {*(named or of_classes)} <= {*found} else []
 
 
 def _spelled(cell: str) -> str:
@@ -197,13 +252,18 @@ def _has_only(cells: Iterable[str], classes: set[str]) -> bool:
     return bool(classes) and any(cells) and all(_spelled(cell) in classes for cell in cells if cell)
 
 
+def _is_called_a_label(name: str) -> bool:
+    """Return whether a column has a name such as ``answer`` or ``gold_label``."""
+    return bool(called_true([name]) or has_answers(name) or ANSWERS.search(words_of(name)))
+
+
 def _is_kin(name: str, truth_column: str) -> bool:
     """Return whether a column is called like true labels, as ``label_text`` beside ``label``."""
     words = {*words_of(truth_column).split()}
     return role_by_name(name) in TRUE_ROLES or (bool(words) and words < {*words_of(name).split()})
 
 
-def _is_copy(cells: Iterable[str], truth: Sequence[str], *, is_likely: bool) -> bool:
+def _is_one_to_one(cells: Iterable[str], truth: Sequence[str], *, is_likely: bool) -> bool:
     """Return whether a column maps one to one onto the true labels, and not by chance.
 
     ``is_likely`` is True if its name or its values already speak for that.

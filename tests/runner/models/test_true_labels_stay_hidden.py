@@ -105,3 +105,46 @@ def test_the_first_prompt_is_printed_as_it_is_sent(capsys: pytest.CaptureFixture
         requests.clear()
         main([*command, "--labels=true.txt"])
         assert requests[0].question == "Mood?\nFilm 0"
+
+
+CAPITALS = {"France": "Paris", "Italy": "Rome", "Peru": "Lima", "Japan": "Tokyo"}
+
+
+@pytest.mark.parametrize("styles", [2, 9])
+@pytest.mark.parametrize("truth", ["expected", "answer"])
+@pytest.mark.parametrize(
+    ("name", "question", "has_seeds"),
+    [
+        ("q", "Name the capital of {}.", True),
+        ("q", "{}'s capital?", True),
+        ("q", "{}", False),
+        ("prompt", "{}", True),
+    ],
+)
+def test_a_question_with_one_answer_is_not_a_copy_of_it(
+    name: str, question: str, has_seeds: bool, truth: str, styles: int
+) -> None:
+    table = pd.DataFrame(
+        {name: question.format(land), "style": f"style {style}", truth: city}
+        for land, city in CAPITALS.items()
+        for style in range(styles)
+    )
+    if has_seeds:
+        table["seed"] = range(len(table))
+    given, said = received(table.assign(again=table[truth]), classes=[*CAPITALS.values()])
+    assert given == table.drop(columns=truth).to_dict("records")
+    assert repr(name) not in said
+
+
+def test_the_names_of_many_classes_are_a_copy_of_their_numbers() -> None:
+    rows = [{"text": f"t{n}", "intent": f"lost card {n % 20}", "label": n % 20} for n in range(60)]
+    assert received(rows)[0] == [row["text"] for row in rows]
+
+
+@pytest.mark.parametrize("name", ["answer", "Correct answer", "human_verdict", "solution"])
+@pytest.mark.parametrize("beside", [{}, {"is_hard": ["no"] * 5 + ["yes"]}, {"label": [0, 1] * 3}])
+def test_yes_and_no_under_the_name_of_a_label_are_withheld(name: str, beside: dict) -> None:
+    table = pd.DataFrame({"question": [*"abcdef"], "passage": [*"uvwxyz"], **beside})
+    given, said = received(table.assign(**{name: ["no", "yes"] * 3}), classes=["no", "yes"])
+    assert {*given[0]} == {*table} - {"label"}
+    assert f"no model gets {name!r}" in said
