@@ -29,7 +29,7 @@ _ABOUT_THE_TABLE = ("index_col", "label_col", "usecols", "header", "sep", "decim
 
 _ABOUT_OUTPUTS = ("outputs", "data_set", "models_in", "sample_names")
 
-_ABOUT_MODELS = ("cache", "batch_size", "fresh", "device", "prepare", "prompt")
+_ABOUT_MODELS = ("cache", "batch_size", "fresh", "device", "prepare", "prompt", "system")
 
 _LONGEST_PROMPT = 2000
 """Number of characters of a prompt that are printed."""
@@ -55,6 +55,9 @@ def add_model_options(parser: argparse.ArgumentParser) -> None:
         "--prompt",
         metavar="TEXT",
         help="question with {input} or {COLUMN} for chat models, or its file",
+    )
+    models.add_argument(
+        "--system", metavar="TEXT", help="system prompt for chat models, or its file"
     )
     models.add_argument(
         "--prepare",
@@ -179,7 +182,9 @@ def _job_of(arguments: argparse.Namespace, request: ReadRequest) -> "Job":
         labels = labels_in(arguments.labels, request.settings.dialect, classes)
     files = [*arguments.inputs, arguments.labels, getattr(arguments, "save_labels", None)]
     return Job(
-        RunOptions(classes, arguments.device, prepare, arguments.prompt or ""),
+        RunOptions(
+            classes, arguments.device, prepare, arguments.prompt or "", arguments.system or ""
+        ),
         arguments.cache or Path(CACHE),
         arguments.batch_size,
         bool(arguments.fresh),
@@ -252,15 +257,20 @@ def _tell(news: "Announcement | ModelProgress", command: str) -> None:
         if news.namesakes:
             pairs = ", ".join(f"{name} is {model}" for name, model in news.namesakes.items())
             _say(f"{pairs}; --model NAME=MODEL gives a model another name")
-        for prompt, names in _grouped(news.prompts).items():
-            _say(f"the first prompt for {', '.join(names)}:")
-            for line in prompt[:_LONGEST_PROMPT].split("\n"):
-                _say(f"  {line}")
-            if len(prompt) > _LONGEST_PROMPT:
-                _say(f"and {len(prompt) - _LONGEST_PROMPT:,} more characters")
+        _say_prompts("the system prompt", news.system_prompts)
+        _say_prompts("the first prompt", news.prompts)
     elif news.change:
         _say(f"{news.name} was run again: {news.change}")
     print_warnings(command, news.warnings)
+
+
+def _say_prompts(title: str, prompts: Mapping[str, str]) -> None:
+    for prompt, names in _grouped(prompts).items():
+        _say(f"{title} for {', '.join(names)}:")
+        for line in prompt[:_LONGEST_PROMPT].split("\n"):
+            _say(f"  {line}")
+        if len(prompt) > _LONGEST_PROMPT:
+            _say(f"and {len(prompt) - _LONGEST_PROMPT:,} more characters")
 
 
 def _sum_up(asked: "AskedModels", cache: Path) -> None:

@@ -20,6 +20,8 @@ from poqi_runner.errors import DataError, setting
 from poqi_runner.formats.coded import text_of
 from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
 from poqi_runner.models.answering import AnsweringModel, Job, ModelProgress
+from poqi_runner.models.calling import CalledModel
+from poqi_runner.models.chatting import ChatModel
 from poqi_runner.models.checks import check_classes, module_of
 from poqi_runner.models.functions import FreshImport, file_of
 from poqi_runner.models.inputs import GivenInputs, InputColumns, InputSet, read_input_set
@@ -32,10 +34,11 @@ from poqi_runner.models.model import (
 )
 from poqi_runner.models.names import CACHE, address_of, form_of, short_name
 from poqi_runner.models.needs import ColumnNeeds
-from poqi_runner.models.options import unused_prompt
+from poqi_runner.models.options import unused_prompts
 from poqi_runner.models.preparation import Preparation
-from poqi_runner.models.prompts import filled, has_whole_input, prompt_of
+from poqi_runner.models.prompts import filled, has_whole_input, prompt_of, system_prompt_of
 from poqi_runner.models.reads import Dependencies
+from poqi_runner.models.replies import keep_replies
 from poqi_runner.models.result import AskedModels
 from poqi_runner.models.weights import WeightFiles, folder_of
 
@@ -48,10 +51,12 @@ class Announcement(NamedTuple):
 
     Attributes:
         prompts: the name of each chat model -> its prompt for the first input, as it is sent.
+        system_prompts: the name of each chat model that has a system prompt -> that.
         namesakes: the name of each model that shares its short name with another -> the model.
     """
 
     prompts: Mapping[str, str]
+    system_prompts: Mapping[str, str]
     warnings: Sequence[str]
     namesakes: Mapping[str, str]
 
@@ -69,6 +74,7 @@ def ask(
     device: str | None = None,
     prepare: GivenPreparation | None = None,
     prompt: str | os.PathLike[str] = "",
+    system: str | os.PathLike[str] = "",
 ) -> AskedModels:
     """Run models on inputs, and return their answers, on which :func:`poqi.agree` votes.
 
@@ -85,6 +91,7 @@ def ask(
         classes: the names of the classes, for models that give scores or numbers without names.
         cache: the folder for the answers.
         batch_size: the number of inputs in one call.  By default it grows while calls are quick.
+            Chat models have no batches.
         label_col: a table's column with the true labels, unless it has a name such as ``label``.
         usecols: a table's columns with the inputs; by default all others, except those that
             give the true labels away.  A model always gets the columns that it was fitted on.
@@ -94,6 +101,7 @@ def ask(
             ``interpolation``, ``crop``, ``scale``, ``mean`` and ``std``; or a transform of Pillow
             images.
         prompt: for chat models, a text with ``{input}`` or the names of columns, or its file.
+        system: for chat models, the system prompt, or its file.
 
     Raises:
         ValueError: a model cannot work, the inputs cannot be read, or their true labels fit no
@@ -112,7 +120,7 @@ def ask(
     used = [usecols] if isinstance(usecols, str) else usecols
     names = tuple(map(text_of, class_names(classes)))
     columns = InputColumns(truth=label_col, used=used, classes=names)
-    options = RunOptions(names, device, prepare, os.fspath(prompt))
+    options = RunOptions(names, device, prepare, os.fspath(prompt), os.fspath(system))
     files = [Path(inputs)] if isinstance(inputs, str | os.PathLike) else []
     job = Job(options, Path(cache), batch_size, fresh, own_files=files)
 
@@ -142,11 +150,9 @@ def ask_in_turn(
     """
     _check(job)
     named = _named(models)
-    prompts = {
-        name: prompt_of(address_of(model), job.options)
-        for name, model in named.items()
-        if isinstance(model, str) and form_of(model) == "chat"
-    }
+    chats = {name: address_of(str(model)) for name, model in named.items() if _is_chat(model)}
+    prompts = {name: prompt_of(address, job.options) for name, address in chats.items()}
+    systems = {name: system_prompt_of(address, job.options) for name, address in chats.items()}
     with_caches = once(partial(_with_their_caches, named, job))
 
     def features_of(name: str) -> Features:
@@ -163,9 +169,10 @@ def ask_in_turn(
         for name in waiting:
             waiting[name].take(inputs)
         classes = _checked_classes(waiting, inputs, job)
-    warnings = [*_warnings_about_inputs(inputs, needs, job), *unused_prompt(named, job.options)]
+    warnings = [*_warnings_about_inputs(inputs, needs, job), *unused_prompts(named, job.options)]
     first_prompts = _first_prompts(prompts, inputs, job.options)
-    tell(Announcement(first_prompts, warnings, _namesakes(named)))
+    systems = {name: system for name, system in systems.items() if system}
+    tell(Announcement(first_prompts, systems, warnings, _namesakes(named)))
     with TaskProgress("checking the models"), redirect_stdout(sys.stderr):
         for name in waiting:
             waiting[name].greet()
@@ -192,6 +199,10 @@ def ask_in_turn(
         {name: own.arrays for name, own in done.items()},
         first_prompts,
     )
+
+
+def _is_chat(model: object) -> bool:
+    return isinstance(model, str) and form_of(model) == "chat"
 
 
 def _check(job: Job) -> None:
@@ -226,12 +237,17 @@ def _with_named_columns(inputs: InputSet, needs: ColumnNeeds) -> InputSet:
 def _with_their_caches(named: Mapping[str, object], job: Job) -> dict[str, AnsweringModel]:
     environment = dict(os.environ)
     below: dict[Path, WeightFiles] = {}
-    models = {}
+    models: dict[str, AnsweringModel] = {}
+    for name in named:
+        keep_replies(job.cache / f"{name}.npz")
     for name, model in named.items():
+        if _is_chat(model):
+            models[name] = ChatModel(name, str(model), job)
+            continue
         module = file_of(str(model)) if module_of(model) else None
         folder = folder_of(module) if module else None
         weights = below.setdefault(folder, WeightFiles(folder, job.own_files)) if folder else None
-        models[name] = AnsweringModel(name, model, job, Dependencies(environment), weights)
+        models[name] = CalledModel(name, model, job, Dependencies(environment), weights)
     return models
 
 

@@ -4,6 +4,8 @@ Some local servers answer every name with the one model that is loaded, and gate
 other models.
 """
 
+from typing import Protocol
+
 from poqi_runner.models.model import Author
 from poqi_runner.provenance import Note
 
@@ -26,6 +28,46 @@ def rival_of(author: Author, about: Note) -> str:
         return earlier
     first = str(known.setdefault(author.asked, author.answered))
     return "" if first == author.answered else first
+
+
+class _Noted(Protocol):
+    about: Note
+
+
+class AuthorCount:
+    """Who has given a voter's replies in this run.
+
+    Attributes:
+        own: the number of replies from the model that has given the cached ones.
+        foreign: for each reply from another model since the last of these, who has given it.
+        last_rival: the author of the last such reply.
+    """
+
+    def __init__(self, cache: _Noted) -> None:
+        self._cache = cache
+        self.last_rival = Author("", "")
+        self.begin_again()
+
+    def begin_again(self) -> None:
+        """Forget all replies."""
+        self.own = 0
+        self.foreign: list[str] = []
+
+    def why_foreign(self, author: Author) -> str:
+        """Count a reply, and say why it is not this voter's; "" if it is."""
+        if rival := rival_of(author, self._cache.about):
+            self.last_rival = author
+            self.foreign.append(f"{author.answered} answers in place of {rival}")
+            return self.foreign[-1]
+        if author.answered:
+            self.own += 1
+            self.foreign.clear()
+        return ""
+
+    def note_version(self, version: str) -> None:
+        """Note what the server calls the voter's model, with its fingerprint."""
+        if version:
+            self._cache.about["served_as"] = version
 
 
 def authors_in(about: Note) -> list[str]:

@@ -2,6 +2,7 @@
 
 The file has the arrays ``samples``; ``scores`` with ``classes``, or else ``answers`` or
 ``replies``; ``truth`` if it is known; ``hashes`` of the inputs; and a ``note`` about the model.
+If the model gets more than a hash shows, such as a prompt, the answers are kept by their ``keys``.
 Answers to inputs that a later run lacks move to a hidden file of the same form, so that nobody pays
 for them twice.  Chat models have a log instead (:mod:`.replies`).
 """
@@ -24,12 +25,15 @@ from poqi_runner.models.authors import AUTHORS
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.inputs import HASH_BYTES, InputSet
 from poqi_runner.models.model import Author
-from poqi_runner.models.names import answering_part, form_of
+from poqi_runner.models.names import alias_of, answering_part, form_of
 from poqi_runner.models.reads import Dependencies
 from poqi_runner.provenance import FORMAT, Note, check_format
 
 UNANSWERED = bytes(HASH_BYTES)
 """Hash that the file has for an input about which the model must still be asked."""
+
+REQUESTS = "requests"
+"""Key in the note about a chat model under which release 0.7 has the ``keys``, in hex."""
 
 _PREPARED_RIGHTLY = (0, 6)
 """First release that has prepared all images rightly."""
@@ -53,7 +57,7 @@ class CachedAnswers:
     """File with the answers of one model.
 
     Attributes:
-        answers: hash of an input -> the model's answer.
+        answers: key of an input -> the model's answer.
         dependencies: what the model has read, apart from the file of its digest.
         about: the model's ``kind`` of answers, its ``preparation`` and so on.
         change: why the answers in the file do not count; "" if they do, or if there are none.
@@ -79,7 +83,7 @@ class CachedAnswers:
         self._saved: Mapping[str, AnyArray] | None = None
         """Arrays in the file, if it has the answers as they are now."""
         self._moved: set[bytes] | None = None
-        """Hashes in the hidden file; None if it does not count."""
+        """Keys in the hidden file; None if it does not count."""
         self._load()
 
     def _load(self) -> None:
@@ -98,7 +102,7 @@ class CachedAnswers:
             else:
                 is_current = not self._lacks_classes(arrays)
             about = about_in(note)
-            self.answers |= answers_in(arrays, about, hashes_in(arrays))
+            self.answers |= answers_in(arrays, about, keys_in(arrays))
             self.about |= about
             self.has_old_preparation = bool(about.get("preparation")) and (
                 _release_of(note) < _PREPARED_RIGHTLY
@@ -108,10 +112,6 @@ class CachedAnswers:
                 self._saved = saved if is_current else None
             else:
                 self._moved = {*self.answers}
-
-    def keys_for(self, inputs: InputSet) -> Sequence[bytes]:
-        """Return the key under which ``answers`` has the answer to each input."""
-        return inputs.hashes
 
     def forget(self) -> None:
         """Drop all answers; the files keep them until new ones are saved."""
@@ -125,25 +125,28 @@ class CachedAnswers:
         """Drop all answers, because the server now answers with another model."""
         self.forget()
 
-    def save(self, inputs: InputSet) -> Mapping[str, AnyArray]:
+    def save(self, inputs: InputSet, keys: Sequence[bytes]) -> Mapping[str, AnyArray]:
         """Write a row for each input, unless the file is up to date, and return its arrays.
 
         Raises:
             DataError: the file cannot be written, or the answers do not fit together.
         """
-        if (others := self.answers.keys() - {*inputs.hashes}) - (self._moved or set()):
+        if (others := self.answers.keys() - {*keys}) - (self._moved or set()):
             self._write(self._earlier, self._arrays([*others], [*others], {}))
             self._moved = others
-        return self._save_rows(inputs, inputs.hashes)
+        return self._save_rows(inputs, keys)
 
     def _save_rows(self, inputs: InputSet, keys: Sequence[bytes]) -> Mapping[str, AnyArray]:
         pairs = zip(keys, inputs.hashes, strict=True)
         hashes = [content if key in self.answers else UNANSWERED for key, content in pairs]
-        wanted = [*inputs.names], [*inputs.truth], b"".join(hashes), self.about
-        if self._saved and _keys_in(self._saved) == wanted:
+        own_keys = [key if key in self.answers else UNANSWERED for key in keys]
+        wanted = [*inputs.names], [*inputs.truth], hashes, own_keys, self.about
+        if self._saved and _summary_of(self._saved) == wanted:
             return self._saved
         rows = {"samples": np.array(inputs.names), "truth": np.array(inputs.truth)}
         arrays = self._arrays(keys, hashes, {name: one for name, one in rows.items() if one.size})
+        if own_keys != hashes:  # Without an axis, no reader takes it for a column.
+            arrays["keys"] = np.array(np.void(b"".join(own_keys)))
         # A server that is down must not cost the answers that it gave before.
         if self.answers or self.change or self._identity is None or not self.path.exists():
             if self._moved is None:
@@ -210,7 +213,9 @@ def _is_same(note: Note, identity: Note) -> bool:
     ignored = {"name": ""}
     if form_of(name) == "function" and isinstance(about, dict) and about.get("preparation") == "":
         ignored["prepare"] = ""  # The model has turned out not to be a network.
-    is_named_alike = answering_part(str(saved.get("name"))) == answering_part(name)
+    earlier = str(saved.get("name"))
+    is_named_alike = answering_part(earlier) == answering_part(name)
+    is_named_alike &= alias_of(earlier) == alias_of(name)
     return is_named_alike and {**saved, **ignored} == {**identity, **ignored}
 
 
@@ -245,10 +250,10 @@ def note_in(arrays: Mapping[str, AnyArray]) -> Note:
     return {**json.loads(str(arrays["note"]))}
 
 
-def _keys_in(arrays: Mapping[str, AnyArray]) -> object:
+def _summary_of(arrays: Mapping[str, AnyArray]) -> object:
     truth = arrays["truth"].tolist() if "truth" in arrays else []
-    about = note_in(arrays).get("about", {})
-    return arrays["samples"].tolist(), truth, arrays["hashes"].tobytes(), about
+    about = {key: one for key, one in about_in(note_in(arrays)).items() if key != REQUESTS}
+    return arrays["samples"].tolist(), truth, hashes_in(arrays), keys_in(arrays), about
 
 
 def answers_in(
@@ -279,11 +284,20 @@ def unpacked(arrays: Mapping[str, AnyArray]) -> dict[str, AnyArray]:
 
 def hashes_in(arrays: Mapping[str, AnyArray]) -> list[bytes]:
     """Return the hash of each row's input."""
-    return split_hashes(arrays["hashes"].tobytes())
+    return _split(arrays["hashes"].tobytes())
 
 
-def split_hashes(data: bytes) -> list[bytes]:
-    """Split hashes that were joined."""
+def keys_in(arrays: Mapping[str, AnyArray]) -> list[bytes]:
+    """Return the key of each row's answer, or :data:`UNANSWERED`."""
+    if "keys" in arrays:
+        return _split(arrays["keys"].tobytes())
+    if requests := about_in(note_in(arrays)).get(REQUESTS):
+        pairs = zip(hashes_in(arrays), _split(bytes.fromhex(str(requests))), strict=True)
+        return [content if content == UNANSWERED else key for content, key in pairs]
+    return hashes_in(arrays)
+
+
+def _split(data: bytes) -> list[bytes]:
     return [data[first : first + HASH_BYTES] for first in range(0, len(data), HASH_BYTES)]
 
 

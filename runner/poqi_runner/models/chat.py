@@ -3,9 +3,10 @@
 import json
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from math import inf
+from types import MappingProxyType
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
@@ -25,7 +26,7 @@ from poqi_runner.models.model import (
 )
 from poqi_runner.models.names import OF_THE_CLIENT, ModelAddress, chat_route
 from poqi_runner.models.pacing import AT_ONCE, Deadline, LateError, OverloadedError, Pacer
-from poqi_runner.models.prompts import filled, prompt_of
+from poqi_runner.models.prompts import filled, prompt_of, system_prompt_of
 
 _SECONDS = 20.0
 """Time that :func:`choose` has for all questions, outside a node."""
@@ -72,11 +73,17 @@ class _Completion(Struct):
     system_fingerprint: str | None = None
 
 
-class _Reply(NamedTuple):
-    """Whole reply to one question; the ``text`` is "" if the model refuses to answer."""
+class ChatReply(NamedTuple):
+    """Whole reply to one question.
 
-    text: str
-    model: str
+    Attributes:
+        text: None if it is empty, or the model refuses to answer.
+        version: what the server calls the model, with its fingerprint.
+    """
+
+    text: str | None
+    author: Author
+    version: str
 
 
 class LanguageModelError(ValueError):
@@ -116,11 +123,11 @@ def choose(
     """
     if seconds is None:
         seconds = seconds_of_node() or _SECONDS
-    chat = _Chat(api, model, key, {}, inf)
-    said = Pacer(seconds, is_per_batch=True).each(chat.answer, [*questions])
-    if said and not any(isinstance(reply, _Reply | _UnfinishedError) for reply in said):
+    client = ChatClient(api, model, key, Pacer(seconds, is_per_batch=True), tries=inf)
+    said = client.replies_to([*questions])
+    if said and not any(isinstance(reply, ChatReply | _UnfinishedError) for reply in said):
         raise LanguageModelError(str(said[0]))
-    return chat.replies(said).among(classes)
+    return _as_replies(said).among(classes)
 
 
 def load_chat(model: str, options: RunOptions) -> LoadedModel:
@@ -129,9 +136,26 @@ def load_chat(model: str, options: RunOptions) -> LoadedModel:
     Raises:
         ModelLoadError: the prompt or the key is missing, or an option is invalid.
     """
+    prompt = prompt_of(ModelAddress.of_chat(model)[1], options)
+    client = client_for(model, options)
+
+    def answer(inputs: InputBatch) -> Replies:
+        said = client.replies_to([filled(prompt, value, options.classes) for value in inputs])
+        # Outside a node, further inputs show whether the fault is the server's.
+        if seconds_of_node() and all(_is_about_all(reply, len(said)) for reply in said):
+            raise UnansweredError(said[0])
+        return _as_replies(said)
+
+    return LoadedModel(answer, kind="texts", warnings=client.warnings)
+
+
+def client_for(model: str, options: RunOptions) -> "ChatClient":
+    """Return the client for ``chat:NAME@ADDRESS``.
+
+    Raises:
+        ModelLoadError: the key is missing, or an option is invalid.
+    """
     name, address = ModelAddress.of_chat(model)
-    prompt = prompt_of(address, options)
-    pacer = pacer_for(address)
     api = address.url(
         chat_route(address),
         lambda key: key not in OF_THE_CLIENT and not _OF_THE_BODY.fullmatch(key),
@@ -141,22 +165,23 @@ def load_chat(model: str, options: RunOptions) -> LoadedModel:
         for key, text in address.options.items()
         if key not in OF_THE_CLIENT and not _OF_THE_QUERY.fullmatch(key)
     }
-    chat = _Chat(api, name, _key_for(address), settings, _TRIES)
-
-    def answer(inputs: InputBatch) -> Replies:
-        said = pacer.each(chat.answer, [filled(prompt, value, options.classes) for value in inputs])
-        # Outside a node, further inputs show whether the fault is the server's.
-        if seconds_of_node() and all(_is_about_all(reply, len(said)) for reply in said):
-            raise UnansweredError(said[0])
-        return chat.replies(said)
-
-    return LoadedModel(answer, kind="texts", warnings=chat.warnings)
+    system = system_prompt_of(address, options)
+    return ChatClient(api, name, _key_for(address), pacer_for(address), settings, system)
 
 
-def _with_advice(failure: ValueError) -> ValueError:
-    if isinstance(failure, LateError) and seconds_of_node() is None:
-        return LateError(f"{failure}; the option seconds=N in its query allows more")
-    return failure
+def _as_replies(said: Sequence[ChatReply | ValueError]) -> Replies:
+    """Part the replies from the failures."""
+    nothing = ChatReply(None, Author("", ""), "")
+    whole = [reply if isinstance(reply, ChatReply) else nothing for reply in said]
+    failures = {n: one for n, one in enumerate(said) if isinstance(one, ValueError)}
+    version = next((reply.version for reply in reversed(whole) if reply.version), "")
+    return Replies([one.text for one in whole], failures, version, [one.author for one in whole])
+
+
+def _with_advice(reply: ChatReply | ValueError) -> ChatReply | ValueError:
+    if isinstance(reply, LateError) and seconds_of_node() is None:
+        return LateError(f"{reply}; the option seconds=N in its query allows more")
+    return reply
 
 
 def _json_value(text: str) -> object:
@@ -180,20 +205,29 @@ def _key_for(address: ModelAddress) -> str | None:
     return os.environ[variable].strip() if variable else None
 
 
-def _is_about_all(reply: _Reply | ValueError, questions: int) -> bool:
+def _is_about_all(reply: ChatReply | ValueError, questions: int) -> bool:
     """Return whether a failure, if all of some questions have it, is not about these questions."""
     if isinstance(reply, LateError):
         return questions >= AT_ONCE
     return isinstance(reply, UnansweredError)
 
 
-class _Chat:
-    """Connection to the API of a language model."""
+class ChatClient:
+    """Client for the API of a language model."""
 
     def __init__(
-        self, api: str, model: str, key: str | None, settings: Mapping[str, object], tries: float
+        self,
+        api: str,
+        model: str,
+        key: str | None,
+        pacer: Pacer,
+        settings: Mapping[str, object] = MappingProxyType({}),
+        system: str = "",
+        tries: float = _TRIES,
     ) -> None:
-        self._api = api
+        """Prepare requests with the further fields ``settings``, and a ``system`` prompt."""
+        self._api, self._pacer = api, pacer
+        self._preamble = [{"role": "system", "content": system}] if system else []
         self._public = without_passwords(api.partition("?")[0])
         self._fields = {"temperature": 0, **settings, "model": model}
         self._guessed = {name for name in settings if not _OF_THE_BODY.fullmatch(name)}
@@ -204,16 +238,27 @@ class _Chat:
         if key and "api-version=" in api:  # Azure has its own header for keys.
             self._head["api-key"] = key
         self._tries = tries
-        self._version = ""
 
-    def answer(self, question: str, deadline: Deadline) -> _Reply | ValueError:
+    def replies_to(self, questions: Sequence[str]) -> list[ChatReply | ValueError]:
+        """Return the reply to each question, or why there is none."""
+        return [*map(_with_advice, self._pacer.each(self._answer, questions))]
+
+    def replies(
+        self, take: Callable[[int], tuple[int, str] | None]
+    ) -> Iterator[tuple[int, ChatReply | ValueError]]:
+        """Yield the replies as they arrive; see :meth:`.Pacer.stream`."""
+        for number, reply in self._pacer.stream(self._answer, take):
+            yield number, _with_advice(reply)
+
+    def _answer(self, question: str, deadline: Deadline) -> ChatReply | ValueError:
         """Send a question, and return the whole reply, or why there is none.
 
         Raises:
             OverloadedError: the server is busy or late.
         """
         fields = {name: one for name, one in self._fields.items() if name not in self._refused}
-        body = json.dumps({**fields, "messages": [{"role": "user", "content": question}]}).encode()
+        messages = [*self._preamble, {"role": "user", "content": question}]
+        body = json.dumps({**fields, "messages": messages}).encode()
         try:
             reply = exchange(self._api, deadline, body, self._head, tries=self._tries)
             return self._reply_in(reply.body)
@@ -226,7 +271,7 @@ class _Chat:
             if refusal.status not in (400, 422) or not named:
                 return refusal
             self._refused |= named
-            return self.answer(question, deadline)
+            return self._answer(question, deadline)
         except ValueError as error:
             return error
 
@@ -236,7 +281,7 @@ class _Chat:
             return [f"its server refuses {listed(refused)} in a request, so only the query has it"]
         return []
 
-    def _reply_in(self, body: bytes) -> _Reply:
+    def _reply_in(self, body: bytes) -> ChatReply:
         """Read the body of a reply.
 
         Raises:
@@ -247,7 +292,6 @@ class _Chat:
         except ValueError as error:
             reason = reason_in(body.decode(errors="replace")) or error
             raise ValueError(f"{self._public} does not answer like a chat API: {reason}") from None
-        self._version = " ".join(filter(None, (completion.model, completion.system_fingerprint)))
         if not completion.choices:
             raise _UnfinishedError("the reply is empty")
         content = completion.choices[0].message.content
@@ -259,15 +303,6 @@ class _Chat:
             content = "".join(part.text for part in content if part.type in ("text", "output_text"))
         if not content and not end:  # Nothing shows that the model has run.
             raise _UnfinishedError("the reply is empty")
-        return _Reply(content or "", completion.model or "")
-
-    def replies(self, said: Sequence[_Reply | ValueError]) -> Replies:
-        """Part the replies from the failures."""
-        whole = [reply if isinstance(reply, _Reply) else _Reply("", "") for reply in said]
-        failures = {
-            n: _with_advice(one) for n, one in enumerate(said) if isinstance(one, ValueError)
-        }
-        texts = [reply.text.strip() or None for reply in whole]
-        asked = f"{self._fields['model']}@{self._public}"
-        authors = [Author(asked, reply.model) for reply in whole]
-        return Replies(texts, failures, self._version, authors)
+        author = Author(f"{self._fields['model']}@{self._public}", completion.model or "")
+        version = " ".join(filter(None, (completion.model, completion.system_fingerprint)))
+        return ChatReply((content or "").strip() or None, author, version)

@@ -45,8 +45,11 @@ _SHARE = 0.8
 _BUSY = (429, 503, 529)
 """HTTP statuses on which a request is repeated until its deadline."""
 
-_BROKEN, _GATEWAYS = (408, 500), (502, 504)
-"""HTTP statuses of a server that has failed, and of a gateway that has not reached it."""
+_BROKEN = (408, 500, 501)
+"""HTTP statuses of a server that has failed, perhaps on one input.  Gateways give higher ones."""
+
+_LONGEST_PAUSE = 60.0
+"""Seconds up to which the ``Retry-After`` of a server that has failed counts."""
 
 _LONGEST_REASON = 300
 
@@ -108,7 +111,8 @@ def exchange(
 ) -> HttpReply:
     """Send a request, and return the successful reply before the deadline.
 
-    A busy server is asked again until then, and one that fails or is unreachable ``tries`` times.
+    A busy server is asked again until then, and one that is unreachable, or fails with the
+    status 408 or any from 500 on, ``tries`` times.
 
     Raises:
         UnansweredError: the server is unreachable, busy or late.
@@ -129,6 +133,7 @@ def exchange(
         for name, secret in secrets.items():
             request.add_unredirected_header(name, secret)
         problem: ValueError
+        pause = None
         try:
             reply = _in_time(request, deadline)
         except TimeoutError:
@@ -148,11 +153,13 @@ def exchange(
             for secret in secrets.values():
                 words = words.replace(secret.split()[-1], "***")
             problem = _refusal(public, status, words)
+            asked = retry_after(reply.headers.get("retry-after", ""))
             if isinstance(problem, OverloadedError):
-                raise TransientError(problem, retry_after(reply.headers.get("retry-after", "")))
-            if status not in (*_BROKEN, *_GATEWAYS):
+                raise TransientError(problem, asked)
+            if status < 500 and status not in _BROKEN:
                 raise problem
-        raise TransientError(problem) if next(failures) < tries else problem
+            pause = asked if asked and asked <= _LONGEST_PAUSE else None
+        raise TransientError(problem, pause) if next(failures) < tries else problem
 
     return retry(attempt, deadline.left())
 
@@ -182,7 +189,7 @@ def _refusal(address: str, status: int, words: str) -> ValueError:
     message = f"{address} refuses: {status} {reason_in(words)}".rstrip()
     if status in _BUSY and not _lacks_credit(words):
         return OverloadedError(message)
-    if status in (*_BUSY, *_GATEWAYS):
+    if status in _BUSY or status > max(_BROKEN):
         return UnansweredError(message)
     return RefusedError(message, status, words)
 

@@ -20,7 +20,7 @@ from poqi_runner.models.model import LoadedModel, ModelLoadError, RunOptions, re
 from poqi_runner.models.names import ModelAddress, form_of, weights_of, why_not_a_model
 from poqi_runner.models.onnx import load_onnx
 from poqi_runner.models.options import check_options
-from poqi_runner.models.prompts import prompt_of
+from poqi_runner.models.prompts import prompt_of, system_prompt_of
 from poqi_runner.models.torch import load_torchvision
 from poqi_runner.provenance import digest
 
@@ -87,7 +87,7 @@ def digest_of(model: str, options: RunOptions = _NO_OPTIONS) -> str:
     """Identify a model without loading it; return "" for a server, or if the model is not found.
 
     The digest is the commit of a model on the hub, and else the SHA-256, in hex, of its weights,
-    its module or its prompt.
+    its module or its prompts.
     """
     form = form_of(model)
     with suppress(OSError, ValueError, ImportError):
@@ -96,8 +96,11 @@ def digest_of(model: str, options: RunOptions = _NO_OPTIONS) -> str:
         if form in ("onnx", "joblib"):
             return digest(Path(ModelAddress.of(model).place))
         if form == "chat":
-            prompt = prompt_of(ModelAddress.of_chat(model)[1], options)
-            return hashlib.sha256(prompt.encode(errors="surrogatepass")).hexdigest()
+            address = ModelAddress.of_chat(model)[1]
+            prompts = filter(
+                None, (system_prompt_of(address, options), prompt_of(address, options))
+            )
+            return hashlib.sha256("\0".join(prompts).encode(errors="surrogatepass")).hexdigest()
         if weights := weights_of(model):
             return digest(Path(weights))
         if form == "function" and (file := file_of(model)):

@@ -52,6 +52,7 @@ class RunOptions(NamedTuple):
     device: str | None = None
     prepare: GivenPreparation | None = None
     prompt: str = ""
+    system: str = ""
 
 
 class ModelLoadError(DataError):

@@ -27,7 +27,7 @@ NO_PROGRAMS = (
     "torch.export.load(FILE).module(), and name that as module:network"
 )
 
-OF_THE_CLIENT = ("alias", "key", "parallel", "prompt", "seconds")
+OF_THE_CLIENT = ("alias", "key", "parallel", "prompt", "seconds", "system")
 """Options after the address of a server that PoQI uses itself, and does not send."""
 
 _OF_TORCH = (".bin", ".ckpt", ".pt", ".pt2", ".pth", ".safetensors", ".tar", ".torchscript", ".ts")
@@ -88,7 +88,7 @@ def short_name(model: str) -> str:
 def answering_part(model: str) -> object:
     """Return what decides a model's answers in its name; a deadline, for example, does not.
 
-    The file of a prompt does not either, as its content has a digest.
+    The files of prompts do not either, as their content has a digest.
     """
     form = form_of(model)
     if form not in ("chat", "server"):
@@ -102,6 +102,11 @@ def answering_part(model: str) -> object:
 def address_of(model: str) -> "ModelAddress":
     """Return the address in the name of any model."""
     return ModelAddress.of_chat(model)[1] if form_of(model) == "chat" else ModelAddress.of(model)
+
+
+def alias_of(model: str) -> str:
+    """Return the alias by which the user tells a model from others of its name; "" for none."""
+    return address_of(model).options.get("alias", "")
 
 
 def chat_route(address: "ModelAddress") -> str:

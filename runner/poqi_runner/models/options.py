@@ -17,7 +17,7 @@ _TAKEN: dict[ModelForm, tuple[str, ...]] = {
     "hf": (),
     "onnx": (*STEPS, "fields", _OUTPUT),
     "joblib": ("fields",),
-    "chat": ("prompt", "key", "seconds", "parallel", "alias"),
+    "chat": ("prompt", "system", "key", "seconds", "parallel", "alias"),
     "server": ("fields", "seconds", "parallel", "alias", _OUTPUT),
 }
 """Form of a model -> the options that can follow its name."""
@@ -84,8 +84,10 @@ def unused_options(
         yield f"{name} does not use {setting('device')}"
 
 
-def unused_prompt(models: Mapping[str, object], options: RunOptions) -> Iterator[str]:
-    """Yield a warning if no model takes the prompt that was given for all."""
+def unused_prompts(models: Mapping[str, object], options: RunOptions) -> Iterator[str]:
+    """Yield a warning for each prompt that was given for all models, and that none takes."""
     chats = [one for one in models.values() if isinstance(one, str) and form_of(one) == "chat"]
-    if options.prompt and all("prompt" in address_of(chat).options for chat in chats):
-        yield f"no model uses {setting('prompt')}; it is for chat models without their own prompt"
+    for name, text in ("prompt", options.prompt), ("system", options.system):
+        if text and all(name in address_of(chat).options for chat in chats):
+            what = "prompt" if name == "prompt" else "system prompt"
+            yield f"no model uses {setting(name)}; it is for chat models without their own {what}"

@@ -4,10 +4,11 @@ A local server often answers one request at a time.  It then either queues the o
 it is busy.
 """
 
-from collections.abc import Callable, Sequence
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from queue import Empty, SimpleQueue
-from threading import Event, Thread
+from threading import Thread
 from time import monotonic
 from typing import TypeVar
 
@@ -17,7 +18,7 @@ AT_ONCE = 8
 """Default number of requests that are sent in parallel."""
 
 _HOPELESS = 2
-"""Number of requests in a row that must fail alone before the others are held back."""
+"""Number of requests in a row that must fail alone before no other is repeated alone."""
 
 _Item = TypeVar("_Item")
 _Returned = TypeVar("_Returned")
@@ -29,10 +30,6 @@ class OverloadedError(UnansweredError):
 
 class LateError(OverloadedError):
     """Error for a request whose deadline has passed."""
-
-
-class UnsentError(OverloadedError):
-    """Error for a request that was held back, because those before it have failed."""
 
 
 class Deadline:
@@ -74,46 +71,74 @@ class Pacer:
         if self._is_per_batch:
             deadline = Deadline(self._seconds)
             return in_threads(lambda one: self._tried(send, one, deadline), items, self._at_once)
-        is_overloaded = Event()
-
-        def together(item: _Item) -> list[_Returned | OverloadedError]:
-            if is_overloaded.is_set():
-                return []
-            deadline = Deadline(self._seconds, lambda: self._last_reply, self._at_once)
-            reply = self._tried(send, item, deadline)
-            if isinstance(reply, OverloadedError):
-                is_overloaded.set()
-            return [reply]
-
-        sent = enumerate(in_threads(together, items, self._at_once))
-        replies = {position: own[0] for position, own in sent if own}
-        if is_overloaded.is_set():
-            self._send_alone(send, items, replies)
+        waiting = deque(enumerate(items))
+        replies: dict[int, _Returned | OverloadedError] = {}
+        for position, reply in self.stream(send, lambda _: waiting.popleft() if waiting else None):
+            replies[position] = reply
+            if isinstance(reply, OverloadedError):  # The others would fare no better.
+                replies |= {unsent: reply for unsent, _ in waiting}
+                waiting.clear()
         return [replies[position] for position in range(len(items))]
 
-    def _send_alone(
+    def stream(
         self,
         send: Callable[[_Item, Deadline], _Returned],
-        items: Sequence[_Item],
-        replies: dict[int, _Returned | OverloadedError],
-    ) -> None:
-        """Complete ``replies``, with one request at a time."""
-        waiting = [position for position in range(len(items)) if position not in replies]
-        if min(self._at_once, len(items)) > 1:
-            waiting += [at for at, reply in replies.items() if isinstance(reply, OverloadedError)]
-        failures: list[OverloadedError] = []
-        has_helped = False
-        for position in waiting:
-            if len(failures) == _HOPELESS:
-                replies.setdefault(position, UnsentError(failures[-1]))
-                continue
-            reply = self._tried(send, items[position], Deadline(self._seconds))
-            if isinstance(reply, OverloadedError):
-                failures.append(reply)
+        take: Callable[[int], tuple[int, _Item] | None],
+    ) -> Iterator[tuple[int, _Returned | OverloadedError]]:
+        """Keep requests under way, and yield each reply with its item's number as it arrives.
+
+        Whenever there is room for a request, ``take`` is told how many are under way, and gives a
+        numbered item, or None.  The stream ends if it gives None while none is under way.
+        """
+        done: SimpleQueue[tuple[int, _Returned | OverloadedError] | BaseException] = SimpleQueue()
+
+        def work(number: int, item: _Item) -> None:
+            deadline = Deadline(self._seconds, lambda: self._last_reply, self._at_once)
+            try:
+                done.put((number, self._tried(send, item, deadline)))
+            except BaseException as error:
+                done.put(error)
+
+        under_way: dict[int, _Item] = {}
+        crowded_out: list[tuple[int, _Item, OverloadedError]] = []
+        is_crowded = False
+        while True:
+            while len(under_way) < self._at_once and not crowded_out:
+                if (taken := take(len(under_way))) is None:
+                    break
+                is_crowded = bool(under_way)
+                under_way[taken[0]] = taken[1]
+                # Neither Ctrl-C nor the end of the program waits for a daemon.
+                Thread(target=work, args=taken, daemon=True).start()
+            if not under_way:
+                return
+            if isinstance(result := done.get(), BaseException):
+                raise result
+            number, reply = result
+            item = under_way.pop(number)
+            if is_crowded and isinstance(reply, OverloadedError):
+                crowded_out.append((number, item, reply))
             else:
-                failures.clear()
-                has_helped |= position in replies
-            replies[position] = reply
+                yield number, reply
+            if crowded_out and not under_way:
+                yield from self._one_by_one(send, crowded_out)
+                crowded_out.clear()
+
+    def _one_by_one(
+        self,
+        send: Callable[[_Item, Deadline], _Returned],
+        failed: Sequence[tuple[int, _Item, OverloadedError]],
+    ) -> Iterator[tuple[int, _Returned | OverloadedError]]:
+        """Repeat requests that have failed beside others.  If that helps, fewer go at once."""
+        in_a_row, has_helped = 0, False
+        for number, item, error in failed:
+            if in_a_row == _HOPELESS:
+                yield number, error
+                continue
+            reply = self._tried(send, item, Deadline(self._seconds))
+            in_a_row = in_a_row + 1 if isinstance(reply, OverloadedError) else 0
+            has_helped |= not in_a_row
+            yield number, reply
         if has_helped:
             self._at_once = max(self._at_once // 2, 1)
 

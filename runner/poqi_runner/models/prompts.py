@@ -24,6 +24,9 @@ _NAME = re.compile(r"\w[\w .-]*")
 _QUOTING = re.compile(r"(\\[A-Za-z]+|\{)\Z")
 """Pattern for what stands before braces that are meant as they are, as in ``\\boxed{answer}``."""
 
+_FILE = re.compile(r"[\w./\\:~-]+\.[A-Za-z][A-Za-z0-9]{1,5}")
+"""Pattern for the name of a file, which nobody means as a system prompt."""
+
 
 class WrittenValue(str):
     """Number or list as a file spells it.  In JSON it stands without quotation marks."""
@@ -59,11 +62,7 @@ def prompt_of(address: ModelAddress, options: RunOptions) -> str:
     Raises:
         ModelLoadError: there is none, or it has no place for the input.
     """
-    prompt = address.options.get("prompt") or options.prompt
-    with suppress(OSError):  # A prompt can be too long for a path.
-        if prompt and Path(prompt).is_file():
-            with naming_file(Path(prompt)):
-                prompt = text_in(Path(prompt))
+    prompt = _text_or_file(address.options.get("prompt") or options.prompt)
     # Braces with quotes are JSON.
     if not {name for name in _BRACES.findall(prompt) if '"' not in name} - {"classes", ""}:
         wrong = f"{prompt[:80]!r} is neither a file nor has it {{input}}; " if prompt else ""
@@ -73,6 +72,33 @@ def prompt_of(address: ModelAddress, options: RunOptions) -> str:
             "or ?prompt=FILE after its address"
         )
     return prompt
+
+
+def system_prompt_of(address: ModelAddress, options: RunOptions) -> str:
+    """Return a model's own system prompt, or else that of all models, as it is sent; "" for none.
+
+    Raises:
+        ModelLoadError: its file is missing, or it has a place that cannot be filled.
+    """
+    given = address.options.get("system") or options.system
+    system = _text_or_file(given)
+    if system == given and _FILE.fullmatch(given):
+        raise ModelLoadError(f"there is no file {given} with a system prompt")
+    if has_whole_input(system):
+        raise ModelLoadError(
+            f"a system prompt is the same for all inputs; move {{input}} to {setting('prompt')}"
+        )
+    if "{classes}" in system and not options.classes:
+        raise ModelLoadError(f"the system prompt has {{classes}}, but no {setting('classes')}")
+    return system.replace("{classes}", ", ".join(options.classes))
+
+
+def _text_or_file(given: str) -> str:
+    with suppress(OSError):  # A prompt can be too long for a path.
+        if given and Path(given).is_file():
+            with naming_file(Path(given)):
+                return text_in(Path(given))
+    return given
 
 
 def filled(prompt: str, value: object, classes: Sequence[str]) -> str:

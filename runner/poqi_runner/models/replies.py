@@ -4,10 +4,11 @@ All replies of one model, at one address and with the same options, are in a hid
 grows.  Each line is a JSON object with:
 
 - ``voter``: the name under which the model was asked;
+- ``alias``: that voter's alias, or ""; it also holds for the voter's lines above that have none;
 - ``about``: the model that the replies name, and warnings;
 - ``replies``: the hash of each prompt as it was sent, in hex -> the reply;
 - ``by_input``: true if the keys are those of :func:`_former_key` instead;
-- ``fresh``: true if the lines above no longer count.
+- ``fresh``: true if the lines above with this alias no longer count.
 
 The outputs file is written from the log, and has the replies of the last run only.
 """
@@ -30,26 +31,23 @@ from poqi_runner.errors import DataError, naming_errors, writing
 from poqi_runner.formats.table import cleaned
 from poqi_runner.models.authors import AUTHORS, rival_of
 from poqi_runner.models.cache import (
+    REQUESTS,
     UNANSWERED,
     CachedAnswers,
     Said,
     about_in,
     answers_in,
     earlier_file,
-    hashes_in,
+    keys_in,
     note_in,
     read_outputs,
-    split_hashes,
 )
 from poqi_runner.models.inputs import HASH_BYTES, InputSet, hash_of
 from poqi_runner.models.model import Author
-from poqi_runner.models.names import address_of, answering_part, form_of
+from poqi_runner.models.names import address_of, alias_of, answering_part, form_of
 from poqi_runner.models.prompts import filled
 from poqi_runner.models.reads import Dependencies
 from poqi_runner.provenance import FORMAT, Note, check_format
-
-_REQUESTS = "requests"
-"""Key in the note about a model: the hashes of its rows' prompts, joined and in hex."""
 
 _LOGGED = (AUTHORS, "served_as", "warnings")
 """Keys in the note about a model that stay true from run to run."""
@@ -58,9 +56,10 @@ _ZERO = ("0", "0.0")
 
 
 class _Entry(NamedTuple):
-    """One line of the log."""
+    """One line of the log.  The ``alias`` is None if it is unknown; release 0.7 has noted none."""
 
     voter: str
+    alias: str | None
     about: Note
     replies: Mapping[bytes, Said]
     by_input: bool = False
@@ -70,13 +69,16 @@ class _Entry(NamedTuple):
 class CachedReplies(CachedAnswers):
     """Replies of one chat model.  The keys of its ``answers`` are the hashes of prompts."""
 
-    def __init__(self, path: Path, identity: Note, prompt: str, classes: Sequence[str]) -> None:
-        """Read all that the model ``identity`` has replied, to this ``prompt`` or to others.
+    def __init__(
+        self, path: Path, identity: Note, prompt: str, system: str, classes: Sequence[str]
+    ) -> None:
+        """Read all that the model ``identity`` has replied, to these prompts or to others.
 
         Raises:
             DataError: a file cannot be read, or must not be replaced.
         """
-        self._model, self._prompt = identity, prompt
+        self._model, self._prompt, self._system = identity, prompt, system
+        self._alias = alias_of(str(identity["name"]))
         self._log = _log_of(path.parent, identity)
         self._entries: list[_Entry] = []
         self._logged: set[bytes] = set()
@@ -99,8 +101,12 @@ class CachedReplies(CachedAnswers):
         own: list[_Entry] = []
         others: list[_Entry] = []
         last: Note = {}
-        for entry in _entries_in(self._log):
+        for entry in _with_aliases(self._log):
             is_own = entry.voter == self.path.stem
+            unknown = self._alias if is_own else ""
+            has_alias = (unknown if entry.alias is None else entry.alias) == self._alias
+            if not has_alias or not (entry.replies or entry.about):
+                continue
             if entry.fresh:
                 own, others = [] if is_own else own, []
             if is_own or is_shared:
@@ -129,7 +135,7 @@ class CachedReplies(CachedAnswers):
         """Return the hash of each input's prompt."""
         texts = (self._text(inputs, position) for position in range(len(inputs)))
         self._requests = [
-            content if text is None else _key_of(text)
+            content if text is None else _key_of(text, self._system)
             for text, content in zip(texts, inputs.hashes, strict=True)
         ]
         is_complete = all(request in self.answers for request in self._requests)
@@ -170,60 +176,82 @@ class CachedReplies(CachedAnswers):
         self._saved = None
         self._select({AUTHORS: {author.asked: author.answered}})
 
-    def save(self, inputs: InputSet) -> Mapping[str, AnyArray]:
-        """Add new replies to the log, write the outputs file, and return its arrays.
+    def add(self, key: bytes, reply: str | None) -> None:
+        """Take a new reply, and put it into the log at once.
+
+        Raises:
+            DataError: the log cannot be written.
+        """
+        self.answers[key] = reply
+        self._write_line({key: reply})
+
+    def save(self, inputs: InputSet, keys: Sequence[bytes]) -> Mapping[str, AnyArray]:
+        """Complete the log, write the outputs file, and return its arrays.
 
         Raises:
             DataError: a file cannot be written.
         """
         new = {key: said for key, said in self.answers.items() if key not in self._logged}
+        if new or (self.answers and _logged_part(self.about) != self._logged_about):
+            self._write_line(new)
+        if self._saved:  # Release 0.7 may have filled it with the replies of another alias.
+            saved = answers_in(self._saved, self.about, keys_in(self._saved))
+            self._saved = self._saved if saved.items() <= self.answers.items() else None
+        return self._save_rows(inputs, keys)
+
+    def _write_line(self, replies: Mapping[bytes, Said]) -> None:
         about = _logged_part(self.about)
-        if new or (self.answers and about.get(AUTHORS) != self._logged_about.get(AUTHORS)):
-            _append(self._log, _Entry(self.path.stem, about, new, fresh=self._is_fresh))
-            self._logged |= new.keys()
-            self._logged_about, self._is_fresh = about, False
-        self.about[_REQUESTS] = b"".join(self._requests).hex()
-        return self._save_rows(inputs, self._requests)
+        entry = _Entry(self.path.stem, self._alias, about, replies, fresh=self._is_fresh)
+        _append(self._log, entry)
+        self._logged |= replies.keys()
+        self._logged_about, self._is_fresh = about, False
 
 
 def keep_replies(path: Path) -> None:
-    """Put a chat model's replies from an outputs file into their log, before it is replaced.
+    """Put what only a chat model's outputs file has into its log, before the file is replaced.
 
-    The log lacks them if an earlier release has written the file, or if it was copied alone.
+    The log lacks the replies if a release before 0.7 has written the file, or if it was copied
+    alone.  It lacks the alias if release 0.7 has written it.
 
     Raises:
         DataError: a file cannot be read or written.
     """
-    for file in filter(_has_replies, (earlier_file(path), path)):
+    for file in filter(_chat_model_in, (earlier_file(path), path)):
         note, arrays = read_outputs(file)
         model, about = cast("Note", note["model"]), about_in(note)
-        keys = hashes_in(arrays)
-        if _REQUESTS in about:
-            wanted = split_hashes(bytes.fromhex(str(about[_REQUESTS])))
-        else:
-            wanted = [_former_key(model, content) for content in keys]
-        keys = [old if old == UNANSWERED else new for old, new in zip(keys, wanted, strict=True)]
-        log = _log_of(path.parent, model)
-        known = {key for entry in _entries_in(log) for key in entry.replies}
+        if "keys" not in arrays and "system" in address_of(str(model["name"])).options:
+            continue  # Releases up to 0.7 have sent this option to the server, as another request.
+        keys, by_input = keys_in(arrays), "keys" not in arrays and REQUESTS not in about
+        if by_input:
+            keys = [key if key == UNANSWERED else _former_key(model, key) for key in keys]
+        log, alias = _log_of(path.parent, model), alias_of(str(model["name"]))
+        entries = [*_entries_in(log)]
+        # In a file of release 0.7, a reply that the log has for another alias is that one's.
+        own = [one for one in entries if REQUESTS in about or one.alias in (alias, None)]
+        known = {key for entry in own for key in entry.replies}
         answers = answers_in(arrays, about, keys)
         if new := {key: said for key, said in answers.items() if key not in known}:
-            _append(log, _Entry(path.stem, _logged_part(about), new, _REQUESTS not in about))
+            _append(log, _Entry(path.stem, alias, _logged_part(about), new, by_input))
+        elif [one.alias for one in entries if one.voter == path.stem][-1:] == [None]:
+            with suppress(DataError):  # In a folder that is only read, the file stays too.
+                _append(log, _Entry(path.stem, alias, {}, {}))
         if file != path:
             with writing(file):
                 file.unlink()
 
 
-def _has_replies(file: Path) -> bool:
-    """Return whether a file has a chat model's answers; only its note is read."""
+def _chat_model_in(file: Path) -> Note:
+    """Return the chat model whose answers a file has, from its note alone; empty for none."""
     with suppress(OSError, ValueError, KeyError, TypeError, EOFError, BadZipFile):
         with np.load(file) as arrays:
             model = note_in(arrays)["model"]
-        return isinstance(model, dict) and form_of(str(model["name"])) == "chat"
-    return False
+        if isinstance(model, dict) and form_of(str(model["name"])) == "chat":
+            return model
+    return {}
 
 
-def _key_of(prompt: str) -> bytes:
-    return hash_of(["prompt", prompt])
+def _key_of(prompt: str, system: str) -> bytes:
+    return hash_of(["prompt", prompt, system] if system else ["prompt", prompt])
 
 
 def _without_blanks(prompt: str) -> str:
@@ -261,12 +289,33 @@ def _entries_in(log: Path) -> Iterator[_Entry]:
         with naming_errors(log, "log of replies"):
             entry = _Entry(
                 fields["voter"],
+                fields.get("alias"),
                 {**fields["about"]},
                 {bytes.fromhex(key): text for key, text in fields["replies"].items()},
                 fields.get("by_input", False),
                 fields.get("fresh", False),
             )
         yield entry
+
+
+def _with_aliases(log: Path) -> list[_Entry]:
+    """Read a log, and complete the lines without an alias from later ones, or from outputs files.
+
+    Raises:
+        DataError: it cannot be read, or has a newer format.
+    """
+    entries = [*_entries_in(log)]
+    aliases: dict[str, str | None] = {}
+    for number, entry in reversed([*enumerate(entries)]):
+        if entry.alias is not None:
+            aliases[entry.voter] = entry.alias
+            continue
+        if entry.voter not in aliases:
+            model = _chat_model_in(log.with_name(f"{Path(entry.voter).name}.npz"))
+            is_same = model and _log_of(log.parent, model) == log
+            aliases[entry.voter] = alias_of(str(model["name"])) if is_same else None
+        entries[number] = entry._replace(alias=aliases[entry.voter])
+    return entries
 
 
 def _append(log: Path, entry: _Entry) -> None:

@@ -19,7 +19,7 @@ from poqi_runner.kinds.texts.options import match_option
 from poqi_runner.models.authors import authors_in
 from poqi_runner.models.cache import UNANSWERED, about_in, hashes_in, note_in, unpacked
 from poqi_runner.models.load import kind_of_digest
-from poqi_runner.models.names import address_of
+from poqi_runner.models.names import alias_of
 from poqi_runner.models.result import AskedModels
 from poqi_runner.provenance import Note
 from poqi_runner.reading.files import GivenFiles, in_natural_order
@@ -58,7 +58,7 @@ class _Saved(NamedTuple):
         """The models that have answered, each with the alias by which the user tells it apart."""
         model = self.note.get("model")
         name = str(model.get("name")) if isinstance(model, dict) else ""
-        alias = address_of(name).options.get("alias")
+        alias = alias_of(name)
         return [f"{one} ({alias})" if alias else one for one in authors_in(self.all_about)]
 
     @property

@@ -12,6 +12,7 @@ import pytest
 from chat_servers import Asked, chat_server, reply
 
 import poqi
+from poqi.main import main
 
 pytestmark = pytest.mark.usefixtures("own_folder")
 
@@ -52,6 +53,42 @@ def test_fresh_drops_the_replies_but_not_before_there_is_a_new_one() -> None:
         assert answers(model, TEXTS) == ["old"] * 6
         assert answers(model, TEXTS[:1], fresh=True) == ["new"]
         assert answers(model, TEXTS) == answers(f"renamed={model}", TEXTS) == ["new"] * 6
+
+
+@pytest.mark.parametrize("voter", ["m", "renamed"])
+def test_fresh_uses_no_stored_reply(voter: str) -> None:
+    Path("a.txt").write_text("\n".join(TEXTS))
+    said = ["old"]
+    with chat_server(lambda _: reply(said[0])) as (api, requests):
+        answers(f"chat:m@{api}", TEXTS)
+        said[0] = "new"
+        command = ["evaluate", "--inputs=a.txt", "--prompt={input}", "--fresh"]
+        assert main([*command, f"--model={voter}=chat:m@{api}"]) == 0
+    assert np.load(f"poqi-outputs/{voter}.npz")["answers"].tolist() == ["new"] * 6
+    assert len(requests) == 12
+
+
+@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in (1, 2))])
+def test_voters_share_replies_only_under_one_alias(seed: int) -> None:
+    """One port serves one model after the other, and calls all alike."""
+    random, paid = np.random.default_rng(seed), set()
+    with chat_server(lambda _: reply(f"by {alias}", "model.gguf")) as (api, requests):
+        for _ in range(14):
+            alias, voter = random.choice(["", "a", "b"]), random.choice(["u", "v"])
+            texts = random.choice(TEXTS[:3], 2).tolist()
+            requests.clear()
+            said = answers(f"{voter}=chat:model.gguf@{api}?alias={alias}", texts)
+            assert said == [f"by {alias}".strip()] * 2
+            wanted = {(alias, text) for text in texts}
+            assert {(alias, one.question) for one in requests} == wanted - paid
+            paid |= wanted
+
+
+def test_fresh_leaves_the_replies_of_other_aliases() -> None:
+    with chat_server() as (api, requests):
+        for voter, alias, fresh in ("u", "a", False), ("u", "b", True), ("v", "a", False):
+            answers(f"{voter}=chat:m@{api}?alias={alias}", ["a"], fresh=fresh)
+    assert len(requests) == 2
 
 
 def test_voters_that_sample_from_one_model_keep_their_own_replies() -> None:

@@ -85,7 +85,7 @@ def test_an_alias_tells_apart_models_that_their_servers_call_alike() -> None:
         assert "?alias=NAME" in caveats("", "", "")
         assert "for m0 and m2; " in caveats("?alias=llama", "?alias=qwen", "?alias=llama")
         assert caveats("?alias=llama", "?alias=qwen", "?alias=phi") == ""
-    assert len(requests) == 3
+    assert not any("alias" in one.body or "alias" in one.path for one in requests)
 
 
 def test_files_with_one_name_are_listed(capsys: pytest.CaptureFixture[str]) -> None:

@@ -1,0 +1,217 @@
+"""Call a loaded model on batches, so that an input on which it fails costs no other its answer."""
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, suppress
+from time import perf_counter
+from typing import cast
+
+import numpy as np
+
+from poqi_runner.errors import DataError
+from poqi_runner.formats.coded import Coded, text_of
+from poqi_runner.models.authors import AuthorCount
+from poqi_runner.models.cache import Said, best_of, rows_of
+from poqi_runner.models.model import (
+    Features,
+    Heard,
+    InputBatch,
+    LoadedModel,
+    Part,
+    Replies,
+    UnansweredError,
+    in_halves,
+    is_out_of_memory,
+    listening,
+    reason_of,
+)
+from poqi_runner.models.outages import control_inputs
+from poqi_runner.models.pending import PendingInputs
+from poqi_runner.models.preparation import EIGHT_BITS
+from poqi_runner.reading.containers import answers_of
+
+_FIRST_BATCH, _LARGEST_BATCH, _QUICK = 8, 4096, 0.1
+"""Batches begin small, and double while the model answers one within ``_QUICK`` seconds."""
+
+_BATCH_BYTES = 1 << 28
+
+
+class Batches:
+    """Caller of one model.
+
+    Attributes:
+        warnings: what the user should know about how the model has got its inputs.
+    """
+
+    def __init__(
+        self,
+        model: LoadedModel,
+        features: Features,
+        pending: PendingInputs,
+        authors: AuthorCount,
+        size: int | None,
+        watching: Callable[[], AbstractContextManager[None]],
+    ) -> None:
+        """Prepare batches of this ``size``, or of a growing one; each call is in ``watching``."""
+        self._model, self._pending, self._authors = model, pending, authors
+        self._beside = pending.inputs.lacks(features.names)
+        self._size, self._largest = size or _FIRST_BATCH, size or _LARGEST_BATCH
+        self._watching = watching
+        self._has_memory = True
+        """False if the last batch has run out of memory."""
+        self._is_testing_server = False
+        self.warnings: set[str] = set()
+
+    def answer_next(self, waiting: Sequence[int], first: int) -> int:
+        """Answer a batch of the ``waiting`` inputs from the ``first`` on, and return its size."""
+        pending = self._pending
+        began, failed = perf_counter(), len(pending.failures)
+        taken = self.answer(waiting[first : first + self._size], pending.answers)
+        if not self._has_memory:
+            self._size = self._largest = max(self._size // 2, 1)
+            self._has_memory = True
+        elif perf_counter() - began < _QUICK and failed == len(pending.failures):
+            self._size = min(2 * self._size, self._largest)
+        return taken
+
+    def answer(self, positions: Sequence[int], answers: dict[bytes, Said]) -> int:
+        """Ask about as many of these inputs as fit into memory, and return how many that were.
+
+        Raises:
+            UnansweredError: the model's server is down, or stays busy.
+        """
+        batches: dict[object, dict[int, object]] = {}
+        taken = size = 0
+        for position in positions:
+            taken += 1
+            if self._pending.keys[position] in answers:  # It has tested the server meanwhile.
+                continue
+            try:
+                value = self._input(position)
+            except DataError as error:
+                self._pending.failures[position] = str(error)
+                continue
+            form = None
+            if isinstance(value, np.ndarray | np.generic):
+                form = None if self._model.resizes else (value.shape, value.dtype)
+                size += value.nbytes
+            batches.setdefault(form, {})[position] = value
+            if size > _BATCH_BYTES:
+                break
+        for key, values in batches.items():
+            self._answer_alike([*values], [*values.values()], answers, are_arrays=key is not None)
+        return taken
+
+    def _input(self, position: int) -> object:
+        """Return an input as this model takes it.
+
+        Raises:
+            DataError: its file cannot be read.
+        """
+        model, inputs = self._model, self._pending.inputs
+        if self._beside:
+            return inputs.record(position, self._beside)
+        value = inputs.value(position, is_deep=model.is_deep)
+        is_deep = isinstance(value, np.ndarray) and value.dtype == np.uint16
+        if is_deep and model.resizes and not model.is_deep:
+            self.warnings.add(EIGHT_BITS)
+        return value
+
+    def _answer_alike(
+        self,
+        positions: list[int],
+        values: list[object],
+        answers: dict[bytes, Said],
+        *,
+        are_arrays: bool,
+    ) -> None:
+        model, pending = self._model, self._pending
+
+        def call(part: Part) -> dict[int, Said]:
+            # Each call gets a copy, as a model may change its inputs.
+            batch = np.array(values[part]) if are_arrays else [_copy(one) for one in values[part]]
+            try:
+                with self._watching(), listening() as heard:
+                    said = model(cast("InputBatch", batch))
+            except SystemExit as error:
+                raise RuntimeError(f"the model called exit({error.code})") from None
+            except UnansweredError as error:
+                alone = positions[part.start] if len(batch) == 1 else None
+                if self._is_testing_server or not self._answers_others(error, alone):
+                    raise
+                raise DataError(error) from None  # The fault is in one of these inputs.
+            given = dict(zip(positions[part], _said_in(said, len(batch), model), strict=True))
+            failed = self._failures_in(said, given, heard)
+            pending.failures |= failed
+            return {position: given[position] for position in given.keys() - failed.keys()}
+
+        for part, found in in_halves(call, len(values)):
+            if not isinstance(found, Exception):
+                answers.update((pending.keys[position], said) for position, said in found.items())
+            elif part.stop - part.start == 1:
+                pending.failures[positions[part.start]] = reason_of(found)
+            elif part.stop - part.start == len(values) and is_out_of_memory(found):
+                self._has_memory = False
+
+    def _answers_others(self, error: ValueError, failed: int | None) -> bool:
+        """Return whether the server replies to other inputs than those with this ``error``."""
+        self._is_testing_server = True
+        try:
+            for position in control_inputs(error, self._pending, failed):
+                found: dict[bytes, Said] = {}
+                with suppress(UnansweredError):
+                    self.answer([position], found)
+                for key, said in found.items():
+                    self._pending.answers.setdefault(key, said)
+                if found:
+                    return True
+        finally:
+            self._is_testing_server = False
+        return False
+
+    def _failures_in(self, said: object, given: Mapping[int, Said], heard: Heard) -> dict[int, str]:
+        """Return the inputs of a call that have no answer of this model, and why."""
+        positions = [*given]
+        if isinstance(said, Replies):
+            foreign = [*map(self._authors.why_foreign, said.authors)]
+            if not any(foreign):
+                self._authors.note_version(said.version)
+            failed = {positions[index]: why for index, why in said.failures.items()}
+            return failed | {at: why for at, why in zip(positions, foreign, strict=True) if why}
+        # A function has reworked the replies, so it is unknown which input had which.
+        if foreign := [*filter(None, map(self._authors.why_foreign, sorted(heard.authors)))]:
+            return dict.fromkeys(positions, foreign[0])
+        return {at: heard.failures[0] for at in positions if heard.failures and given[at] is None}
+
+
+def _copy(value: object) -> object:
+    return type(value)(value) if isinstance(value, dict | list) else value
+
+
+def _said_in(answer: object, count: int, model: LoadedModel) -> list[Said]:
+    """Split what a model returns for ``count`` inputs.
+
+    Raises:
+        ValueError: the model has not given a valid answer for each input.
+    """
+    if isinstance(answer, Replies) and len(answer) == count:
+        return [*answer]
+    found, classes = answers_of("the model", answer), model.classes
+    shape, are_votes = found.array.shape, isinstance(found.values, Coded)
+    if found.problem:
+        raise ValueError(f"the model {found.problem}")
+    if shape[0] != count or 0 in shape or (are_votes and shape[1:]):
+        raise ValueError(
+            f"the model gave an array of shape {shape} for {count} inputs; it must be "
+            "(inputs, classes), or a label for each input"
+        )
+    if isinstance(found.values, Coded):
+        values = [
+            one if isinstance(one, int | float | None) else text_of(one)
+            for one in found.values.values
+        ]
+        return [values[code] for code in found.array.tolist()]
+    if classes and shape[1:] != (len(classes),):
+        raise ValueError(f"the model has {len(classes)} classes, but gave the shape {shape}")
+    # A copy, since a model can fill the same array again.
+    rows = rows_of(found.array.copy(), classes or tuple(map(text_of, found.classes)))
+    return rows if found.complete else [*map(best_of, rows)]

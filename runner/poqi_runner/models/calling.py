@@ -1,0 +1,183 @@
+"""A model that is loaded and called on batches: a function, a network, an estimator or a server.
+
+Its cached answers count while the files that it has read stay the same.  Where those cannot tell,
+it answers some inputs again.
+"""
+
+from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
+from functools import cached_property
+from pathlib import Path
+from typing import cast
+
+import numpy as np
+
+from poqi_common.progress import StepProgress
+from poqi_runner.arrays import AnyArray
+from poqi_runner.models.answering import AnsweringModel, Job
+from poqi_runner.models.batches import Batches
+from poqi_runner.models.cache import CachedAnswers, Said, ScoreRow, best_of
+from poqi_runner.models.checks import features_of, identity_of
+from poqi_runner.models.estimator import class_text
+from poqi_runner.models.functions import FreshImport, model_of_object
+from poqi_runner.models.inputs import InputSet
+from poqi_runner.models.load import load_model
+from poqi_runner.models.model import Features, LoadedModel, UnansweredError
+from poqi_runner.models.names import ModelAddress, form_of
+from poqi_runner.models.onnx import companions_of
+from poqi_runner.models.reads import Dependencies, Reads
+from poqi_runner.models.weights import WeightFiles, has_compiled_loader
+
+
+class CalledModel(AnsweringModel):
+    """Any model but a chat model.  It is loaded only if it must answer."""
+
+    def __init__(
+        self,
+        name: str,
+        given: object,
+        job: Job,
+        dependencies: Dependencies,
+        weights: WeightFiles | None,
+    ) -> None:
+        """Read the model's cache; ``weights`` are those below the folder of its module."""
+        path, identity = job.cache / f"{name}.npz", identity_of(given, job.options)
+        file = CachedAnswers(path, identity, job.options.classes, dependencies)
+        super().__init__(name, given, job, file)
+        self._form = form_of(given) if isinstance(given, str) else None
+        self._imported: FreshImport | None = None
+        self._model: LoadedModel | None = None
+        self._features: Features | None = None
+        self._weights = weights
+        self._may_have_changed = self._has_doubts()
+
+    def features(self) -> Features:
+        """Return the columns that the model takes.  It is loaded if nothing else tells them."""
+        if self._features is None:
+            saved = self._file.about.get("features")
+            if isinstance(saved, dict) and not self._may_have_changed:
+                names = cast("list[str]", saved["names"])
+                self._features = Features((*names,), cast("int", saved["width"]))
+            else:
+                self._features = features_of(
+                    self._name, self._given, self._job.options, self._file.dependencies
+                )
+        return self._features
+
+    def _keys_for(self, inputs: InputSet) -> Sequence[bytes]:
+        return inputs.hashes
+
+    def _has_doubts(self) -> bool:
+        """Return whether the cached answers can be stale, although their files are the same."""
+        about, files = self._file.about, self._file.dependencies.files
+        # The weights are listed now, so that those that change during the run count next time.
+        weights = self._weights.digest(files) if self._weights else None
+        if weights is not None and (not weights or about.get("weights", weights) != weights):
+            return True
+        is_old = self._file.has_old_preparation
+        return is_old or self._form == "server" or has_compiled_loader(files)
+
+    def _must_be_asked(self) -> bool:
+        return super()._must_be_asked() or self._form == "server"
+
+    def _is_cache_trusted(self) -> bool:
+        return not self._may_have_changed
+
+    def _bring_up_to_date(self, imported: FreshImport | None) -> None:
+        self._imported = imported
+        if self._may_have_changed and self._file.answers and not self._answers_as_before():
+            who = "the server" if self._form == "server" else "it"
+            self._file.forget()
+            self._begin_again(f"{who} answers otherwise" if self._pending.cached else "")
+        self._may_have_changed = False
+        super()._bring_up_to_date(imported)
+
+    def _answers_as_before(self) -> bool:
+        """Ask again about some inputs, as no digest shows whether the model has changed."""
+        answers, failures = self._file.answers, self._pending.failures
+        checked = self._pending.to_check()
+        again = self._ask_again(checked)
+        if checked and not again and self._form == "server" and not self._authors.foreign:
+            raise UnansweredError(next(iter(failures.values())))
+        failures.clear()
+        return bool(again) and all(_are_alike(said, answers[one]) for one, said in again.items())
+
+    def _ask_again(self, positions: Sequence[int]) -> dict[bytes, Said]:
+        again: dict[bytes, Said] = {}
+        if positions:
+            self._batches.answer(positions, again)
+        return again
+
+    def _ask_about_waiting(self) -> bool:
+        waiting, done = self._pending.waiting(), 0
+        with StepProgress(len(waiting), "inputs") as progress:
+            while done < len(waiting) and not self._pending.is_hopeless:
+                progress(done, f" for {self._name}")
+                done += self._batches.answer_next(waiting, done)
+                if self._is_replaced():
+                    return False
+                self._save_if_due()
+        return True
+
+    @cached_property
+    def _batches(self) -> Batches:
+        """The caller of the model, which is loaded for it."""
+        # Not a method of this object: that cycle would keep the model in memory.
+        watching = self._imported.reads.watching if self._imported else nullcontext
+        if isinstance(self._given, str):
+            with watching():
+                self._model = load_model(self._given, self._job.options)
+            if self._imported:
+                self._imported.reads.loaded()
+            self._note_reads()
+        else:
+            self._model = model_of_object(self._name, self._given, self._job.options)
+        return Batches(
+            self._model,
+            self._features or Features(),
+            self._pending,
+            self._authors,
+            self._job.batch_size,
+            watching,
+        )
+
+    def _was_loaded(self) -> bool:
+        return self._model is not None
+
+    def _note_reads(self) -> None:
+        reads = self._imported.all_reads() if self._imported else Reads()
+        if self._form == "onnx":
+            for file in companions_of(Path(ModelAddress.of(str(self._given)).place)):
+                reads.add_file(file)
+        self._file.dependencies.add(reads)
+
+    def _save(self) -> Mapping[str, AnyArray]:
+        about = self._file.about
+        if self._model is not None:
+            self._note_reads()
+            about["kind"] = self._model.kind
+            about["preparation"] = self._model.preparation() or about.get("preparation", "")
+            self._note_warnings([*self._batches.warnings, *self._model.warnings()])
+        if self._weights:
+            written = self._imported.reads.written if self._imported else ()
+            about["weights"] = self._weights.digest(self._file.dependencies.files, written)
+        if self._features is not None:
+            about["features"] = {"names": [*self._features.names], "width": self._features.width}
+        if self._form is None:
+            about["name"] = f"a {type(self._given).__name__} in Python"
+        return super()._save()
+
+
+def _are_alike(new: Said, cached: Said) -> bool:
+    """Return whether two answers differ at most as the results of two runs on a GPU do."""
+    if isinstance(cached, ScoreRow):
+        if not isinstance(new, ScoreRow):
+            return False
+        is_same_form = (new.classes, new.scores.shape) == (cached.classes, cached.scores.shape)
+        return is_same_form and np.allclose(new.scores, cached.scores, 1e-3, 1e-5, equal_nan=True)
+    if isinstance(new, float) and isinstance(cached, float) and not new.is_integer():
+        return bool(np.isclose(new, cached, 1e-3, 1e-5))
+    # A file with answers of several forms has kept only their labels, as texts.
+    label = best_of(new)
+    label = None if label == "" or label != label else label
+    return label == cached or class_text(label) == cached
