@@ -53,6 +53,13 @@ class Batches:
     ) -> None:
         """Prepare batches of this ``size``, or of a growing one; each call is in ``watching``."""
         self._model, self._pending, self._authors = model, pending, authors
+        self._call = model.function
+        self._takes_positions = False
+        if features.is_estimator and model.on_frame and pending.inputs.frame is not None:
+            self._call = cast(
+                "Callable[[InputBatch], object]", model.on_frame(pending.inputs.frame)
+            )
+            self._takes_positions = True
         self._beside = pending.inputs.lacks(features.names)
         self._size, self._largest = size or _FIRST_BATCH, size or _LARGEST_BATCH
         self._watching = watching
@@ -108,6 +115,8 @@ class Batches:
             DataError: its file cannot be read.
         """
         model, inputs = self._model, self._pending.inputs
+        if self._takes_positions:
+            return position
         if self._beside:
             return inputs.record(position, self._beside)
         value = inputs.value(position, is_deep=model.is_deep)
@@ -131,7 +140,7 @@ class Batches:
             batch = np.array(values[part]) if are_arrays else [_copy(one) for one in values[part]]
             try:
                 with self._watching(), listening() as heard:
-                    said = model(cast("InputBatch", batch))
+                    said = self._call(cast("InputBatch", batch))
             except SystemExit as error:
                 raise RuntimeError(f"the model called exit({error.code})") from None
             except UnansweredError as error:

@@ -20,7 +20,7 @@ from poqi_runner.models.cache import CachedAnswers, Said, ScoreRow, best_of
 from poqi_runner.models.checks import features_of, identity_of
 from poqi_runner.models.estimator import class_text
 from poqi_runner.models.functions import FreshImport, model_of_object
-from poqi_runner.models.inputs import InputSet
+from poqi_runner.models.inputs import HASH_BYTES, InputSet, hash_of
 from poqi_runner.models.load import load_model
 from poqi_runner.models.model import Features, LoadedModel, UnansweredError
 from poqi_runner.models.names import ModelAddress, form_of
@@ -55,9 +55,10 @@ class CalledModel(AnsweringModel):
         """Return the columns that the model takes.  It is loaded if nothing else tells them."""
         if self._features is None:
             saved = self._file.about.get("features")
-            if isinstance(saved, dict) and not self._may_have_changed:
-                names = cast("list[str]", saved["names"])
-                self._features = Features((*names,), cast("int", saved["width"]))
+            # Release 0.7 has not noted whether the model is an estimator.
+            if isinstance(saved, dict) and "is_estimator" in saved and not self._may_have_changed:
+                names, width = cast("list[str]", saved["names"]), cast("int", saved["width"])
+                self._features = Features((*names,), width, bool(saved["is_estimator"]))
             else:
                 self._features = features_of(
                     self._name, self._given, self._job.options, self._file.dependencies
@@ -65,7 +66,20 @@ class CalledModel(AnsweringModel):
         return self._features
 
     def _keys_for(self, inputs: InputSet) -> Sequence[bytes]:
-        return inputs.hashes
+        """Return the hashes of the inputs, or of what an estimator gets from a table.
+
+        Releases up to 0.7 have changed such cells, and have kept the answers under the first.
+        """
+        keys = inputs.hashes
+        if inputs.frame is not None and self.features().is_estimator:
+            rows = inputs.frame.keys(self.features().names or inputs.frame.fields)
+            keys = [key[:HASH_BYTES] for key in rows[: len(inputs)]]
+        elif isinstance(inputs.cells[0], list | tuple | dict) and self.features().is_estimator:
+            keys = [hash_of(["row", content.hex()]) for content in keys]
+        answered = self._file.answers.keys()
+        if answered.isdisjoint(keys) and not answered.isdisjoint(inputs.hashes):
+            self._file.change = "an earlier release may have changed its cells"
+        return keys
 
     def _has_doubts(self) -> bool:
         """Return whether the cached answers can be stale, although their files are the same."""
@@ -162,7 +176,7 @@ class CalledModel(AnsweringModel):
             written = self._imported.reads.written if self._imported else ()
             about["weights"] = self._weights.digest(self._file.dependencies.files, written)
         if self._features is not None:
-            about["features"] = {"names": [*self._features.names], "width": self._features.width}
+            about["features"] = {**self._features._asdict(), "names": [*self._features.names]}
         if self._form is None:
             about["name"] = f"a {type(self._given).__name__} in Python"
         return super()._save()

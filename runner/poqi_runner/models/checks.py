@@ -129,7 +129,7 @@ def features_of(
         if not isinstance(model, str):
             return model_of_object(name, model, options).features
         if fields := ModelAddress.of(model).fields:
-            return Features(fields)
+            return Features(fields, is_estimator=form_of(model) in ("function", "joblib"))
         module = module_of(model)
         if module and (weights_of(model) or is_plain_function(model)):
             return Features()

@@ -14,8 +14,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from io import BytesIO
+from itertools import chain
 from pathlib import Path
-from typing import NamedTuple, TypeAlias, cast
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias, cast
 
 import numpy as np
 
@@ -36,6 +37,9 @@ from poqi_runner.models.preparation import image_in
 from poqi_runner.models.prompts import PromptRow
 from poqi_runner.models.written import JSON, Rows, table_of_texts, written_records, written_rows
 from poqi_runner.reading.names import ColumnRole, role_by_name
+
+if TYPE_CHECKING:
+    from poqi_runner.models.frames import InputFrame
 
 GivenInputs: TypeAlias = str | os.PathLike[str] | Iterable[object]
 """A folder or a file; or a list, an array, a data frame, or a dict of inputs by their names."""
@@ -88,6 +92,7 @@ class InputSet(Mapping[str, str | bytes]):
         later: the true label, or "", of each input that :meth:`first` has cut off.
         written: for prompts, the cells of each row as a file has them; empty without such a file.
         former: for old caches of chat models, these inputs as earlier releases have read them.
+        frame: for estimators, the table with its types; it may go on after the last input.
     """
 
     cells: Sequence[object] | Inputs
@@ -104,6 +109,10 @@ class InputSet(Mapping[str, str | bytes]):
     later: Sequence[str] = ()
     written: Rows = ()
     former: tuple["InputSet", ...] = ()
+    frame: "InputFrame | None" = None
+
+    def __getstate__(self) -> dict[str, object]:
+        return {**vars(self), "frame": None}  # A stored result opens without pandas.
 
     def __setstate__(self, state: dict[str, object]) -> None:
         vars(self).update({"columns": {}}, **state)  # Release 0.5 has stored none.
@@ -239,6 +248,8 @@ def _plain(cell: object) -> object:
         return cell.tolist()
     if hasattr(cell, "isoformat"):
         return cell.isoformat()
+    if type(cell).__module__.partition(".")[0] in ("pandas", "decimal", "datetime"):
+        return str(cell)  # Such as an interval, or a duration
     raise TypeError(f"{type(cell).__name__} is none of them")
 
 
@@ -314,9 +325,9 @@ def _of_table(path: Path, columns: InputColumns, dialect: TableOptions) -> Input
     try:
         table = table_in(path, dialect, set())
     except DataError:
-        if needs.others or not needs.prompts:
+        if needs.takes_numbers:
             raise
-        # Prompts take cells as they are written, so no doubt about their numbers matters.
+        # Cells stay as they are written, or pandas converts them, so no doubt of ours matters.
         table = table_of_texts(path, dialect)
     cells = {column.name: _cells_in(column.cells, columns.classes) for column in table.columns}
     rows = _rows_of(cells)
@@ -324,7 +335,38 @@ def _of_table(path: Path, columns: InputColumns, dialect: TableOptions) -> Input
         found = _with_binary_columns(table, cells, columns)
     else:
         found = _of_records(rows, columns, path)
-    return replace(found, written=written_rows(table, dialect, rows)) if needs.prompts else found
+    if needs.prompts:
+        found = replace(found, written=written_rows(table, dialect, rows))
+    if not needs.takes_frame:
+        return found
+    from poqi_runner.models.frame_files import frame_of_file  # Only estimators need pandas.
+
+    frame = frame_of_file(table, dialect, cells)
+    if len(frame) > len(rows):
+        are_filled = [not is_blank for is_blank in frame.blank_rows()]
+        has_names = found.names != _counted(len(rows))
+        if found.truth or has_names or _in_rows(columns.labels, len(rows)):
+            frame = frame.with_rows(are_filled)
+        else:  # Only its position names a row, so the rows of gaps count, as for pandas.
+            blank = TableRow(dict.fromkeys(cells))
+            written = found.written and _with_blank_rows(found.written, are_filled, blank)
+            found = _of_records(_with_blank_rows(rows, are_filled, blank), columns, path)
+            found = replace(found, written=written)
+    return _with_frame(found, frame)
+
+
+def _with_blank_rows(
+    rows: Rows, are_filled: Sequence[bool], blank: TableRow
+) -> list[dict[str, object]]:
+    filled = iter(rows)
+    return [TableRow(next(filled) if is_filled else blank) for is_filled in are_filled]
+
+
+def _with_frame(found: InputSet, frame: "InputFrame") -> InputSet:
+    """Give inputs the table from which they are, and tell it which of its columns they are."""
+    records = (cell for cell in found.cells if isinstance(cell, dict))
+    fields = [found.input_column] if found.input_column else chain.from_iterable(records)
+    return replace(found, frame=replace(frame, fields=(*dict.fromkeys(fields),)))
 
 
 def _with_binary_columns(
@@ -391,7 +433,16 @@ def _joined(parts: Mapping[Path, InputSet]) -> InputSet:
             _joined(dict(zip(parts, each, strict=True)))
             for each in zip(*(one.former for one in sets), strict=False)
         ),
+        frame=_joined_frame([one.frame for one in sets]),
     )
+
+
+def _joined_frame(frames: Sequence["InputFrame | None"]) -> "InputFrame | None":
+    if None in frames:
+        return None
+    from poqi_runner.models.frames import joined_frames
+
+    return joined_frames(frame for frame in frames if frame is not None)
 
 
 def _in_folder(folder: Path) -> InputSet:
@@ -458,8 +509,13 @@ def _of_object(
         found = _of_object([*given.values()], _ANY_COLUMNS) if given else InputSet([], [])
         return replace(found, names=_distinct([*map(str, given)], "the dict"))
     if hasattr(given, "columns") and hasattr(given, "__getitem__"):
-        cells = {str(name): np.asarray(given[name]).tolist() for name in given.columns}
-        return _of_records(_rows_of(cells), columns, path)
+        cells = {str(name): _cells_of_series(given[name]) for name in given.columns}
+        found = _of_records(_rows_of(cells), columns, path)
+        if not columns.needs.takes_frame:
+            return found
+        from poqi_runner.models.frames import frame_of_object
+
+        return _with_frame(found, frame_of_object(given, cells))
     if not isinstance(given, Iterable):
         raise DataError(
             f"the inputs must be a path, a list or an array, not a {type(given).__name__}"
@@ -471,7 +527,15 @@ def _of_object(
     except ValueError as error:
         raise DataError(str(error)) from None
     if values and all(isinstance(one, dict) for one in values):
-        return _of_records(cast("list[dict[str, object]]", values), columns, path)
+        records = cast("list[dict[str, object]]", values)
+        found = _of_records(records, columns, path)
+        if not columns.needs.takes_frame:
+            return found
+        from poqi_runner.models.frame_files import frame_of_json
+        from poqi_runner.models.frames import frame_of_records
+
+        frame = frame_of_json(path, records) if path else frame_of_records(records)
+        return _with_frame(found, frame)
     _check_named(columns, [], path)
     if all(isinstance(one, str) for one in values):
         return InputSet([*map(str, values)], _counted(len(values)), meaning="texts")
@@ -480,6 +544,14 @@ def _of_object(
             if (array := np.asarray(values)).dtype.kind in "biuf":
                 return _of_object(array, columns)
     return InputSet(values, _counted(len(values)), meaning="values")
+
+
+def _cells_of_series(column: object) -> list[object]:
+    """Return the cells of a frame's column, with None for pandas' ``NA``, which has no truth."""
+    cells = np.asarray(column)
+    if cells.dtype != object:
+        return [*cells.tolist()]
+    return [None if type(cell).__name__ == "NAType" else cell for cell in cells.tolist()]
 
 
 def _counted(count: int) -> list[str]:

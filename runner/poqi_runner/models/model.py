@@ -9,13 +9,16 @@ from math import inf
 from threading import get_ident
 from time import monotonic
 from traceback import clear_frames
-from typing import Literal, NamedTuple, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Literal, NamedTuple, TypeAlias, TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
 
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.texts.options import match_option
+
+if TYPE_CHECKING:
+    from poqi_runner.models.frames import InputFrame
 
 Inputs: TypeAlias = (
     NDArray[np.uint8]
@@ -78,11 +81,13 @@ class RefusedError(ValueError):
 class Features(NamedTuple):
     """The fields of a record that a model takes by name; or their number, if it goes by position.
 
-    Both are empty for a model that does not say, such as a function.
+    Both are empty for a model that does not say, such as a function.  An estimator takes them from
+    a data frame.
     """
 
     names: tuple[str, ...] = ()
     width: int = 0
+    is_estimator: bool = False
 
 
 class TableRow(dict[str, object]):
@@ -103,6 +108,7 @@ class LoadedModel:
         is_deep: True if the model's images can have 16 bits for each colour.
         warnings: says what the user should know about how the model has got its inputs.
         features: the columns of a table that the model takes, by its own configuration.
+        on_frame: for an estimator, makes a function that answers a table's rows by their positions.
     """
 
     function: Callable[[InputBatch], object]
@@ -113,6 +119,7 @@ class LoadedModel:
     is_deep: bool = False
     warnings: Callable[[], Sequence[str]] = tuple
     features: Features = field(default_factory=Features)
+    on_frame: "Callable[[InputFrame], Callable[[Sequence[int]], object]] | None" = None
 
     def __call__(self, inputs: InputBatch) -> object:
         """Return what the model answers."""

@@ -3,7 +3,9 @@
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from importlib.util import find_spec
 
+from poqi_runner.models.columns import column_called
 from poqi_runner.models.model import Features
 from poqi_runner.models.prompts import columns_named_in, has_whole_input
 
@@ -15,7 +17,7 @@ class ColumnNeeds:
     Attributes:
         prompts: the prompt of each chat model.
         others: gives the features of each other model.  That can load it, and so waits until a
-            table has several columns.
+            table is read.
     """
 
     prompts: Sequence[str] = ()
@@ -30,9 +32,20 @@ class ColumnNeeds:
         """The numbers of features that models take by their position."""
         return {own.width for own in self._features} - {0}
 
+    @property
+    def takes_frame(self) -> bool:
+        """True if a model is an estimator.  Without pandas, none was fitted on a frame."""
+        return any(own.is_estimator for own in self._features) and find_spec("pandas") is not None
+
+    @property
+    def takes_numbers(self) -> bool:
+        """True if a model gets cells as PoQI converts them, unlike prompts and estimators."""
+        are_estimators = all(own.is_estimator for own in self._features) and self.takes_frame
+        return not are_estimators if self.others else not self.prompts
+
     def fitted(self, columns: Collection[str]) -> list[str]:
         """Return those of the columns that a model takes by name."""
-        names = {name for own in self._features for name in own.names}
+        names = {column_called(name, columns) for own in self._features for name in own.names}
         return [name for name in columns if name in names]
 
     def prompted(self, columns: Collection[str]) -> list[str]:
@@ -44,4 +57,7 @@ class ColumnNeeds:
         """Return whether a model gets every input column, because it does not name its own."""
         if "input" not in columns and any(map(has_whole_input, self.prompts)):
             return True
-        return any({*own.names}.isdisjoint(columns) for own in self._features)
+        return any(
+            all(column_called(name, columns) is None for name in own.names)
+            for own in self._features
+        )
