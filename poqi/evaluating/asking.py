@@ -13,6 +13,7 @@ from poqi.evaluating.inputs import ONLY_FOR_EVALUATE, request_of
 from poqi_common.errors import CommandError, Exit, install_hint
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_warnings, printable
+from poqi_common.words import listed
 from poqi_runner.errors import DataError
 from poqi_runner.models.names import CACHE
 from poqi_runner.reading.request import ReadRequest
@@ -133,6 +134,8 @@ def ask_models(arguments: argparse.Namespace, command: str, *, needs_truth: bool
     _sum_up(asked, job.cache)
     if min(asked.unanswered.values()) == len(inputs):
         raise CommandError("no model has answered any input")
+    if job.has_classes and not (asked.classes or arguments.labels):
+        _say_folders(asked)
     if not inputs.later:
         arguments.samples = None
     elif request.kind != "texts":
@@ -283,6 +286,17 @@ def _sum_up(asked: "AskedModels", cache: Path) -> None:
     total = len(asked.inputs) * len(asked.files)
     hint = "; --fresh runs the models again" if cached else ""
     _say(f"{cached:,} of {total:,} answers from the cache in {cache}{hint}")
+
+
+def _say_folders(asked: "AskedModels") -> None:
+    """Say which subfolder each class number means, if the models have only numbers."""
+    from poqi_runner.models.cache import note_in
+    from poqi_runner.models.folders import classes_of_folders
+
+    files = asked.arrays.values()
+    if classes := classes_of_folders(files, map(note_in, files), asked.inputs.later):
+        order = f"in the order of the subfolders: {listed(classes)}"
+        _say(f"the classes, {order}; --classes changes that")
 
 
 def _grouped(texts: Mapping[str, str]) -> dict[str, list[str]]:

@@ -172,6 +172,9 @@ class CalledModel(AnsweringModel):
             about["kind"] = self._model.kind
             about["preparation"] = self._model.preparation() or about.get("preparation", "")
             self._note_warnings([*self._batches.warnings, *self._model.warnings()])
+            if choice := self._model.checkpoint:
+                about["checkpoint"] = choice
+                self._note_warnings([f"it has {choice}; to use other weights, save them alone"])
         if self._weights:
             written = self._imported.reads.written if self._imported else ()
             about["weights"] = self._weights.digest(self._file.dependencies.files, written)

@@ -2,10 +2,10 @@
 
 import re
 from collections import OrderedDict
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias, cast
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias, cast
 from zipfile import ZipFile, is_zipfile
 
 from poqi_common.words import listed
@@ -51,6 +51,17 @@ _DICTS = (
 """A ``defaultdict``, in which scripts collect their figures, and its usual factories."""
 
 
+_DEPTH = 4
+"""Number of nested dicts down to which a checkpoint is searched for weights."""
+
+
+class ChosenWeights(NamedTuple):
+    """Weights from a file; ``choice`` says which they are, if the file has others too."""
+
+    state: Weights
+    choice: str = ""
+
+
 class _Skipped:
     """Stand-in for an object beside the weights, which is not needed and so is never built."""
 
@@ -65,7 +76,7 @@ def _plain_dict(*_: object) -> "OrderedDict[object, object]":
     return OrderedDict()
 
 
-def weights_in(file: Path) -> Weights:
+def weights_in(file: Path) -> ChosenWeights:
     """Read a ``state_dict``, which can be a part of a checkpoint.
 
     Raises:
@@ -76,7 +87,7 @@ def weights_in(file: Path) -> Weights:
     if file.suffix == ".safetensors":
         from safetensors.torch import load_file
 
-        return cast("Weights", load_file(file))
+        return ChosenWeights(cast("Weights", load_file(file)))
     if is_zipfile(file):
         with ZipFile(file) as archive:
             parts = {Path(name).name for name in archive.namelist()}
@@ -91,7 +102,12 @@ def weights_in(file: Path) -> Weights:
         except Exception:  # Its message would advise to run the code.
             with suppress(Exception):
                 others = sorted(torch.serialization.get_unsafe_globals_in_checkpoint(file))
-    weights = _weights_among(state)
+    weights, sets = _weights_among(state), dict(_sets_in(state, _DEPTH))
+    if weights is None and len(sets) > 1:
+        raise ModelLoadError(
+            f"{file} has several sets of weights, {listed([*sets])}; write one of them with "
+            "torch.save(checkpoint[KEY], FILE)"
+        )
     if weights is None:
         what = (
             f"has {listed(others)}" if others else "is damaged, or has other objects than weights"
@@ -100,7 +116,33 @@ def weights_in(file: Path) -> Weights:
             f"{file} {what}, and loading these could run code; write it with "
             "torch.save(network.state_dict(), FILE)"
         )
-    return weights
+    return ChosenWeights(weights, _choice_of(weights, sets, file))
+
+
+def _sets_in(state: object, depth: int, place: str = "") -> Iterator[tuple[str, Weights]]:
+    """Yield each dict with tensors in a checkpoint, with its keys as in ``ema/module``."""
+    import torch
+
+    if isinstance(state, Mapping) and depth:
+        if place and any(map(torch.is_tensor, state.values())):
+            yield place, state
+        # An optimiser numbers its tensors.
+        for key in (key for key in state if isinstance(key, str)):
+            yield from _sets_in(state[key], depth - 1, f"{place}/{key}" if place else key)
+
+
+def _choice_of(taken: Weights, sets: Mapping[str, Weights], file: Path) -> str:
+    """Say which weights were taken, if other sets are of the same network; else return ""."""
+    first = without_wrappers(str(next(iter(taken))))
+    others = [
+        place
+        for place, own in sets.items()
+        if own is not taken and any(f".{name}".endswith(f".{first}") for name in own)
+    ]
+    places = [place for place, own in sets.items() if own is taken]
+    if not (others and places):
+        return ""
+    return f"the weights {places[0]!r} of {file.name}, and not {listed(others)}"
 
 
 def _weights_among(state: object) -> Weights | None:

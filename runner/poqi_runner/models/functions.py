@@ -6,6 +6,7 @@ import re
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import replace
 from importlib import import_module, invalidate_caches
 from importlib.machinery import PathFinder
 from pathlib import Path
@@ -42,10 +43,12 @@ def load_function(model: str, options: RunOptions) -> LoadedModel:
         given = getattr(import_module(module), name)
     except (ImportError, AttributeError, ValueError) as error:
         raise no_function(model, error) from None
+    choice = ""
     if weights := weights_of(model):
-        given = network_with(given, weights)
+        given, choice = network_with(given, weights)
     if is_network(given):
-        return model_of_network(given.to(torch_device(options.device)), address, options)
+        loaded = model_of_network(given.to(torch_device(options.device)), address, options)
+        return replace(loaded, checkpoint=choice)
     if not callable(given) and hasattr(given, "predict"):
         check_taken(address, "an estimator", ("fields",))
         return model_of_estimator(given, address)

@@ -108,6 +108,7 @@ class LoadedModel:
         is_deep: True if the model's images can have 16 bits for each colour.
         warnings: says what the user should know about how the model has got its inputs.
         features: the columns of a table that the model takes, by its own configuration.
+        checkpoint: which weights the model has, if its file has several sets.
         on_frame: for an estimator, makes a function that answers a table's rows by their positions.
     """
 
@@ -119,6 +120,7 @@ class LoadedModel:
     is_deep: bool = False
     warnings: Callable[[], Sequence[str]] = tuple
     features: Features = field(default_factory=Features)
+    checkpoint: str = ""
     on_frame: "Callable[[InputFrame], Callable[[Sequence[int]], object]] | None" = None
 
     def __call__(self, inputs: InputBatch) -> object:

@@ -15,9 +15,11 @@ from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.numpy import read_arrays, table_of_arrays
 from poqi_runner.formats.registry import table_in
 from poqi_runner.formats.table import Table
+from poqi_runner.kinds.classes.scores import KINDS_OF_SCORES
 from poqi_runner.kinds.texts.options import match_option
 from poqi_runner.models.authors import authors_in
 from poqi_runner.models.cache import UNANSWERED, about_in, hashes_in, note_in, unpacked
+from poqi_runner.models.folders import classes_of_folders
 from poqi_runner.models.load import kind_of_digest
 from poqi_runner.models.names import alias_of
 from poqi_runner.models.result import AskedModels
@@ -105,6 +107,10 @@ def described(
     left_out = _match_inputs(saved, request, files.warnings)
     if are_all and len(given := given_classes - {()}) == 1 and not request.parts[0].classes:
         request = request._replace(classes=request.classes or given.pop())
+    elif are_all and _may_take_folders(request):
+        voting = [own for name, own in saved.items() if name not in left_out]
+        arrays_of_all, notes = [own.arrays for own in voting], [own.note for own in voting]
+        request = request._replace(classes=classes_of_folders(arrays_of_all, notes, files.later))
     kinds = {
         name: _kind_of(own, request, files.warnings)
         for name, own in saved.items()
@@ -134,6 +140,14 @@ def described(
         schemas = _schemas_of([*saved.values()], request.kind)
         request = request._replace(schemas=tuple(map(schema.over, schemas)))
     return request, versions
+
+
+def _may_take_folders(request: ReadRequest) -> bool:
+    """Return whether the answers are classes, whose names and true labels nobody has given."""
+    schema = request.parts[0]
+    if request.classes or schema.classes or schema.has_replies or request.truth:
+        return False
+    return request.kind in (None, "votes", *KINDS_OF_SCORES)
 
 
 def _note_of(name: str, path: Path, source: object) -> Note:
@@ -281,7 +295,7 @@ def _version_of(saved: _Saved) -> str:
     if others := sorted({str(stamp[3]) for stamp in stamps} - {digest}):
         joined = hashlib.sha256("".join(others).encode()).hexdigest()
         parts.append(f"further files {joined[:_DIGITS]}")
-    parts.append(about.get("preparation"))
+    parts += [about.get("checkpoint"), about.get("preparation")]
     if failed := hashes_in(saved.arrays).count(UNANSWERED):
         parts.append(f"no answer yet for {failed:,} of the inputs")
     return "; ".join(map(str, filter(None, parts)))

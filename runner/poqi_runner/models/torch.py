@@ -75,6 +75,7 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
     published = models.get_model_weights(name).__members__
     weights = published.get(chosen or "DEFAULT", published["DEFAULT"])
     classes: tuple[str, ...] = ()
+    choice = ""
     if not chosen or chosen in published:
         try:
             network = models.get_model(name, weights=weights, progress=False)
@@ -94,7 +95,8 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
             f"model in a function, and name that as module:function@{chosen}"
         )
     else:
-        state, network = weights_in(Path(chosen)), models.get_model(name)
+        state, choice = weights_in(Path(chosen))
+        network = models.get_model(name)
         # The last weight of each architecture has a number for each class.
         last, usual_bias = network.state_dict().popitem()
         bias = next((state[key] for key in state if without_wrappers(key) == last), usual_bias)
@@ -108,11 +110,14 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
         logits = torch.as_tensor(loaded(inputs))
         return (logits.softmax(1) if logits.shape[1] > 1 else logits[:, 0].sigmoid()).numpy()
 
-    return replace(loaded, function=classify, classes=classes, kind="classes")
+    return replace(loaded, function=classify, classes=classes, kind="classes", checkpoint=choice)
 
 
-def network_with(given: object, file: str) -> "Module":
+def network_with(given: object, file: str) -> tuple["Module", str]:
     """Load a file of weights into a network, or into what a class or function builds.
+
+    Returns:
+        The network, and which weights it has if the file has several sets.
 
     Raises:
         ModelLoadError: that is not a network, or the weights do not fit.
@@ -120,7 +125,8 @@ def network_with(given: object, file: str) -> "Module":
     network = deepcopy(given) if is_network(given) else given() if callable(given) else given
     if not is_network(network):
         raise ModelLoadError(f"{file} needs an nn.Module, not a {type(network).__name__}")
-    return with_weights(network, weights_in(Path(file)), file)
+    state, choice = weights_in(Path(file))
+    return with_weights(network, state, file), choice
 
 
 def model_of_network(

@@ -27,7 +27,7 @@ def reply(text: str | None, model: str | None = None) -> dict[str, object]:
 
 @contextmanager
 def chat_server(
-    answer: Callable[[Asked], object] = lambda asked: reply("yes"),
+    answer: Callable[[Asked], object] = lambda asked: reply("yes"), port: int = 0
 ) -> Iterator[tuple[str, list[Asked]]]:
     """Yield the server's address and its requests; ``answer`` gives a body, or (status, body)."""
     requests: list[Asked] = []
@@ -53,7 +53,7 @@ def chat_server(
     class Server(ThreadingHTTPServer):
         request_queue_size = 64
 
-    with Server(("127.0.0.1", 0), Handler) as server:
+    with Server(("127.0.0.1", port), Handler) as server:
         Thread(target=server.serve_forever, args=(0.005,), daemon=True).start()
         try:
             yield f"http://127.0.0.1:{server.server_port}/v1", requests

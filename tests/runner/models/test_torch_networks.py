@@ -1,6 +1,9 @@
 """Networks of torch give the scores that their own code gives."""
 
+import html
+import re
 import sys
+import warnings
 from pathlib import Path
 
 import numpy as np
@@ -172,3 +175,29 @@ def test_what_cannot_be_loaded_safely_and_wholly_is_refused(model: str, reason: 
     with pytest.raises(ValueError, match=reason):
         poqi.ask([model], PICTURES)
     assert not Path("sprung").exists()
+
+
+@pytest.mark.parametrize("key", ["state_dict_ema", "ema"])
+def test_the_user_is_told_which_of_several_sets_of_weights_runs(key: str) -> None:
+    Path("mine.py").write_text("import torch\ndef build(): return torch.nn.Linear(3, 2)")
+    network, rows = torch.nn.Linear(3, 2), np.eye(3, dtype=np.float32)
+    optimizer = torch.optim.Adam(network.parameters())
+    network(torch.tensor(rows)).sum().backward()
+    optimizer.step()
+    plain = {"state_dict": network.state_dict(), "optimizer": optimizer.state_dict()}
+    averaged = {f"module.{name}": -one for name, one in network.state_dict().items()}
+    torch.save(plain | {key: averaged if key != "ema" else {"module": averaged}}, "a.pt")
+    choice = rf"the weights 'state_dict' of a.pt, and not '{key}(/module)?'"
+    for _ in range(2):  # The second run takes it from the cache.
+        with pytest.warns(UserWarning, match=f"{choice};"):
+            scores = scores_of("mine:build@a.pt", rows)
+        np.testing.assert_allclose(scores, network(torch.tensor(rows)).detach(), atol=1e-5)
+    np.save("rows.npy", rows)
+    assert main(["evaluate", "--inputs=rows.npy", "--model=mine:build@a.pt", "--html=a.html"]) == 0
+    assert re.search(choice, html.unescape(Path("a.html").read_text("utf-8")))
+    torch.save(plain, "a.pt")
+    with warnings.catch_warnings(action="error"):
+        scores_of("mine:build@a.pt", rows)
+    torch.save({"student": network.state_dict(), "teacher": averaged}, "a.pt")
+    with pytest.raises(ValueError, match="several sets of weights, 'student', 'teacher'"):
+        scores_of("mine:build@a.pt", rows)

@@ -1,0 +1,65 @@
+"""If the inputs lie in a folder for each class, the report has the names of these folders."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+from PIL import Image
+
+import poqi
+from poqi.main import main
+
+pytestmark = [pytest.mark.usefixtures("own_folder"), pytest.mark.filterwarnings("ignore")]
+
+MODELS = """
+import numpy as np
+def number(images): return [int(image[0, 0]) for image in images]
+def score(images): return np.eye(3)[number(images)] * 0.7 + 0.1
+def confused(images): return np.eye(10)[[1 if one == 2 else one for one in number(images)]]
+def counted(images): return [f"LABEL_{one}" for one in number(images)]
+def wide(images): return np.eye(10)[number(images)]
+def constant(images): return [0] * len(images)
+"""
+NAMES = ["Zebra", "ant", "bee"]
+
+
+def write(names: list[str], count: int = 3) -> list[str]:
+    Path("zoo.py").write_text(MODELS)
+    for number, name in enumerate(names):
+        Path("photos", name).mkdir(parents=True)
+        for shade in range(count):
+            Image.fromarray(np.uint8([[number, shade]])).save(f"photos/{name}/{shade}.png")
+    return [name for name in names for _ in range(count)]
+
+
+@pytest.mark.parametrize(
+    ("function", "names"),
+    [("score", NAMES), ("number", NAMES), ("counted", NAMES), ("score", [*"123"])],
+)
+def test_numbered_classes_get_the_names_of_the_folders(function: str, names: list[str]) -> None:
+    truth = write(names)
+    asked = poqi.ask([f"zoo:{function}"], "photos")
+    for source in asked, "poqi-outputs":
+        assert [*map(str, poqi.agree(source).answers)] == truth
+
+
+@pytest.mark.slow
+def test_the_report_and_the_page_name_a_confusion(capsys: pytest.CaptureFixture[str]) -> None:
+    write([*NAMES, *"cdefghi"], 25)
+    models = [*(f"--model={name}=zoo:wide" for name in "abc"), "--model=d=zoo:confused"]
+    assert main(["evaluate", "--inputs=photos", *models, "--html=a.html"]) == 0
+    printed = capsys.readouterr()
+    assert "in the order of the subfolders: 'Zebra', 'ant', 'bee'" in printed.err
+    for text in " ".join(printed.out.split()), Path("a.html").read_text("utf-8"):
+        assert "ant for bee" in text
+    assert (
+        main(["evaluate", "--inputs=photos", *models, "--classes=Zebra,bee,ant,c,d,e,f,g,h,i"]) == 0
+    )
+    assert "subfolders: " not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("function", ["wide", "constant"])
+def test_folders_that_do_not_fit_the_answers_name_nothing(function: str) -> None:
+    write(NAMES)
+    with pytest.raises(ValueError, match="name them in the order of the outputs"):
+        poqi.agree(poqi.ask([f"zoo:{function}"], "photos"))
