@@ -57,6 +57,25 @@ def own_microseconds(folder: Path, count: int = 100_000) -> float:
     return 1e6 * (process_time() - began) / count
 
 
+def seconds_on_a_table(folder: Path, rows: int = 100_000) -> tuple[float, float]:
+    """Return the time of pandas with a forest on a CSV file, and that of ``poqi.ask``."""
+    import numpy as np
+    import pandas
+    from sklearn.ensemble import RandomForestClassifier
+
+    from poqi import ask
+
+    numbers = np.random.default_rng(0).random((rows, 20)).round(4)
+    table = pandas.DataFrame(numbers).add_prefix("x")
+    forest = RandomForestClassifier(50, random_state=0).fit(table[:2000], numbers[:2000, 0] > 0.5)
+    table.to_csv(file := folder / "table.csv", index=False)
+    began = process_time()
+    forest.predict_proba(pandas.read_csv(file))
+    middle = process_time()
+    ask([forest], file, cache=folder)
+    return middle - began, process_time() - middle
+
+
 def write_pictures(folder: Path, count: int) -> None:
     """Write ``count`` different parts of two photos."""
     from PIL import Image
@@ -87,6 +106,7 @@ def main() -> None:
         loop = processor_seconds(["-c", LOOP, *MODELS], "\n".join(map(str, files)))
         first, again = processor_seconds(command), processor_seconds(command)
         own = own_microseconds(Path(scratch))
+        plain, asked = seconds_on_a_table(Path(scratch))
     print(f"{len(MODELS)} models, {len(files)} images       cpu  ratio")
     for title, seconds in (
         ("plain loop", loop),
@@ -95,6 +115,7 @@ def main() -> None:
     ):
         print(f"{title:<22}{seconds:8.1f}  {seconds / loop:5.2f}")
     print(f"a model that takes no time: {own:.0f} microseconds for each text")
+    print(f"a forest on 100,000 rows of a CSV file: {asked:.1f} s, with pandas alone {plain:.1f} s")
 
 
 if __name__ == "__main__":

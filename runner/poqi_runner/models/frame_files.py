@@ -91,6 +91,7 @@ def _of_arrow(path: Path) -> DataFrame:
 def _as_pandas_reads(table: Table, dialect: TableOptions, cells: Cells) -> InputFrame | None:
     """Read a text file or a workbook; return None unless pandas finds PoQI's rows and columns."""
     path = table.path
+    texts = str if ending_of(path) in WORKBOOKS else object  # pandas' own strings take longer.
 
     def read(**options: object) -> DataFrame:
         if ending_of(path) in WORKBOOKS:
@@ -104,7 +105,7 @@ def _as_pandas_reads(table: Table, dialect: TableOptions, cells: Cells) -> Input
             return pandas.read_csv(text, header=dialect.header, **options)
 
     with suppress(ValueError), catch_warnings(action="ignore"):
-        frame = InputFrame(read(), read(dtype=str, na_filter=False).fillna(""))
+        frame = InputFrame(read(), read(dtype=texts, na_filter=False).fillna(""))
         # pandas takes surplus cells for an index, and shifts all columns.
         is_shifted = not frame.read.index.equals(pandas.RangeIndex(len(frame)))
         has_columns = None not in map(frame.label_of, cells)

@@ -23,7 +23,7 @@ from poqi_runner.models.columns import column_called
 Cells: TypeAlias = Mapping[str, Sequence[object]]
 """Name of each column -> its cells, as PoQI has read them."""
 
-_PLAIN = (str, int, float, bool, type(None))
+_PLAIN = {str, int, float, bool, type(None)}
 
 
 @dataclass(frozen=True, eq=False)
@@ -57,7 +57,7 @@ class InputFrame:
     def blank_rows(self) -> list[bool]:
         """Return for each row whether the file has nothing but blanks in it."""
         assert self.written is not None
-        rows = self.written.itertuples(index=False, name=None)
+        rows = self.written.to_numpy()
         return [not any(cleaned(str(cell)) for cell in row) for row in rows]
 
     def with_rows(self, are_kept: Sequence[bool]) -> Self:
@@ -91,7 +91,10 @@ def _categories_of(column: Series) -> object:
 
 
 def _plain_cells(column: Series) -> list[object]:
-    return [cell if type(cell) in _PLAIN else pickle.dumps(cell) for cell in column.tolist()]
+    cells: list[object] = column.tolist()
+    if {*map(type, cells)} <= _PLAIN:
+        return cells
+    return [cell if type(cell) in _PLAIN else pickle.dumps(cell) for cell in cells]
 
 
 def frame_of_object(given: object, cells: Cells) -> InputFrame:
