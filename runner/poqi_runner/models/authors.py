@@ -35,7 +35,7 @@ class _Noted(Protocol):
 
 
 class AuthorCount:
-    """Who has given a voter's replies in this run.
+    """Count of the models that have given a voter's replies in this run.
 
     Attributes:
         own: the number of replies from the model that has given the cached ones.

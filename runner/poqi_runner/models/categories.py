@@ -13,7 +13,7 @@ from weakref import WeakKeyDictionary
 
 import numpy as np
 
-from poqi_runner.models.columns import column_called
+from poqi_runner.models.columns import ColumnFinder
 from poqi_runner.models.model import Part
 
 _WRAPPED = (
@@ -91,7 +91,7 @@ class _Search:
     """Walk through the steps of an estimator.  The first that speaks of a column counts."""
 
     def __init__(self, labels: Sequence[Hashable], with_texts: Collection[Hashable]) -> None:
-        self._labels, self._with_texts = labels, with_texts
+        self._find, self._with_texts = ColumnFinder(labels), with_texts
         self.found: dict[Hashable, ColumnValues] = {}
 
     def follow(self, given: object, sources: _Sources) -> _Sources:
@@ -105,7 +105,7 @@ class _Search:
             return sources
         names = [*map(str, getattr(step, "feature_names_in_", ()))]
         if sources is None or len(sources) != getattr(step, "n_features_in_", len(sources)):
-            sources = [_Source(column_called(name, self._labels)) for name in names]
+            sources = [_Source(self._find(name)) for name in names]
         if hasattr(step, "transformers_"):
             return self._follow_columns(step, sources, names)
         if hasattr(step, "statistics_"):  # An imputer can drop columns, and add some.
@@ -193,7 +193,10 @@ def _selected(selection: object, names: list[str], sources: list[_Source]) -> li
         stop = names.index(stop) + 1 if isinstance(stop, str) else stop
         return [*positions[start:stop]]
     chosen = np.atleast_1d(np.asarray(selection))
-    return [*positions[chosen]] if chosen.dtype.kind in "biu" else [*map(names.index, chosen)]
+    if chosen.dtype.kind in "biu":
+        return [*positions[chosen]]
+    position_of = {name: position for position, name in enumerate(names)}
+    return [position_of[name] for name in chosen]
 
 
 def _wrapped_in(step: object) -> list[object]:

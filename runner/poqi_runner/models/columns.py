@@ -1,25 +1,28 @@
-"""Find a table's column by the name that PoQI, pandas or a model has for it."""
+"""Find a table's column by the name that PoQI, pandas or a model has for it.
+
+PoQI trims names, LightGBM writes ``_`` for a blank, and each numbers unnamed columns in its way.
+"""
 
 import re
 from collections.abc import Hashable, Iterable
-from typing import TypeVar
 
 from poqi_runner.formats.coded import without_zero_decimals
 from poqi_runner.formats.table import cleaned
 
-_Label = TypeVar("_Label", bound=Hashable)
 
+class ColumnFinder:
+    """Function from a name to the label that spells it, exactly if one does; or else to None."""
 
-def column_called(name: str, labels: Iterable[_Label]) -> _Label | None:
-    """Return the label that spells ``name``, exactly if one does; None if none does."""
-    texts = {str(label): label for label in labels}
-    if name in texts:
-        return texts[name]
-    wanted = _plain(name)
-    return next((label for text, label in texts.items() if _plain(text) == wanted), None)
+    def __init__(self, labels: Iterable[Hashable]) -> None:
+        exact = {str(label): label for label in labels}
+        self._labels = {text.replace(" ", "_"): label for text, label in exact.items()} | exact
+        self._plain = {_plain(text): label for text, label in exact.items()}
+
+    def __call__(self, name: str) -> Hashable | None:
+        """Return the label for ``name``."""
+        return self._labels[name] if name in self._labels else self._plain.get(_plain(name))
 
 
 def _plain(name: str) -> str:
-    """Undo what libraries do to names: PoQI trims them, and LightGBM writes ``_`` for a blank."""
-    name = without_zero_decimals(cleaned(name.replace("_", " ")))
-    return re.sub(r"^Unnamed: (?=\d+$)", "column ", name)
+    name = re.sub(r"^Unnamed:[ _](?=\d+$)", "column ", without_zero_decimals(cleaned(name)))
+    return name.replace(" ", "_")

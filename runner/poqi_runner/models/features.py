@@ -42,7 +42,7 @@ class FeatureTable:
         if has_names:
             self._renamed = {label: name for name, label in names.items() if str(label) != name}
             table = with_columns(table, self._without_padding())
-        with_texts = [label for label in table if table[label].dtype.kind == "O"]
+        with_texts = {label for label, kind in table.dtypes.items() if kind.kind == "O"}
         expected = values_expected_by(estimator, self._labels, with_texts)
         columns = {label: self._as_fitted(table[label], own) for label, own in expected.items()}
         self._table = with_columns(table, columns)
@@ -130,8 +130,9 @@ def _decided(column: Series, written: Series, expected: ColumnValues) -> Series:
 
     ``NA`` can be a gap or a text, ``007`` a number or a text, and ``null`` NaN or None.
     """
-    known, gaps = {*expected.categories}, column.isna()
-    values = [value for value in known if not pandas.isna(value)]
+    values = [value for value in expected.categories if not pandas.isna(value)]
+    known = {*values, *(value for value in expected.categories if value is None)}
+    gaps = column.isna()
     is_listed = written.astype(object).map(known.__contains__).astype(bool)
     are_texts = expected.is_direct and all(isinstance(value, str) for value in values)
     if (gaps & is_listed).any() or (are_texts and column.dtype.kind != "O"):

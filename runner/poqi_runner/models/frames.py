@@ -10,6 +10,7 @@ import pickle
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from io import StringIO
 from math import nan
 from typing import Self, TypeAlias, cast
@@ -18,7 +19,7 @@ import pandas
 from pandas import DataFrame, Series
 
 from poqi_runner.formats.table import cleaned
-from poqi_runner.models.columns import column_called
+from poqi_runner.models.columns import ColumnFinder
 
 Cells: TypeAlias = Mapping[str, Sequence[object]]
 """Name of each column -> its cells, as PoQI has read them."""
@@ -50,9 +51,10 @@ class InputFrame:
     def __len__(self) -> int:
         return len(self.read)
 
-    def label_of(self, name: str) -> Hashable | None:
-        """Return pandas' label of the column that PoQI or a model calls ``name``, if any."""
-        return column_called(name, self.read.columns)
+    @cached_property
+    def label_of(self) -> ColumnFinder:
+        """Function from a name that PoQI or a model has for a column to pandas' label."""
+        return ColumnFinder(self.read.columns)
 
     def blank_rows(self) -> list[bool]:
         """Return for each row whether the file has nothing but blanks in it."""

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from importlib.util import find_spec
 
-from poqi_runner.models.columns import column_called
+from poqi_runner.models.columns import ColumnFinder
 from poqi_runner.models.model import Features
 from poqi_runner.models.prompts import columns_named_in, has_whole_input
 
@@ -45,7 +45,8 @@ class ColumnNeeds:
 
     def fitted(self, columns: Collection[str]) -> list[str]:
         """Return those of the columns that a model takes by name."""
-        names = {column_called(name, columns) for own in self._features for name in own.names}
+        find = ColumnFinder(columns)
+        names = {find(name) for own in self._features for name in own.names}
         return [name for name in columns if name in names]
 
     def prompted(self, columns: Collection[str]) -> list[str]:
@@ -57,7 +58,5 @@ class ColumnNeeds:
         """Return whether a model gets every input column, because it does not name its own."""
         if "input" not in columns and any(map(has_whole_input, self.prompts)):
             return True
-        return any(
-            all(column_called(name, columns) is None for name in own.names)
-            for own in self._features
-        )
+        find = ColumnFinder(columns)
+        return not all(any(map(find, own.names)) for own in self._features)
