@@ -13,6 +13,7 @@ from poqi_runner.guessing import guess
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.voting.accuracy import Accuracy, VoterRecords
 from poqi_runner.voting.baselines import WEIGHTS
+from poqi_runner.voting.capture import DecidingBloc, advice
 from poqi_runner.voting.decisions import count_decisions
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.known import KnownSamples
@@ -73,12 +74,24 @@ def as_json(
         "is_crowd": vote.is_crowd,
         "single_voter": int(vote.rests_on_one.sum()),
         "overruled_majorities": overruled_majorities(vote),
+        "bloc": vote.bloc,
+        "bloc_evidence": vote.bloc_evidence and _about_bloc(vote.bloc_evidence),
         **known,
     }
 
 
 def _about_known(known: KnownSamples) -> dict[str, object]:
     return known._asdict() | {"samples": len(known.samples)}
+
+
+def _about_bloc(bloc: DecidingBloc) -> dict[str, object]:
+    return {
+        **bloc.cohesion._asdict(),
+        "changed": bloc.changed,
+        "samples": bloc.samples,
+        "is_excerpt": bloc.is_excerpt,
+        "message": f"{bloc.observation()}  {advice()}",
+    }
 
 
 def _by_node(honest: Mapping[int, object], vote: VoteFindings) -> list[object]:

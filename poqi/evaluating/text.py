@@ -21,6 +21,7 @@ from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import (
     MODELS_SHOWN,
+    about_bloc,
     about_overruled_majorities,
     summary_of,
     suspects_of,
@@ -222,8 +223,8 @@ def _what_happened(vote: VoteFindings, run: SimulatedRun) -> Iterator[str]:
 
 
 def _about_nodes(agreement: VoteFindings) -> str:
-    """Describe which models probably lie, and how often each disagrees with the vote."""
-    sentences = suspects_of(agreement)
+    """Describe a bloc, the suspects, and how often each model disagrees with the vote."""
+    sentences = [*about_bloc(agreement), *suspects_of(agreement)]
     if outsider := outsider_of(agreement):
         model, clause = outsider
         sentences.append(f"{agreement.node_names[model]}{clause}.")

@@ -67,6 +67,7 @@ class Report(NamedTuple):
         accuracies: the figures of the first section, for the terminal.
         doubts: sentences that count the samples without a clear answer, for the terminal.
         caveats: warnings that are added to ``lies``.
+        alert: a heading and paragraphs on what puts the whole result in doubt; empty if nothing.
     """
 
     title: str
@@ -79,6 +80,7 @@ class Report(NamedTuple):
     accuracies: Accuracies | None = None
     doubts: tuple[str, ...] = ()
     caveats: tuple[str, ...] = ()
+    alert: tuple[str, ...] = ()
 
     def _answers(self) -> tuple[ShortAnswer, ...]:
         lies = self.lies
@@ -97,6 +99,7 @@ class Report(NamedTuple):
             headline, sentence = plain(answer.headline), plain(answer.sentence)
             said = sentence if sentence.startswith(headline) else f"{headline}. {sentence}"
             lines.append(f"{answer.question or question} {said}")
+        lines += ["  ".join(map(plain, self.alert))] if self.alert else []
         lines += [" ".join(self.doubts)] if self.doubts else []
         if self.accuracies is not None:
             title, caption, bars, verdict = self.accuracies
@@ -113,6 +116,7 @@ class Report(NamedTuple):
         sheet = tag(
             "div.sheet",
             tag("header", tag("h1", self.title), tag("p.faint", " · ".join(self.facts))),
+            *([_alert(*self.alert)] if self.alert else []),
             tag("div.answers", *map(_short_answer, _QUESTIONS, answers)),
             tag("div.sections", *self.sections),
             tag("footer", *(tag("p", note) for note in notes), tag("p", *_maker())),
@@ -147,6 +151,10 @@ def section(title: str, caption: str, *content: Markup, is_half: bool = False) -
     """Return a section of a report; two that are half as wide stand side by side."""
     element = "section.half" if is_half else "section"
     return tag(element, tag("h2", title), tag("p.faint", caption), *content)
+
+
+def _alert(heading: str, *paragraphs: str) -> Markup:
+    return tag("aside", tag("h2", heading), *(tag("p", text) for text in paragraphs))
 
 
 def _short_answer(question: str, answer: ShortAnswer) -> Markup:

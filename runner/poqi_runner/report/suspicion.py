@@ -48,11 +48,12 @@ def outsider_of(findings: VoteFindings) -> tuple[int, str] | None:
     """Find a model that differs far more often than the others, unless there are suspects.
 
     Poison that is spread over many classes makes no suspect: in the votes it looks like weakness.
+    If the vote hangs on a bloc, differing from it says nothing.
 
     Returns:
         The model's number, and the words that follow its name in a sentence; or None.
     """
-    if findings.suspects or len(findings.node_names) < 3:
+    if findings.suspects or findings.bloc or len(findings.node_names) < 3:
         return None
     equal, answered = matches_of(findings.votes, findings.labels.ravel())
     differs = answered - equal

@@ -23,6 +23,7 @@ from poqi_runner.report.masks import MaskPictures, mask_cards, mask_pictures
 from poqi_runner.report.page import Accuracies, Report, ShortAnswer, section
 from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_of
 from poqi_runner.voting.accuracy import VoterRecords
+from poqi_runner.voting.capture import advice
 from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
@@ -35,6 +36,9 @@ _MODELS = 14
 
 _SUSPECTS, _SUSPECTS_WITH_EXAMPLES, _EXAMPLES = 12, 2, 6
 """Number of suspects that are named, of those that get examples, and of the examples of each."""
+
+_MEMBERS = 30
+"""Maximum number of members of a bloc that are named."""
 
 _CONTRADICTED = 24
 """Maximum number of samples that are shown because no model gives their true label."""
@@ -113,6 +117,22 @@ def vote_report(
         accuracies,
         (*doubts_of(findings), *unread),
         findings.caveats,
+        _about_bloc(findings),
+    )
+
+
+def _about_bloc(findings: VoteFindings) -> tuple[str, ...]:
+    """Return a heading and paragraphs if the vote hangs on a bloc, whose members are not marked."""
+    if (bloc := findings.bloc_evidence) is None:
+        return ()
+    members = [named(titled(name, "model")) for name in findings.bloc[:_MEMBERS]]
+    listed = [part for member in members for part in (", ", member)][1:]
+    more = len(bloc.members) - len(members)
+    return (
+        f"The vote hangs on a bloc of {counted(len(bloc.members), 'model')}.",
+        bloc.observation(),
+        advice(),
+        tag("span.faint", "Members: ", *listed, f" and {more:,} more." if more else "."),
     )
 
 

@@ -1,4 +1,4 @@
-"""Find a bloc of voters that lies, with the help of a few samples whose true answer is known.
+"""Search for blocs of voters, and let a few samples whose true answer is known judge them.
 
 A *bloc* is a set of voters whose votes predict each other better than those of the rest do.  Votes
 alone cannot tell liars from experts, and a few known samples say little about each voter.  But they
@@ -7,11 +7,12 @@ can choose among a few results: that of learned weights, and the same without ea
 
 from collections.abc import Iterator
 from math import exp, lgamma, log, log10, sqrt
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple, TypeAlias, overload
 
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.words import percent
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.tally import (
@@ -44,7 +45,7 @@ _LEAST_ASKED = 8
 """Number of known samples that a voter must answer to be judged by them alone."""
 
 _LOOSE = 1.4
-"""Logarithm of the factor by which a bloc of honest voters may differ less within than without.
+"""The :attr:`Cohesion.tightness` that a bloc of honest voters may have.
 
 Real crowds stay below it.  A bloc that exceeds it by 1 counts as fully *tight*.
 """
@@ -60,6 +61,53 @@ member fails the known samples; and for each power of ten by which it is surpris
 _FAR, _UNLIKELY = 0.22, 0.03
 """A result that differs from the majority on a greater share of the samples is dropped, if the
 known samples show far less of its differences to another result than is likely by chance."""
+
+
+class Cohesion(NamedTuple):
+    """How alike a bloc votes, counted over the pairs of votes on the same sample.
+
+    Attributes:
+        pairs_within: the number of pairs of two members' votes.
+        equal_within: the number of those that are equal.
+        pairs_across: the number of pairs of a member's vote and another voter's.
+        equal_across: the number of those that are equal.
+    """
+
+    pairs_within: int
+    equal_within: int
+    pairs_across: int
+    equal_across: int
+
+    @classmethod
+    def of(cls, tally: VoteTally, bloc: Voters) -> "Cohesion":
+        """Count the pairs."""
+        inside = bloc[tally.votes.model]
+        alike = np.bincount(tally.candidate_of_vote[inside], minlength=len(tally.count))
+        cast = np.bincount(tally.votes.sample[inside], minlength=tally.samples)
+        return cls(
+            pairs_within=int(cast @ (cast - 1)) // 2,
+            equal_within=int(alike @ (alike - 1)) // 2,
+            pairs_across=int(cast @ (tally.cast - cast)),
+            equal_across=int(alike @ (tally.count - alike)),
+        )
+
+    @property
+    def tightness(self) -> float:
+        """Logarithm of the factor by which members differ less from each other than from others.
+
+        The shares are smoothed, so that a few pairs prove little.
+        """
+        across = (self.equal_across + 1) / (self.pairs_across + 2)
+        within = (self.equal_within + across) / (self.pairs_within + 1)
+        return log((1.02 - across) / (1.02 - within))
+
+    def clause(self) -> str:
+        """Say how often the votes are equal; there must be a pair within the bloc."""
+        within = f"{percent(self.equal_within / self.pairs_within, 0)} % of their votes"
+        if not self.pairs_across:
+            return f"{within} match each other"
+        across = percent(self.equal_across / self.pairs_across, 0)
+        return f"{within} match each other, {across} % the others'"
 
 
 class BlocChoice(NamedTuple):
@@ -103,8 +151,7 @@ def choose_bloc(table: VoteTable, samples: Integers, truth: Integers) -> BlocCho
     def tightness(result: _Result) -> float:
         if not result.left_out.any():
             return 0
-        within, without = _agreement(tally, result.left_out)
-        return float(np.clip(log((1.02 - without) / (1.02 - within)) - _LOOSE, 0, 1))
+        return float(np.clip(Cohesion.of(tally, result.left_out).tightness - _LOOSE, 0, 1))
 
     def merit(result: _Result) -> float:
         out, differs = result.left_out, int((result.on_known != learned.on_known).sum())
@@ -126,10 +173,8 @@ def choose_bloc(table: VoteTable, samples: Integers, truth: Integers) -> BlocCho
     failing &= asked >= _LEAST_ASKED
     nobody = np.zeros(tally.models, dtype=np.bool_)
     learned, majority = result(nobody), result(nobody, learns=False)
-    blocs = {
-        bloc.tobytes(): bloc
-        for bloc in (*_blocs(tally, learned.labels, shortfall / (asked + 2)), failing)
-    }
+    grown = grown_blocs(tally, learned.labels, shortfall / (asked + 2))
+    blocs = {bloc.tobytes(): bloc for bloc in (*grown, failing)}
     results = [learned, majority, *(result(bloc) for bloc in blocs.values() if bloc.any())]
     best = max(results, key=merit)
     if (
@@ -155,11 +200,14 @@ def choose_bloc(table: VoteTable, samples: Integers, truth: Integers) -> BlocCho
         f"{right(best):,} right without them, and {right(learned):,} with them"
     )
     if tightness(best):
-        within, without = _agreement(tally, best.left_out)
-        evidence += f"; {within:.0%} of their votes match each other, {without:.0%} the others'"
+        evidence += f"; {Cohesion.of(tally, out).clause()}"
     return BlocChoice(best.weights, best.left_out, evidence)
 
 
+@overload
+def without_models(table: SparseVotes, left_out: Voters) -> SparseVotes: ...
+@overload
+def without_models(table: Integers, left_out: Voters) -> Integers: ...
 def without_models(table: VoteTable, left_out: Voters) -> VoteTable:
     """Return a table in which the models ``left_out`` abstain."""
     if not left_out.any():
@@ -170,11 +218,17 @@ def without_models(table: VoteTable, left_out: Voters) -> VoteTable:
     return SparseVotes(table.sample[kept], table.model[kept], table.label[kept], table.shape)
 
 
-def _blocs(tally: VoteTally, learned: Integers, shortfall: Floats) -> Iterator[Voters]:
-    """Grow blocs from those with a ``shortfall`` on the known samples, the best, and the worst."""
-    agrees, cast = matches_of(tally.votes, learned)
+def grown_blocs(
+    tally: VoteTally, likeliest: Integers, shortfall: Floats | None = None
+) -> Iterator[Voters]:
+    """Grow blocs from those with a ``shortfall`` on known samples, the best, and the worst.
+
+    The best and the worst voters are judged by the ``likeliest`` labels.  A bloc can be empty.
+    """
+    agrees, cast = matches_of(tally.votes, likeliest)
     skill = (agrees + _IMAGINARY_VOTES * 0.7) / (cast + _IMAGINARY_VOTES)
-    yield _grown(tally, _highest(shortfall, cast, _FIRST_SHARE) & (shortfall > 0))
+    if shortfall is not None:
+        yield _grown(tally, _highest(shortfall, cast, _FIRST_SHARE) & (shortfall > 0))
     yield _grown(tally, _highest(skill, cast, _FIRST_SHARE))
     yield _grown(tally, _highest(-skill, cast, _FIRST_SHARE))
 
@@ -206,16 +260,6 @@ def _grown(tally: VoteTally, start: Voters) -> Voters:
         # Sums of such fractions are exact, whatever the order of the models.
         membership = fits * np.rint(512 + 512 * np.tanh((odds - 0.5) / 2)) / 1024
     return membership > 0.5
-
-
-def _agreement(tally: VoteTally, bloc: Voters) -> tuple[float, float]:
-    """Return the share of equal votes among pairs within a bloc, and with one voter outside."""
-    inside = bloc[tally.votes.model].astype(np.float64)
-    alike = sums_by(tally.candidate_of_vote, inside, len(tally.count))
-    cast = sums_by(tally.votes.sample, inside, tally.samples)
-    without = (alike @ (tally.count - alike) + 1) / (cast @ (tally.cast - cast) + 2)
-    within = (alike @ (alike - 1) + 2 * without) / (cast @ (cast - 1) + 2)
-    return float(within), float(without)
 
 
 def _chance_of_so_few_differences(first: _Result, second: _Result) -> float:

@@ -13,10 +13,11 @@ from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.votes import KeyColumns, NodeAnswers
 from poqi_runner.voting.accuracy import Accuracy
 from poqi_runner.voting.answer_array import AgreedAnswers, answers_of
+from poqi_runner.voting.capture import Counting, DecidingBloc, deciding_bloc
 from poqi_runner.voting.certainty import Certainty, Evidence, certainty_of
 from poqi_runner.voting.decisions import UNDECIDED, Gate
 from poqi_runner.voting.known import KnownSamples
-from poqi_runner.voting.suspects import Suspect, suspicious_nodes
+from poqi_runner.voting.suspects import Suspect, suspicious_nodes, without_victims
 from poqi_runner.voting.tally import VoteTable, matches_of
 from poqi_runner.voting.weights import reliability_of
 
@@ -60,6 +61,7 @@ class VoteFindings:
         versions: for the report, name of each model that PoQI has asked -> which model that was.
         caveats: why the guarantees say less than they seem to, such as one model under two names.
         key_columns: name of each of the user's columns that name the samples -> its cells; or None.
+        counting: how to repeat the vote without a :attr:`bloc`; None if it can have none.
     """
 
     labels: NDArray[np.int64]
@@ -83,6 +85,7 @@ class VoteFindings:
     versions: Mapping[str, str] | None = None
     caveats: tuple[str, ...] = ()
     key_columns: KeyColumns | None = None
+    counting: Counting | None = None
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.
@@ -218,11 +221,31 @@ class VoteFindings:
         """Models whose answers look like lies or poison, the most suspicious one first.
 
         Honest models that are only weak are not listed, and neither are models that lie rarely.
+        A voter outside a :attr:`bloc` is listed only if it is also a suspect without the bloc.
         """
         votes = self.evidence.votes if self.evidence and self.known else self.votes
-        return suspicious_nodes(
+        suspects = suspicious_nodes(
             votes, self.node_names, self.classes, better_than_vote(self), self.samples
         )
+        if not suspects or self.bloc_evidence is None:
+            return suspects
+        return without_victims(suspects, votes, self.bloc_evidence.members)
+
+    @property
+    def bloc(self) -> tuple[str, ...]:
+        """The names of voters who vote as one, and without whom many answers would change.
+
+        They may collude, or be the best workers; some twenty secret gold labels can settle it.  A
+        bloc is looked for only in a crowd with one class for each sample, and without ``known``.
+        An empty tuple does not prove that nobody colludes.
+        """
+        names, found = self.node_names, self.bloc_evidence
+        return () if found is None else tuple(names[member] for member in found.members)
+
+    @cached_property
+    def bloc_evidence(self) -> DecidingBloc | None:
+        """How alike the :attr:`bloc` votes, and how many answers hang on it; None without one."""
+        return None if self.counting is None else deciding_bloc(self.votes, self.counting)
 
     @cached_property
     def _certainty(self) -> Certainty:

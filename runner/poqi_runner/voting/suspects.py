@@ -19,10 +19,24 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.voting.tally import Integers, VoteTable, VoteTally, drawn_samples, part_of, size_of
+from poqi_runner.votes import SparseVotes
+from poqi_runner.voting.tally import (
+    Integers,
+    VoteTable,
+    VoteTally,
+    drawn_samples,
+    excerpt_of,
+    part_of,
+    samples_answered_by,
+    size_of,
+    votes_of_models,
+)
 
 _VOTES_OF_A_MODEL = 10_000
 """Average number of votes of a model that are compared.  A larger table gives an excerpt."""
+
+_VOTES_TO_CONFIRM = 500_000
+"""Number of votes on which suspects are judged again without a bloc, at most."""
 
 _SURE = 0.95
 """Minimum probability of being faulty at which a model is reported."""
@@ -190,12 +204,14 @@ class _Comparison(NamedTuple):
     is_unanimous: NDArray[np.bool_]
 
     def part(self, chosen: "slice[int, int, None] | NDArray[np.bool_]") -> "_Comparison":
+        # Indexing with positions is faster than with a mask.
+        kept = chosen if isinstance(chosen, slice) else np.flatnonzero(chosen)
         return _Comparison(
-            self.others[chosen],
-            self.own[chosen],
-            self.sample[chosen],
-            self.is_firm[chosen],
-            self.is_unanimous[chosen],
+            self.others[kept],
+            self.own[kept],
+            self.sample[kept],
+            self.is_firm[kept],
+            self.is_unanimous[kept],
         )
 
 
@@ -294,11 +310,13 @@ def suspicious_nodes(
     classes: Sequence[object] = (),
     able: Collection[int] = (),
     samples: Sequence[object] = (),
+    among: Collection[int] | None = None,
 ) -> tuple[Suspect, ...]:
     """Return the models whose answers look like lies or poison, the most suspicious one first.
 
     The models in ``able`` are known not to guess, however much they differ from the others.
-    ``samples`` has the names by which examples are called.
+    ``samples`` has the names by which examples are called.  With ``among``, only these models are
+    judged.
     """
     drawn = drawn_samples(table, _VOTES_OF_A_MODEL * size_of(table)[0])
     tally = VoteTally(part_of(table, drawn))
@@ -310,7 +328,7 @@ def suspicious_nodes(
     accused: dict[int, _Sign] = {}
     ends = panel.model.searchsorted(np.arange(len(nodes) + 1)).tolist()
     for node, (first, last) in enumerate(pairwise(ends)):
-        if last - first < least_votes:
+        if last - first < least_votes or (among is not None and node not in among):
             continue
         votes = panel.every.part(slice(first, last))
         signs = [
@@ -335,6 +353,30 @@ def suspicious_nodes(
         suspect.examples = (*examples,)
         suspects.append(suspect)
     return tuple(suspects)
+
+
+def without_victims(
+    suspects: Sequence[Suspect], table: VoteTable, bloc: Collection[int]
+) -> tuple[Suspect, ...]:
+    """Keep the suspects that are members of a ``bloc``, or are also suspects without its votes.
+
+    In a large table, the latter are judged on an excerpt of the samples that they answer.
+    """
+    models, samples = size_of(table)
+    others = np.delete(np.arange(models), [*bloc])
+    doubtful = np.intersect1d([one.node for one in suspects], others)
+    if not doubtful.size:
+        return tuple(suspects)
+    chosen, among = np.arange(samples), None
+    if votes_of_models(table).sum() > _VOTES_TO_CONFIRM:
+        chosen, among = samples_answered_by(table, doubtful), {*others.searchsorted(doubtful)}
+    votes = excerpt_of(part_of(table, chosen), _VOTES_TO_CONFIRM)
+    kept = np.isin(votes.model, others)
+    model, shape = others.searchsorted(votes.model[kept]), (len(others), votes.shape[1])
+    rest = SparseVotes(votes.sample[kept], model, votes.label[kept], shape)
+    again = suspicious_nodes(rest, [""] * len(others), among=among)
+    staying = {*bloc, *(int(others[one.node]) for one in again)}
+    return tuple(one for one in suspects if one.node in staying)
 
 
 def _where(examples: list[int], samples: Sequence[object]) -> str:

@@ -38,9 +38,16 @@ def text_of(agreement: VoteFindings) -> str:
     differs from the agreed answers.
     """
     agreement, strays = without_strays(agreement)
-    summary = "\n".join([" ".join([*summary_of(agreement), *strays]), *suspects_of(agreement)])
+    counts = " ".join([*summary_of(agreement), *strays])
+    summary = "\n".join([counts, *about_bloc(agreement), *suspects_of(agreement)])
     parts = [summary] if is_mask(agreement) else [summary, table([*rows_of(agreement)])]
     return "\n\n".join(filter(None, [*parts, table_of_differences(agreement), agreement.guess]))
+
+
+def about_bloc(agreement: VoteFindings) -> list[str]:
+    """Return a paragraph if the vote hangs on a bloc; else none."""
+    bloc = agreement.bloc_evidence
+    return [] if bloc is None else ["  ".join(bloc.sentences(agreement.node_names))]
 
 
 def suspects_of(agreement: VoteFindings) -> list[str]:

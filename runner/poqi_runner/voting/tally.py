@@ -144,6 +144,14 @@ def part_of(table: VoteTable, samples: Integers) -> SparseVotes:
     return SparseVotes(renumbered[kept], table.model[kept], table.label[kept], shape)
 
 
+def samples_answered_by(table: VoteTable, models: Integers) -> Integers:
+    """Return the positions of the samples that any of ``models`` answers, in ascending order."""
+    if not isinstance(table, SparseVotes):
+        return np.flatnonzero((_flat(table)[models] != ABSTAINS).any(axis=0))
+    samples = table.sample[np.isin(table.model, models, kind="table")]
+    return np.flatnonzero(np.bincount(samples))
+
+
 def labels_of(table: VoteTable, models: Integers) -> Integers:
     """Return the label that each of ``models`` gives each sample, or -1 if it gives none."""
     if not isinstance(table, SparseVotes):

@@ -52,7 +52,7 @@ _VOTES_TO_LEARN, _VOTES_FOR_A_VOTER = 300_000, 200
 _RARE, _MOSTLY = 0.001, 0.9
 """Labels with a smaller share of the votes form one class, if the others have most of the votes."""
 
-_MOST_CLASSES, _VOTES_FOR_A_CONFUSION, _MOST_CONFUSIONS = 32, 10, 1 << 22
+_MOST_CLASSES, _VOTES_FOR_A_CONFUSION, MOST_CONFUSIONS = 32, 10, 1 << 22
 """Limits within which confusions are learned: classes, votes for a pair of classes, and memory."""
 
 
@@ -195,14 +195,17 @@ def learning_excerpt(table: VoteTable) -> SparseVotes:
     return excerpt_of(table, max(_VOTES_TO_LEARN, _VOTES_FOR_A_VOTER * size_of(table)[0]))
 
 
-def learned_weights(table: VoteTable) -> Weights:
-    """Learn from the votes alone how each model tends to err."""
+def learned_weights(table: VoteTable, most_confusions: int = MOST_CONFUSIONS) -> Weights:
+    """Learn from the votes alone how each model tends to err.
+
+    If models times pairs of classes exceed ``most_confusions``, only accuracies are learned.
+    """
     tally = VoteTally(learning_excerpt(table))
     # A vote that stands alone says nothing about its voter.
     tally = VoteTally(part_of(tally.votes, np.flatnonzero(tally.cast > 1)))
     if not tally.samples:
         return Weights(np.ones(tally.models))
-    everyone, labels = np.arange(len(tally.count)), _common_labels(tally)
+    everyone, labels = np.arange(len(tally.count)), _common_labels(tally, most_confusions)
     pairs = None if labels is None else _pairs(tally, everyone, labels)
     firsts = np.searchsorted(tally.sample, np.arange(tally.samples))
     belief, confusions = tally.count / tally.cast[tally.sample], None
@@ -220,7 +223,7 @@ def learned_weights(table: VoteTable) -> Weights:
     return Weights(_log_odds(tally, belief), confusions, multiplies=True)
 
 
-def _common_labels(tally: VoteTally) -> Integers | None:
+def _common_labels(tally: VoteTally, most_confusions: int) -> Integers | None:
     """Return the labels whose confusions can be learned; None if the votes are too few."""
     labels, numbers = np.unique(tally.label, return_inverse=True)
     cast = len(tally.votes.label)
@@ -232,7 +235,7 @@ def _common_labels(tally: VoteTally) -> Integers | None:
         and 1 < classes <= _MOST_CLASSES
         and shares[common].sum() >= _MOSTLY
         and cast >= _VOTES_FOR_A_CONFUSION * classes**2
-        and tally.models * classes**2 <= _MOST_CONFUSIONS
+        and tally.models * classes**2 <= most_confusions
     )
     return labels[common] if is_feasible else None
 

@@ -27,8 +27,10 @@ from poqi_runner.kinds.masks.kind import masks_of_arrays
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.truth import Known, true_labels
 from poqi_runner.votes import SparseVotes
+from poqi_runner.voting.capture import Counting
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import about_unread
+from poqi_runner.voting.weights import weights_of
 
 
 def read(aligned: AlignedAnswers) -> LoadedAnswers:
@@ -82,7 +84,7 @@ def _without_other_orders(job: Encoding, encoding: Encoded, votes: Indices) -> E
 
 def vote(reading: LoadedAnswers, rules: Rules) -> Agreement:
     """Let the models agree on a class for each sample."""
-    return _for_report(vote_on(reading.answers, rules), reading)
+    return _completed(vote_on(reading.answers, rules), reading, rules)
 
 
 def compare(
@@ -96,7 +98,8 @@ def compare(
         result = evaluate_by_counting(reading, rules)
     else:
         result = evaluate_by_simulation(reading, rules, progress)
-    return TruthComparison(_for_report(result, reading), warnings=warnings_about_models(reading))
+    warnings = warnings_about_models(reading)
+    return TruthComparison(_completed(result, reading, rules), warnings=warnings)
 
 
 def write(comparison: TruthComparison[Agreement], reading: LoadedAnswers) -> Results:
@@ -118,8 +121,8 @@ def warnings_about_models(reading: LoadedAnswers) -> tuple[str, ...]:
     )
 
 
-def _for_report(result: Agreement, reading: LoadedAnswers) -> Agreement:
-    """Add what the report shows: the true labels that were not known, inputs and versions."""
+def _completed(result: Agreement, reading: LoadedAnswers, rules: Rules) -> Agreement:
+    """Add the true labels that were not known, inputs, versions, and what a bloc is judged by."""
     truth = None if reading.truth is None else reading.truth.values
     if truth is not None and result.known:
         truth = result.known.hidden_in(truth)
@@ -129,4 +132,17 @@ def _for_report(result: Agreement, reading: LoadedAnswers) -> Agreement:
         previews=reading.previews,
         versions=reading.versions,
         caveats=reading.caveats,
+        counting=_counting(result, rules),
     )
+
+
+def _counting(result: Agreement, rules: Rules) -> Counting | None:
+    """Return how the votes were counted; None if they were simulated, or had gold labels."""
+    if result.evidence is None or result.run is not None or result.known is not None:
+        return None
+    counting = Counting(result.evidence.gate, None, bool(rules.independent))
+    if rules.weights is None:
+        return counting
+    if isinstance(rules.weights, str):
+        return counting._replace(weights="learned")
+    return counting._replace(weights=weights_of(rules.weights, result.votes, result.node_names))
