@@ -11,11 +11,11 @@ from poqi_core.protocols.rules import EARNED
 from poqi_core.version import format_fields
 from poqi_runner.guessing import guess
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.voting.accuracy import Accuracy, VoterRecords
+from poqi_runner.voting.accuracy import Accuracy
 from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.capture import DecidingBloc, advice
 from poqi_runner.voting.decisions import count_decisions
-from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.findings import VoteFindings, voter_records
 from poqi_runner.voting.known import KnownSamples
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import overruled_majorities
@@ -100,8 +100,7 @@ def _by_node(honest: Mapping[int, object], vote: VoteFindings) -> list[object]:
 
 
 def _accuracies(vote: VoteFindings, accuracy: Accuracy) -> dict[str, object]:
-    assert vote.truth is not None
-    records = VoterRecords.of(vote.votes, vote.truth)
+    records = voter_records(vote)
     return {
         **accuracy.of_all,
         "nodes": _without_nan(accuracy.of_models),

@@ -5,19 +5,17 @@ from math import isnan, nan
 from pathlib import Path
 from statistics import fmean
 
-import numpy as np
-
 from poqi.evaluating.fields import partly_decided
 from poqi_common.terminal import fitted, printable
-from poqi_common.words import first_of, percent
+from poqi_common.words import counted, first_of, percent
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.names import ColumnRole
 from poqi_runner.report.suspicion import outsider_of
 from poqi_runner.simulation.run import SimulatedRun
-from poqi_runner.voting.accuracy import Accuracy, VoterRecords
+from poqi_runner.voting.accuracy import Accuracy
 from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.decisions import count_decisions
-from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.findings import VoteFindings, voter_records
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import (
     MODELS_SHOWN,
@@ -27,11 +25,10 @@ from poqi_runner.voting.table import (
     suspects_of,
     table_of_differences,
 )
+from poqi_runner.voting.tally import votes_of_models
 
 _SHOWN = 5
 """Maximum number of column names in each list of the report, such as the unused columns."""
-
-_WITHOUT_TRUTH = "agreement with the majority vote in %; there are no true labels"
 
 _ON_ANSWERED = "Each model is measured on the samples that it answers."
 
@@ -63,7 +60,7 @@ def _what_was_run(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> I
     if vote.run is None:
         is_weighted = vote.evidence and vote.evidence.is_weighted
         rule = "the weights choose" if is_weighted else "most votes win"
-        yield f"{size}, {vote.cast.sum():,} votes"
+        yield f"{size}, {votes_of_models(vote.votes).sum():,} votes"
         yield f"{rule}; profile {rules.profile}"
         return
     config, changes = rules.config(nodes), ", ".join(rules.changes)
@@ -129,8 +126,9 @@ def _accuracy_by_node(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
         return "  ".join([name.ljust(width), *cells])
 
     has_truth = vote.truth is not None
-    yield "  ".join(["accuracy in %".ljust(width), *_COLUMNS]) if has_truth else _WITHOUT_TRUTH
-    own_shares, coverage = _own_accuracies(vote, accuracy)
+    header = "  ".join(["accuracy in %".ljust(width), *_COLUMNS])
+    yield header if has_truth else _header_without_truth(vote)
+    own_shares, coverage = _own_accuracies(vote)
     for node, (name, own) in enumerate(zip(names, own_shares, strict=True)):
         shares = (
             accuracy.by_node.get(node, dict.fromkeys(_METHODS, nan)).values() if has_truth else ()
@@ -156,8 +154,8 @@ def _accuracy_by_node(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
 
 def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
     """Yield the lines of the accuracy table of a counted vote, in which all nodes decide alike."""
-    yield _WITHOUT_TRUTH if vote.truth is None else "accuracy in %"
-    shares, coverage = _own_accuracies(vote, accuracy)
+    yield _header_without_truth(vote) if vote.truth is None else "accuracy in %"
+    shares, coverage = _own_accuracies(vote)
     rows = [
         (f"{node:>2}  {printable(name)}", shares[node], _answers(coverage, node))
         for node, name in enumerate(vote.node_names[:MODELS_SHOWN])
@@ -178,15 +176,16 @@ def _accuracy_of_vote(vote: VoteFindings, accuracy: Accuracy) -> Iterator[str]:
         yield fitted("  ".join(notes))
 
 
-def _own_accuracies(vote: VoteFindings, accuracy: Accuracy) -> tuple[list[float], list[float]]:
+def _header_without_truth(vote: VoteFindings) -> str:
+    decided = counted(len(vote.labels) - len(vote.undecided), "decided sample")
+    scope = f", on the {decided}" if len(vote.undecided) else ""
+    return f"agreement with the vote in %{scope}; there are no true labels"
+
+
+def _own_accuracies(vote: VoteFindings) -> tuple[list[float], list[float]]:
     """Return each model's accuracy on the samples that it answers, and their share if partial."""
-    if vote.truth is None:
-        records = VoterRecords.of(vote.votes, np.zeros_like(vote.labels))
-        shares = [*accuracy.of_models]  # Without true labels, gaps never count as wrong.
-    else:
-        records = VoterRecords.of(vote.votes, vote.truth)
-        shares = records.accuracy.tolist()
-    return shares, records.coverage.tolist() if records.has_gaps else []
+    records = voter_records(vote)
+    return records.accuracy.tolist(), records.coverage.tolist() if records.has_gaps else []
 
 
 def _answers(coverage: list[float], node: int) -> str:

@@ -12,7 +12,7 @@ from poqi_runner.report.cards import CardRow, card
 from poqi_runner.report.examples import DISPUTED, Dissent, highest, identity
 from poqi_runner.report.markup import Markup
 from poqi_runner.voting.findings import VoteFindings
-from poqi_runner.voting.tally import Integers, part_of
+from poqi_runner.voting.tally import Integers, matches_of, part_of
 
 _MODELS = 4
 """Number of models on a card: those that differ most from the agreed mask."""
@@ -55,8 +55,8 @@ def mask_cards(
     for picture in highest(shares, DISPUTED).tolist():
         pixels = np.arange(ends[picture], ends[picture + 1])
         votes, agreed = part_of(findings.votes, pixels), findings.labels.ravel()[pixels]
-        differs = votes.model[votes.label != agreed[votes.sample]]
-        apart = np.bincount(differs, minlength=len(names)) / len(pixels)
+        equal, answered = matches_of(votes, agreed)
+        apart = (answered - equal) / np.maximum(answered, 1)
         rows = [
             CardRow(
                 f"{percent(apart[model])} % differ",

@@ -25,7 +25,7 @@ from poqi_runner.report.suspicion import MarkedModel, marked_models, suspicion_o
 from poqi_runner.voting.accuracy import VoterRecords
 from poqi_runner.voting.capture import advice
 from poqi_runner.voting.crowd import is_crowd
-from poqi_runner.voting.findings import VoteFindings
+from poqi_runner.voting.findings import VoteFindings, has_truth, voter_records
 from poqi_runner.voting.picture import models_to_draw, shares_of_equal_answers
 from poqi_runner.voting.strays import without_strays
 from poqi_runner.voting.table import about_unread, doubts_of, is_mask, rule_of
@@ -256,14 +256,11 @@ def _accuracies(
     findings: VoteFindings, suspects: Collection[int], place: str, is_sparse: bool
 ) -> Accuracies:
     """Return bars of each model's accuracy or, without true labels, its agreement with the vote."""
-    truth = findings.truth
-    if truth is not None and (truth == ABSTAINS).all():
-        truth = None
-    records = VoterRecords.of(findings.votes, findings.labels if truth is None else truth)
+    truth, records = findings.truth, voter_records(findings)
     bars = _bars_of_models(findings, records, suspects, is_sparse)
     total = counted(records.samples, place)
     gaps = "  Each model is measured on those that it answers." if records.has_gaps else ""
-    if truth is None:
+    if not has_truth(findings):
         caption = f"Share of the {total} that are decided.{gaps}"
         return Accuracies("Agreement with the vote", caption, (*bars,), "")
     is_right = ((findings.labels == truth) & (truth != ABSTAINS)).ravel()

@@ -31,7 +31,10 @@ _MOST_VOTES = 120_000
 """A larger table is searched on an excerpt with about this number of votes.  No more confusions
 than that are learned from it, as their number determines the time."""
 
-_MOST_SHUFFLES, _BEYOND_CHANCE = 9, 0.5
+_SHUFFLED_VOTES, _MOST_SHUFFLES = 30_000, 99
+"""A table is shuffled until this many votes were, as a large one varies less between shuffles."""
+
+_BEYOND_CHANCE = 0.5
 """A bloc must be tighter than any that is found in shuffled votes, and by this much on average."""
 
 _NAMED = 10
@@ -130,8 +133,7 @@ def _tightness_by_chance(votes: SparseVotes) -> float:
     random, by_sample = np.random.default_rng(0), np.argsort(votes.sample, kind="stable")
     majority = decide(votes, Gate(0), independent=True).labels
     found = []
-    # The more votes there are, the less one shuffle differs from the next.
-    for _ in range(np.clip(_MOST_VOTES // len(by_sample), 1, _MOST_SHUFFLES)):
+    for _ in range(np.clip(_SHUFFLED_VOTES // len(by_sample), 1, _MOST_SHUFFLES)):
         label = np.empty_like(votes.label)
         label[by_sample] = votes.label[np.argsort(votes.sample + random.random(len(label)))]
         tally = VoteTally(votes._replace(label=label))

@@ -11,7 +11,7 @@ from poqi_core.history import Entry
 from poqi_core.node.step_outputs import DecisionRule
 from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.votes import KeyColumns, NodeAnswers
-from poqi_runner.voting.accuracy import Accuracy
+from poqi_runner.voting.accuracy import Accuracy, VoterRecords
 from poqi_runner.voting.answer_array import AgreedAnswers, answers_of
 from poqi_runner.voting.capture import Counting, DecidingBloc, deciding_bloc
 from poqi_runner.voting.certainty import Certainty, Evidence, certainty_of
@@ -250,6 +250,20 @@ class VoteFindings:
     @cached_property
     def _certainty(self) -> Certainty:
         return certainty_of(self.evidence or Evidence(self.votes, Gate()), self.labels.ravel())
+
+
+def has_truth(findings: VoteFindings) -> bool:
+    """Return whether any sample has a true label."""
+    return findings.truth is not None and bool((findings.truth >= 0).any())
+
+
+def voter_records(findings: VoteFindings) -> VoterRecords:
+    """Compare each voter with the true labels, or else with the agreed ones.
+
+    The terminal, the JSON object and the report all show these records.
+    """
+    truth = findings.truth if has_truth(findings) else None
+    return VoterRecords.of(findings.votes, findings.labels if truth is None else truth)
 
 
 def better_than_vote(findings: VoteFindings) -> set[int]:

@@ -10,13 +10,22 @@ from numpy.typing import NDArray
 from poqi_common.output import AGREED_SETS
 from poqi_common.terminal import table
 from poqi_common.words import counted, percent
+from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.errors import setting
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.certainty import Evidence
 from poqi_runner.voting.decisions import UNDECIDED, Gate, decide
 from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.strays import without_strays
-from poqi_runner.voting.tally import labels_of, part_of, tallies, votes_of_models
+from poqi_runner.voting.tally import (
+    Integers,
+    VoteTable,
+    labels_of,
+    matches_of,
+    part_of,
+    tallies,
+    votes_of_models,
+)
 
 if TYPE_CHECKING:
     from pandas import DataFrame
@@ -60,36 +69,50 @@ def suspects_of(agreement: VoteFindings) -> list[str]:
 def table_of_differences(agreement: VoteFindings) -> str:
     """Format a table of each model's disagreement rate and its most frequent confusion.
 
-    A frequent confusion of two classes hints at poisoning, so these models come first.
+    A frequent confusion of two classes hints at poisoning, so these models come first.  Both
+    figures count only the decided samples that the model answers.
     """
     names, agreed = agreement.node_names, agreement.labels.ravel()
-    answered = np.zeros(len(names), dtype=np.int64)
-    mistakes: list[list[NDArray[np.int64]]] = [[np.empty(0, dtype=np.int64)] for _ in names]
-    labels, size = np.unique(agreed, return_counts=True), 1 << 32
-    for tally in tallies(agreement.votes):
+    equal, answered = matches_of(agreement.votes, agreed)
+    confusions = _commonest_confusions(agreement.votes, agreed)
+    shown = np.argsort([-times for *_, times in confusions], kind="stable")[:MODELS_SHOWN]
+    rows = []
+    for model in shown.tolist():
+        right, wrong, times = confusions[model]
+        often, share = "", "-"
+        if times:
+            given, instead = _named(agreement, np.array([wrong, right]))
+            own = labels_of(agreement.votes, np.array([model]))[0]
+            asked = np.count_nonzero((agreed == right) & (own != ABSTAINS))
+            often = f"{given} instead of {instead}: {times:,} of {asked:,}"
+        if answered[model]:
+            share = f"{percent((answered[model] - equal[model]) / answered[model])} %"
+        rows.append([names[model], share, often])
+    if len(names) > MODELS_SHOWN:
+        rows.append([f"and {len(names) - MODELS_SHOWN:,} more", "", ""])
+    return table([["model", "differs from agreed label", "most often"], *rows])
+
+
+def _commonest_confusions(vote_table: VoteTable, agreed: Integers) -> list[tuple[int, int, int]]:
+    """Return for each model an agreed label, the one that it gives instead, and how often.
+
+    A model that never differs has a count of 0.
+    """
+    models, size = vote_table.shape[0], 1 << 32
+    mistakes: list[list[Integers]] = [[np.empty(0, dtype=np.int64)] for _ in range(models)]
+    for tally in tallies(vote_table):
         common, votes = agreed[tally.where][tally.votes.sample], tally.votes
-        answered += np.bincount(votes.model[common != UNDECIDED], minlength=len(names))
         differs = np.flatnonzero((common != UNDECIDED) & (common != votes.label))
         pairs = common[differs] * size + votes.label[differs]
-        ends = votes.model[differs].searchsorted(np.arange(1, len(names)))
+        ends = votes.model[differs].searchsorted(np.arange(1, models))
         for own, more in zip(mistakes, np.split(pairs, ends), strict=True):
             own.append(more)
     found = []
-    for name, answers, own in zip(names, answered.tolist(), mistakes, strict=True):
+    for own in mistakes:
         pairs, times = np.unique(np.concatenate(own), return_counts=True)
-        often = ""
-        if len(pairs):
-            right, wrong = divmod(int(pairs[times.argmax()]), size)
-            given, instead = _named(agreement, np.array([wrong, right]))
-            of = labels[1][labels[0].searchsorted(right)]
-            often = f"{given} instead of {instead}: {times.max():,} of {of:,}"
-        share = f"{percent(times.sum() / answers)} %" if answers else "-"
-        found.append((times.max(initial=0), [name, share, often]))
-    found.sort(key=lambda one: -one[0])
-    rows = [row for _, row in found[:MODELS_SHOWN]]
-    if len(found) > MODELS_SHOWN:
-        rows.append([f"and {len(found) - MODELS_SHOWN:,} more", "", ""])
-    return table([["model", "differs from agreed label", "most often"], *rows])
+        right, wrong = divmod(int(pairs[times.argmax()]), size) if len(pairs) else (0, 0)
+        found.append((right, wrong, int(times.max(initial=0))))
+    return found
 
 
 def is_mask(agreement: VoteFindings) -> bool:

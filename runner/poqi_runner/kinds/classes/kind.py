@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import numpy as np
 
+from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.agreement.export import Results, results_of
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.agreement.vote import vote_on
@@ -26,11 +27,15 @@ from poqi_runner.kinds.encoding import Encoding
 from poqi_runner.kinds.masks.kind import masks_of_arrays
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.truth import Known, true_labels
+from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.capture import Counting
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.table import about_unread
 from poqi_runner.voting.weights import weights_of
+
+_ORDER_OF_LABELS = "; do outputs and labels have the same order?"
+"""End of the warning about a model that is right only by chance."""
 
 
 def read(aligned: AlignedAnswers) -> LoadedAnswers:
@@ -67,10 +72,9 @@ def _without_other_orders(job: Encoding, encoding: Encoded, votes: Indices) -> E
         return encoding
     naming = [model for model in job.complaints.usable(job.models) if model.classes]
     if not encoding.kinds or odd != naming:
-        job.complaints.warn(
-            f"{', '.join(model.name for model in odd)}: agrees with the others only by chance; are "
-            "its samples and classes in the same order?"
-        )
+        for question in dict.fromkeys(map(_question_about_order, odd)):
+            names = ", ".join(one.name for one in odd if _question_about_order(one) == question)
+            job.complaints.warn(f"{names}: agrees with the others only by chance{question}")
         return encoding
     # Their names must not be put on the columns of the other models.
     for model in odd:
@@ -80,6 +84,15 @@ def _without_other_orders(job: Encoding, encoding: Encoded, votes: Indices) -> E
             "name the classes in all files",
         )
     return encoded(job)
+
+
+def _question_about_order(model: ModelAnswers) -> str:
+    """Ask about the order of a model's samples and classes, as far as it does not name them."""
+    if model.samples is None:
+        return "; are its samples and classes in the same order?"
+    if model.role == "scores" and not model.classes:
+        return "; are its classes in the order of the others'?"
+    return ""
 
 
 def vote(reading: LoadedAnswers, rules: Rules) -> Agreement:
@@ -113,12 +126,21 @@ def warnings_about_models(reading: LoadedAnswers) -> tuple[str, ...]:
     unread = (about_unread(answers.unreadable),) if answers.unreadable else ()
     if truth is None or isinstance(answers.votes, SparseVotes):
         return unread
-    # A model that answers few samples is not worse than chance for that.
-    active = np.flatnonzero((answers.votes >= 0).mean(axis=1) > 0.5)
-    names, votes = [reading.names[model] for model in active], np.maximum(answers.votes[active], 0)
-    return unread + warnings_about_accuracy(
-        names, votes, truth.values, reading.classes, answers.classes
-    )
+    # Among the many voters who answer few samples, some would be wrong by bad luck.
+    is_answered = answers.votes != ABSTAINS
+    with_same_gaps: dict[bytes, list[int]] = {}
+    for model in np.flatnonzero(is_answered.mean(axis=1) > 0.5).tolist():
+        with_same_gaps.setdefault(is_answered[model].tobytes(), []).append(model)
+    warnings: list[str] = []
+    for models in with_same_gaps.values():
+        names = [reading.names[model] for model in models]
+        true = np.where(is_answered[models[0]], truth.values, ABSTAINS)
+        warnings += warnings_about_accuracy(
+            names, answers.votes[models], true, reading.classes, answers.classes
+        )
+    if answers.key_columns or any(schema.sample for schema in reading.schemas):
+        warnings = [warning.removesuffix(_ORDER_OF_LABELS) for warning in warnings]
+    return (*unread, *warnings)
 
 
 def _completed(result: Agreement, reading: LoadedAnswers, rules: Rules) -> Agreement:
