@@ -129,17 +129,21 @@ def simulated(tasks: int, workers: int, votes: int, liars: float, seed: int) -> 
 def on_simulated_crowds(seed: int) -> None:
     """Print how often small honest crowds get a bloc, and how long a large crowd takes."""
     sizes = product((20, 100, 300, 1000), (12, 40, 400), (2, 3, 5), range(5))
-    crowds = (simulated(*size, liars=0, seed=5 * seed + draw) for *size, draw in sizes)
+    crowds = (
+        simulated(tasks, workers, votes, liars=0, seed=5 * seed + draw)
+        for tasks, workers, votes, draw in sizes
+    )
     named = [bool(poqi.agree(votes, schema=SCHEMA).bloc) for votes in crowds]
     print(f"small honest crowds with a bloc: {sum(named)} of {len(named)}")
-    for workers, weights in product((5000, 20_000), (None, "learned")):
+    for workers, learns in product((5000, 20_000), (False, True)):
         votes, began = simulated(1_000_000, workers, 5, liars=0.3, seed=seed), process_time()
-        result, voted = poqi.agree(votes, schema=SCHEMA, weights=weights), process_time()
+        result = poqi.agree(votes, schema=SCHEMA, weights="learned" if learns else None)
+        voted = process_time()
         members, found = np.array([*map(int, result.bloc)]), process_time()
         print(
-            f"a million tasks, {workers:,} workers, weights {weights}: vote {voted - began:.2f} s, "
-            f"bloc {found - voted:.2f} s, with {(members < 0.3 * workers).sum():,} liars among "
-            f"{len(members):,} members"
+            f"a million tasks, {workers:,} workers, {'learned' if learns else 'default'}: "
+            f"vote {voted - began:.2f} s, bloc {found - voted:.2f} s, with "
+            f"{(members < 0.3 * workers).sum():,} liars among {len(members):,} members"
         )
 
 

@@ -77,7 +77,7 @@ def test_what_is_said_of_a_bloc_follows_from_the_raw_votes(options: dict) -> Non
         assert "hangs on a bloc of 12" in text
         assert f"100 % of their votes match each other, {across} % the others'" in text
         assert f"Without them, {(own != others).sum()} of 600 samples (" in text
-        assert "twenty secret gold labels can settle it: give them with known=" in text
+        assert "twenty secret gold labels can settle it: give them to the vote with known=" in text
 
 
 def test_evaluate_names_the_bloc_in_the_terminal_in_json_and_on_the_page(
@@ -94,7 +94,7 @@ def test_evaluate_names_the_bloc_in_the_terminal_in_json_and_on_the_page(
     page = (tmp_path / "page.html").read_text("utf-8")
     for text in " ".join(capsys.readouterr().out.split()), page, evidence["message"]:
         assert f"{evidence['changed']} of 600 samples" in text
-        assert "gold labels can settle it: give them with --known" in text
+        assert "gold labels can settle it: give them to the vote with --known" in text
     (alert,) = re.findall("<aside>.*</aside>", page)
     assert "&lt;b&gt;w0" in alert
     assert "suspect" not in alert

@@ -92,7 +92,7 @@ def advice() -> str:
     """Say that a bloc is no accusation, and how to find out whether it lies."""
     return (
         "They may collude, or be the best workers; votes cannot tell.  Some twenty secret gold "
-        f"labels can settle it: give them with {setting('known')}."
+        f"labels can settle it: give them to the vote with {setting('known')}."
     )
 
 
