@@ -89,7 +89,7 @@ class DecidingBloc(NamedTuple):
 
 
 def advice() -> str:
-    """Say that a bloc is no accusation, and how to find out whether it lies."""
+    """Say that a bloc is not an accusation, and how to find out whether it lies."""
     return (
         "They may collude, or be the best workers; votes cannot tell.  Some twenty secret gold "
         f"labels can settle it: give them to the vote with {setting('known')}."
@@ -101,7 +101,8 @@ def deciding_bloc(table: VoteTable, counting: Counting) -> DecidingBloc | None:
 
     Models that all answer the same samples have none: honest ones are often near copies.
     """
-    if not is_crowd(table):
+    # Without a fixed f, the vote has already found the table to be a crowd's.
+    if counting.gate.faults is not None and not is_crowd(table):
         return None
     votes = excerpt_of(table, _MOST_VOTES)
     is_excerpt = size_of(votes) != size_of(table)
