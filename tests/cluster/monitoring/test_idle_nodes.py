@@ -30,6 +30,9 @@ async def restart_without_answers(lab, *numbers):
     await lab.kill(*numbers)
     lab.start(*numbers)
     await lab.connected()
+    await lab.caught_up()
+    # A node that is cut off while it still checks its journal does not vote.
+    await lab.until(lambda: not any(node.is_catching_up for node in lab.nodes.values()))
     for number in numbers:
         lab.nodes[number]._answers._remembered.clear()
 
@@ -37,6 +40,7 @@ async def restart_without_answers(lab, *numbers):
 def test_a_node_that_was_cut_off_during_a_repeated_input_is_healthy_again(tmp_path):
     async def scenario(lab):
         await lab.ask(1)
+        await lab.ask(2)  # Peers resend their last answer, which would reach the client in time.
         await restart_without_answers(lab, 3)
         node = lab.nodes[3]
         lab.partition(3)
