@@ -101,11 +101,11 @@ class Listener(Protocol[StateIn, EventIn]):
         """Register ``event`` under ``number``, which is greater than all earlier numbers."""
         ...
 
-    def heeded(self, state: StateIn, events: range) -> Iterable[int]:
+    def heeded(self, state: StateIn, events: Sequence[int]) -> Iterable[int]:
         """Return the numbers of the events that can have an effect on a process in ``state``.
 
-        ``events`` is the range of numbers to choose from.  The result must include every event with
-        an effect, and may include some without one.
+        ``events`` has the numbers to choose from, in ascending order.  The result must include
+        every event with an effect, and may include some without one.
         """
         ...
 
@@ -337,6 +337,10 @@ class System(ABC, Generic[State, Event, Message, Shown]):
         differ.
         """
         return None
+
+    def further_events(self, process: int, sent: Collection[Message]) -> Iterable[Event]:
+        """Return :meth:`events`, perhaps without those that it gives before anything is sent."""
+        return self.events(process, sent)
 
     def listener(self, process: int) -> Listener[State, Event] | None:
         """Return a filter that lets the search skip events without an effect, or None."""

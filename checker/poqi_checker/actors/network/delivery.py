@@ -6,7 +6,6 @@ message after message, until one has.  Lies are too many even for that, so it al
 which attributes their effect depends (:mod:`.unread`).
 """
 
-from bisect import bisect_left
 from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from itertools import compress, starmap
@@ -103,6 +102,8 @@ class _Sieve(NamedTuple):
     finer: "dict[tuple[str, Strict], _Sieve]"
 
 
+_FEW_ARRIVALS = 1
+"""The number of messages up to which a full step for each is faster than the filter."""
 _FEW_LIES = 30
 """The number of lies up to which trying each in every state is faster than a :class:`_Sieve`."""
 _WORK_OF_A_LIE = 25
@@ -130,23 +131,23 @@ class MessageListener:
         """
         self._create, self._results, self._unread = create, results, Unread(kind)
         self._thawed = thawed
-        self._others: list[int] = []
+        self._others: set[int] = set()
         """The numbers of all events except the arrivals of messages."""
-        self._messages: list[_Arrival] = []
-        self._lies: list[_Arrival] = []
+        self._messages: dict[int, _Arrival] = {}
+        self._lies: dict[int, _Arrival] = {}
         self._sieve: _Sieve | None = None
 
     def add(self, number: int, event: ProcessEvent) -> None:
         """Add an event under ``number``, which must be greater than all numbers so far."""
         packet = event.packet
         if packet is None:
-            self._others.append(number)
+            self._others.add(number)
         elif not event.branch:
             changes, backwards, _ = self._thawed.get(id(packet.message)) or self._thaw(
                 packet.message
             )
             arrival = _Arrival(number, packet.sender, packet.message, changes, backwards)
-            (self._lies if event.lie else self._messages).append(arrival)
+            (self._lies if event.lie else self._messages)[number] = arrival
             self._sieve = None if event.lie else self._sieve
 
     def _thaw(self, message: Hashable) -> Thawed:
@@ -154,24 +155,26 @@ class MessageListener:
         backwards = None if changes else thaw(message, None, Shuffle())
         return self._thawed.setdefault(id(message), (changes, backwards, message))
 
-    def heeded(self, state: ProcessState, events: range) -> Iterator[int]:
+    def heeded(self, state: ProcessState, events: Sequence[int]) -> Iterator[int]:
         """Yield the number of each event that can affect the process in ``state``.
 
-        ``events`` is the range of event numbers to examine.  Only message arrivals are filtered;
+        ``events`` has the event numbers to examine.  Only message arrivals are filtered;
         timers and other events are always included.
         """
-        ends = events.start, events.stop
-        first, end = (bisect_left(self._others, one) for one in ends)
-        count_work(_WORK_OF_A_HEEDED * (end - first) // 2)
-        yield from self._others[first:end]
-        messages, lies = (
-            arrivals[slice(*(bisect_left(arrivals, (one,)) for one in ends))]
-            for arrivals in (self._messages, self._lies)
-        )
-        if len(lies) > _FEW_LIES:
-            sifted = self._sifted(state.memory)
-            lies = [lie for lie in lies if lie.number in sifted]
-        for number in sorted(self._heeded(state.memory, messages + lies, {})):
+        others = sorted(self._others.intersection(events))
+        count_work(_WORK_OF_A_HEEDED * len(others) // 2)
+        yield from others
+        lying = self._lies.keys() & events
+        if len(lying) > _FEW_LIES:
+            lying &= self._sifted(state.memory)
+        messages = [self._messages[number] for number in sorted(self._messages.keys() & events)]
+        lies = [self._lies[number] for number in sorted(lying)]
+        arrivals = messages + lies
+        if len(arrivals) > _FEW_ARRIVALS:
+            heeded = self._heeded(state.memory, arrivals, {})
+        else:
+            heeded = {arrival.number for arrival in arrivals}
+        for number in sorted(heeded):
             count_work(_WORK_OF_A_HEEDED)
             yield from range(number, number + self._results)
 
@@ -186,7 +189,7 @@ class MessageListener:
             with self._unread.only(given):
                 return _Sieve(self._heeded(part, lies, waiting), waiting, {})
 
-        self._sieve = self._sieve or sieve_of(self._lies, frozenset())
+        self._sieve = self._sieve or sieve_of(list(self._lies.values()), frozenset())
         heeded, sieves = set[int](), [(self._sieve, frozenset[str]())]
         for sieve, given in sieves:
             heeded |= sieve.heeded
@@ -196,7 +199,7 @@ class MessageListener:
                     sieve.finer[key] = sieve_of(lies, given | {name})
                 sieves.append((sieve.finer[key], given | {name}))
         is_sound = self._unread.methods.isdisjoint(values)
-        return heeded if is_sound else {lie.number for lie in self._lies}
+        return heeded if is_sound else set(self._lies)
 
     def _heeded(
         self, memory: Memory, arrivals: Sequence[_Arrival], waiting: dict[str, list[_Arrival]]
@@ -317,15 +320,15 @@ class MessageNetwork:
         self._public: StrictNumbering[Packet] = StrictNumbering()
 
     def arrivals(self, process: int, sent: Collection[Packet]) -> Iterator[ProcessEvent]:
-        """Yield an event for each message that can arrive at ``process`` or be lost on the way.
-
-        ``sent`` contains the messages in the network.  Lies need not be in ``sent``.
-        """
+        """Yield an event for each message in ``sent`` that can arrive at ``process`` or be lost."""
         for packet in sent:
             if process in packet.to:
                 yield ProcessEvent(packet=packet)
                 if self.kind.loses:
                     yield ProcessEvent(packet=packet, lost=True)
+
+    def lies_to(self, process: int) -> Iterator[ProcessEvent]:
+        """Yield an event for each lie that can arrive at ``process``."""
         for liar in self.lying:
             count_work(_WORK_OF_A_LIE * len(self.lies))
             for lie in self.lies:

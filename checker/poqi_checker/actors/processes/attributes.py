@@ -53,7 +53,7 @@ def frozen_attributes(
         ModelError: an object cannot be copied; the message has the path to it.
     """
     values, paths = [attributes[name] for name in names], paths_left_out(type(owner))
-    hidden = list[tuple[object, str, object]]()
+    hidden: list[tuple[object, str, object]] = []
     try:
         for path in paths:
             first, *rest = path.split(".")

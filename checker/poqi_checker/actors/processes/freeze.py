@@ -35,6 +35,7 @@ from poqi_checker.actors.processes.constants import constant_for, contents
 from poqi_checker.actors.processes.frozen import (
     OWNER,
     PLAIN,
+    STEADY,
     AnyOrder,
     Frozen,
     Link,
@@ -43,6 +44,7 @@ from poqi_checker.actors.processes.frozen import (
     Shared,
     is_immutable,
     is_open,
+    note_if_steady,
     sorting_text,
 )
 from poqi_checker.actors.processes.order import STANDS_FOR, WATCHED, ReversedFrozenSet
@@ -75,13 +77,25 @@ def same_types(one: object, other: object) -> bool:
     """Return whether two equal values also agree in what ``==`` ignores, such as their types."""
     if one is other:
         return True
+    if not (isinstance(one, tuple) and type(one) is type(other)):
+        return _same_kind(one, other)
+    # Nearly all of a frozen value is tuples, and a search spends much of its time here.
+    left, right = [*one], [*cast("tuple[object, ...]", other)]
+    for part, its in zip(left, right, strict=False):  # These lists grow while the loop runs.
+        if part is not its:
+            kind = type(part)
+            if kind is type(its) and issubclass(kind, tuple):
+                left += part  # type: ignore[arg-type]
+                right += its  # type: ignore[arg-type]
+            elif not ((kind is type(its) and kind in PLAIN) or _same_kind(part, its)):
+                return False
+    return True
+
+
+def _same_kind(one: object, other: object) -> bool:
+    """Return :func:`same_types` for two values that are not tuples of one class."""
     if type(one) is not type(other) and _kind(one) is not _kind(other):
         return False
-    if isinstance(one, tuple) and isinstance(other, tuple):
-        for part, its in zip(one, other, strict=False):
-            if part is not its and part == its and not same_types(part, its):
-                return False
-        return True
     if isinstance(one, frozenset) and isinstance(other, frozenset):
         kinds = {*map(type, one), *map(type, other)}
         if len(kinds) < 2 and kinds <= PLAIN:
@@ -223,7 +237,7 @@ class _Freezing:
         return freezer(value, self)
 
     def freeze_all(self, values: Iterable[object]) -> list[Hashable]:
-        return [value if type(value) in PLAIN else self.freeze(value) for value in values]
+        return [it if type(it) in PLAIN or id(it) in STEADY else self.freeze(it) for it in values]
 
     def elements(self, value: Collection[object]) -> list[Hashable]:
         """Return the copies of the elements of a set."""
@@ -251,7 +265,7 @@ class _Freezing:
     def attributes(self, value: object) -> tuple[tuple[str, Hashable], ...]:
         """Return the attributes of ``value`` as ``(name, frozen value)`` pairs."""
         held = fields_of(value)
-        for name in _class(type(value)).cached:
+        for name in _classes[type(value)].cached:
             held.pop(name, None)
         return tuple(
             [(name, it if type(it) in PLAIN else self.freeze(it)) for name, it in held.items()]
@@ -461,6 +475,8 @@ def _keep(value: Hashable, freezing: _Freezing) -> Hashable:
 
 
 def _freeze_tuple(value: tuple[object, ...], freezing: _Freezing) -> Hashable:
+    if id(value) in STEADY or note_if_steady(value):
+        return value
     parts = freezing.freeze_all(value)
     unchanged = all(map(is_, parts, value))
     return value if unchanged else maker_of(value)(parts)

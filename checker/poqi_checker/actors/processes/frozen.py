@@ -12,6 +12,26 @@ from typing import NamedTuple
 PLAIN = frozenset({int, str, bool, float, type(None), bytes})
 """The most common immutable types, whose values need no freezing."""
 
+STEADY: dict[int, object] = {}
+"""Tuples that were found to hold only plain values and such tuples, by ``id``.
+
+Neither freezing nor thawing has to look into them again.
+"""
+_MOST_STEADY = 100_000
+
+
+def note_if_steady(value: tuple[object, ...]) -> bool:
+    """Return whether a tuple belongs into :data:`STEADY`, and add it if so."""
+    if type(value) in _STAND_INS or type(value).__dictoffset__:
+        return False
+    for part in value:
+        if type(part) not in PLAIN and id(part) not in STEADY:
+            return False
+    if len(STEADY) > _MOST_STEADY:
+        STEADY.clear()
+    STEADY[id(value)] = value
+    return True
+
 
 class Frozen(NamedTuple):
     """An immutable, hashable copy of a mutable object.

@@ -6,7 +6,7 @@ The wrappers here also intern states, events and messages as numbers for the sea
 """
 
 from collections import Counter
-from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Generic, TypeVar
 
 from poqi_checker.actors.processes.freeze import StrictNumbering
@@ -91,7 +91,7 @@ class _GuardedListener(Generic[State, Event]):
         """
         self._listener.add(number, self._events[event])
 
-    def heeded(self, state: int, events: range) -> Iterable[int]:
+    def heeded(self, state: int, events: Sequence[int]) -> Iterable[int]:
         """Filter out the events that are known to have no effect in ``state``.
 
         Both ``events`` and the result contain the keys that were passed to :meth:`add`.
@@ -159,6 +159,18 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
             ModelError: another process's message enables an event, but the user's ``needs`` method
                 does not list that message.
         """
+        return self._numbered(self._system.events, process, sent)
+
+    def further_events(self, process: int, sent: Collection[int]) -> Iterable[int]:
+        """Yield :meth:`events`, perhaps without those that need no message."""
+        return self._numbered(self._system.further_events, process, sent)
+
+    def _numbered(
+        self,
+        events: Callable[[int, Collection[Message]], Iterable[Event]],
+        process: int,
+        sent: Collection[int],
+    ) -> Iterator[int]:
         system = self._system
         if process not in self._offered:
             self._offered[process] = set()
@@ -168,7 +180,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         known, new = self._events_of[process], set(sent) - self._offered[process]
         # ``needs`` may omit a process's own messages, so check only if none of these is new.
         from_others = new.isdisjoint(self._sent_by.get(process, ()))
-        for event in system.events(process, tuple(self._messages.values[one] for one in sent)):
+        for event in events(process, tuple(self._messages.values[one] for one in sent)):
             numbered = self._events.number(hashable(event, "event"))
             if event not in known:
                 known.add(event)

@@ -11,7 +11,7 @@ from contextlib import AbstractContextManager
 from typing import NamedTuple, TypeAlias, TypeVar
 
 from poqi_checker.actors.processes.attributes import frozen_attributes
-from poqi_checker.actors.processes.freeze import Strict, without_order
+from poqi_checker.actors.processes.freeze import Strict, same_types, without_order
 from poqi_checker.actors.processes.frozen import PLAIN
 from poqi_checker.actors.processes.order import (
     Attribute,
@@ -112,7 +112,7 @@ class AttributeTracker:
         """Freeze the attributes of a process into a hashable :data:`Memory`.
 
         ``before`` is the memory of the process before the step.  As a shortcut, the method returns
-        ``before`` if the attributes are still the very objects that ``before`` holds.  ``owner`` is
+        ``before`` itself if nothing has changed.  ``owner`` is
         the object that has the attributes, and ``process`` is its number.
 
         Raises:
@@ -139,6 +139,8 @@ class AttributeTracker:
             attributes, names, owner, process, [name in ordered.kept for name in names]
         )
         memory = tuple(zip(names, values, strict=True))
+        if memory == before and same_types(memory, before):
+            return before
         for name, value in memory:
             if name in ordered.kept and name not in ordered.tried:
                 if ordered.varies(name, value, without_order(value)):

@@ -23,6 +23,7 @@ from typing import Protocol, TypeAlias, TypeVar, cast
 from poqi_checker.actors.processes.frozen import (
     OWNER,
     PLAIN,
+    STEADY,
     Frozen,
     Link,
     Outside,
@@ -114,7 +115,7 @@ def thaw(value: object, shared: Memo | None = None, shuffle: Shuffle | None = No
         ModelError: an immutable container is in a cycle that cannot be built again.
     """
     kind = type(value)
-    if kind in PLAIN:
+    if kind in PLAIN or id(value) in STEADY:
         return value
     if shared is None:
         shared = {}
@@ -234,7 +235,9 @@ def _set_fields(
 
 
 def _all_thawed(parts: Iterable[Hashable], shared: Memo, shuffle: Shuffle | None) -> list[object]:
-    return [part if type(part) in PLAIN else thaw(part, shared, shuffle) for part in parts]
+    return [
+        it if type(it) in PLAIN or id(it) in STEADY else thaw(it, shared, shuffle) for it in parts
+    ]
 
 
 @once_per_class

@@ -1,6 +1,6 @@
 """Call the methods of a user's processes, branching on every option of ``choose``."""
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from types import SimpleNamespace
@@ -250,6 +250,14 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         if process in self._crashing:
             found.append(ProcessEvent(RESTART if self._restarts else CRASH))
         found += self.network.arrivals(process, sent)
+        return self._with_branches(process, [*found, *self.network.lies_to(process)])
+
+    def further_events(self, process: int, sent: Collection[Packet]) -> Iterable[ProcessEvent]:
+        """Yield the arrivals and losses of the messages in ``sent``."""
+        return self._with_branches(process, list(self.network.arrivals(process, sent)))
+
+    def _with_branches(self, process: int, found: list[ProcessEvent]) -> Iterator[ProcessEvent]:
+        """Yield each way in which the events ``found`` can go, also cut short by a crash."""
         if self._mid_step and process in self._crashing:
             found += [
                 one._replace(cut=True) for one in found if not one.lost and one.timer != CRASH
@@ -439,7 +447,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
     ) -> tuple[list[_MethodResult], list[_MethodResult]]:
         """Return the results of :meth:`_run`, and those of a repetition if they differ."""
         results = self._run(process, memory, method, doing, None, cut=cut)
-        repetitions = list[list[_MethodResult]]()
+        repetitions: list[list[_MethodResult]] = []
 
         def is_same(other: list[_MethodResult]) -> bool:
             repetitions.append(other)
@@ -466,11 +474,13 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         ``doing`` describes the step in error messages: a verb phrase, or the received message.
         With ``cut``, the results tell how far the method had got at each message.
         """
-        kind, results, script = self._kinds[process], list[_MethodResult](), list[int]()
+        kind = self._kinds[process]
+        results: list[_MethodResult] = []
+        script: list[int] = []
         while True:
             turn = Turn(process, self._kinds, script)
             one = process_with(kind, memory, turn, shuffle)
-            moments = list[MomentOfSend]()
+            moments: list[MomentOfSend] = []
             if cut:
                 turn.on_send = partial(self._note_moment, moments)
             try:

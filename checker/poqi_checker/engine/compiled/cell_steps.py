@@ -76,7 +76,9 @@ class PackedCells(PackedSteps[State, Event, Message, Shown, Seen]):
         block[:, COUNTS] = np.where(table.in_scope[first:], counts, HALTS)
         self._most_offers[index] = max(self._most_offers[index], int(counts.max()))
 
-    def fill(self, occurs: Flags, states: Iterable[Words], budget: Budget) -> bool:
+    def fill(
+        self, occurs: Flags, states: Iterable[Words], budget: Budget, *, are_all: bool
+    ) -> bool:
         """Compute the results that the packed ``states`` need; False if the budget is exhausted."""
         size, is_finished = _AT_ONCE * self.packing.words, False
         parts = [one[at : at + size] for one in states for at in range(0, len(one), size)]

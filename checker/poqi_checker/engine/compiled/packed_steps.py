@@ -1,6 +1,6 @@
 """Encode the transition tables of the processes as arrays for compiled code."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Generic, NamedTuple
 
@@ -30,6 +30,8 @@ from poqi_checker.system import Event, Message, Seen, Shown, State
 _WORD = 2**WORD_BITS - 1
 _HALF_BITS = 32
 _NEVER = -1
+_WORDS_AT_ONCE = 1 << 15
+"""How many words of message masks are examined at a time, so that they stay in the cache."""
 
 
 class StepArrays(NamedTuple):
@@ -79,7 +81,7 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
         self._longest = [0] * len(automata)
         self._up_to: list[Numbers] = []
         """For each process: local state -> number of messages known when its edges were last
-        computed, or -1 if never.  Newer messages can enable further edges."""
+        computed for all of them, or -1 if they never were for any."""
         self.sent = 0
         self._make_arrays()
         self._describe()
@@ -103,6 +105,8 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
             kept = min(len(older), len(newer))
             newer[:kept] = older[:kept]
         self._up_to = up_to
+        self._offered = [np.zeros((len(one), self.masks), np.uint64) for one in up_to]
+        """For each process and local state: the messages that were found to be sent beside it."""
 
     @property
     def arrays(self) -> StepArrays:
@@ -116,16 +120,32 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
             sum(self._longest),
         )
 
-    def fill(self, occurs: Flags, states: Iterable[Words], budget: Budget) -> bool:
+    def fill(
+        self, occurs: Flags, states: Iterable[Words], budget: Budget, *, are_all: bool
+    ) -> bool:
         """Extend the arrays with the steps from the packed ``states``.
 
         ``occurs`` marks their local states: it has one flag per row of :attr:`StepArrays.rows`.
-        Returns False if the budget is exhausted.
+        ``are_all`` is False if they stand for further states, as with symmetry reduction.  Each
+        local state then gets the steps for all messages so far.  Returns False if the budget is
+        exhausted.
 
         A process can gain more local states than fit into its bits of a packed global state.  Then
         :attr:`packing` changes, and the caller must repack all global states.
         """
-        changed, finished = self._catch_up(occurs, budget)
+        self.note_sent(occurs)
+        is_exact = are_all and self._automata[0].table.needs_one_message
+        changed, finished = list[tuple[int, int]](), False
+        with suppress(ExhaustedError), bounded_by(budget):
+            for index, local, sent in (
+                self._sent_in(states) if is_exact else self._sent_so_far(occurs)
+            ):
+                filled = self._filled[index]
+                had = len(filled.get(local, ()))
+                filled[local] = list(self._automata[index].edges(local, sent))
+                if len(filled[local]) != had:
+                    changed.append((index, local))
+            finished = True
         self.encode(changed)
         return finished
 
@@ -149,36 +169,43 @@ class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
             for local in np.flatnonzero((occurring != 0) & (up_to == _NEVER)).tolist():
                 self.sent |= automaton.sent_mask[local]
 
-    def _catch_up(self, occurs: Flags, budget: Budget) -> tuple[list[tuple[int, int]], bool]:
-        """Compute the steps that are not yet known from the local states just reached.
+    def _sent_so_far(self, occurs: Flags) -> Iterator[tuple[int, int, int]]:
+        """Yield ``(process index, local state, all sent messages)`` for those that may lack steps.
 
-        ``occurs`` marks these local states, as in :meth:`fill`.  Returns ``(changed, finished)``:
-        the ``(process index, local state)`` pairs that have new steps, and whether the budget
-        sufficed.
+        ``occurs`` marks the local states.  Each counts as filled once the next one is asked for.
         """
-        self.note_sent(occurs)
-        known, sent = len(self._messages), None
-        if self._automata[0].table.needs_one_message:
-            # Postpone messages that nobody has sent yet.  Trying them now would follow a long chain
-            # of messages to its end.
-            known, sent = self.sent.bit_length(), self.sent
-        changed: list[tuple[int, int]] = []
-        with suppress(ExhaustedError), bounded_by(budget):
-            for index, automaton in enumerate(self._automata):
-                field, filled, up_to = (
-                    self.packing.fields[index],
-                    self._filled[index],
-                    self._up_to[index],
-                )
-                occurring = occurs[field.first_row : field.first_row + (1 << field.bits)]
-                for local in np.flatnonzero((occurring != 0) & (up_to != known)).tolist():
-                    had = len(filled.get(local, ()))
-                    filled[local] = list(automaton.edges(local, sent))
-                    up_to[local] = known
-                    if len(filled[local]) != had:
-                        changed.append((index, local))
-            return changed, True
-        return changed, False
+        is_selective = self._automata[0].table.needs_one_message
+        known = self.sent.bit_count() if is_selective else len(self._messages)
+        for index, (field, up_to) in enumerate(zip(self.packing.fields, self._up_to, strict=False)):
+            occurring = occurs[field.first_row : field.first_row + (1 << field.bits)]
+            for local in np.flatnonzero((occurring != 0) & (up_to != known)).tolist():
+                yield index, local, self.sent
+                up_to[local] = known
+
+    def _sent_in(self, states: Iterable[Words]) -> Iterator[tuple[int, int, int]]:
+        """Yield what :meth:`_sent_so_far` does, but only with the messages sent in ``states``."""
+        packing, wanted = self.packing, [offered.copy() for offered in self._offered]
+        sent_by = np.ascontiguousarray(self._rows.reshape(-1, SENT + self.masks)[:, SENT:])
+        occurs = [np.zeros(len(one), np.bool_) for one in wanted]
+        size = max(1, _WORDS_AT_ONCE // self.masks) * packing.words
+        for part in (
+            whole[at : at + size] for whole in states for at in range(0, len(whole), size)
+        ):
+            columns = packing.unpack(part)
+            sent = np.zeros((len(columns[0]), self.masks), np.uint64)
+            for field, column in zip(packing.fields, columns, strict=True):
+                sent |= sent_by[field.first_row :].take(column, axis=0)
+            for masks, occurring, column in zip(wanted, occurs, columns, strict=True):
+                occurring[column] = True
+                (new,) = np.nonzero((sent & ~masks.take(column, axis=0)).reshape(-1))
+                rows, words = np.divmod(new, self.masks)
+                np.bitwise_or.at(masks, (column[rows], words), sent[rows, words])
+        for index, (offered, up_to) in enumerate(zip(self._offered, self._up_to, strict=True)):
+            masks = wanted[index]
+            lacks_steps = (masks != offered).any(axis=1) | occurs[index] & (up_to == _NEVER)
+            for local in np.flatnonzero(lacks_steps).tolist():
+                yield index, local, int.from_bytes(masks[local].astype("<u8").tobytes(), "little")
+                offered[local], up_to[local] = masks[local], max(up_to[local], 0)
 
     def _describe(self) -> None:
         """Write a row for each new local state to ``_rows``; :meth:`_write` adds the steps."""

@@ -236,7 +236,8 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
             visited.packing,
         )
         occurs = packing.occurs(parts) if group is None else group.occurs(packing, parts)
-        return reached_in(packing, occurs) if steps.fill(occurs, parts, budget) else None
+        is_filled = steps.fill(occurs, parts, budget, are_all=group is None)
+        return reached_in(packing, occurs) if is_filled else None
 
     def graph(
         self, occurs_finitely: Callable[[Event], bool], budget: Budget
@@ -324,7 +325,8 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         """
         steps, symmetry = self._steps, self._symmetry
         reached = [] if symmetry is None else reached_in(steps.packing, self._occurs)
-        if not steps.fill(self._occurs, self._frontier(), budget):
+        are_all = symmetry is None and budget.partitions is None
+        if not steps.fill(self._occurs, self._frontier(), budget, are_all=are_all):
             return False
         if symmetry is not None:
             try:

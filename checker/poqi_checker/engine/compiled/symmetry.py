@@ -30,7 +30,7 @@ from poqi_checker.engine.compiled.packed_states import Packing
 from poqi_checker.engine.compiled.packed_steps import PackedSteps, StepArrays
 from poqi_checker.engine.compiled.threads import Blocks, LevelResult, Result, Worker
 from poqi_checker.engine.resume import Images
-from poqi_checker.engine.transition_table import Automaton, Edge, LocalStates
+from poqi_checker.engine.transition_table import Automaton, Edge, LocalStates, bits
 from poqi_checker.system import Event, Message, Seen, Shown, State
 
 STATES_BEFORE_SYMMETRY = 1 << 19
@@ -65,12 +65,6 @@ class Trial(Protocol):
 
 class AsymmetryError(Exception):
     """Two processes are not interchangeable: after a swap, the protocol behaves differently."""
-
-
-def _bits(mask: int) -> Iterator[int]:
-    while mask:
-        yield (mask & -mask).bit_length() - 1
-        mask &= mask - 1
 
 
 def reached_in(packing: Packing, occurs: Flags) -> list[tuple[int, int]]:
@@ -151,7 +145,7 @@ class Swap(Generic[State, Event, Message, Shown, Seen]):
         For example, swapping processes 1 and 2 turns "1 votes for 3" into "2 votes for 3".
         """
         mask = 0
-        for message in _bits(messages):
+        for message in bits(messages):
             if message not in self._messages:
                 return None
             mask |= 1 << self._messages[message]
@@ -195,8 +189,8 @@ class Swap(Generic[State, Event, Message, Shown, Seen]):
             self._new.append((here, state, image))
 
     def _pair_messages(self, ours: int, theirs: int) -> None:
-        left = [one for one in _bits(theirs) if one not in self._messages]
-        for message in _bits(ours):
+        left = [one for one in bits(theirs) if one not in self._messages]
+        for message in bits(ours):
             if message in self._messages:
                 continue
             sender, to, content = self._address(message)
