@@ -39,11 +39,15 @@ from poqi_checker.actors.processes.lint import (
 )
 from poqi_checker.actors.processes.literals import Reader, UnreadableError
 from poqi_checker.actors.processes.process import Process
+from poqi_checker.actors.processes.variables import Reachable, add_constants
 from poqi_checker.actors.properties.history import Histories, history_rule
 from poqi_checker.actors.properties.refinement import Abstraction, abstraction_of
 from poqi_checker.actors.properties.safety import Condition, Conditions, Kind
 from poqi_checker.actors.regression import Fate, Follower, with_fields_swapped
+from poqi_checker.actors.runs.calls import Caller, RepeatableRun, label_of
 from poqi_checker.actors.runs.reachability import reversed_result
+from poqi_checker.actors.runs.repetition import NOT_REPEATED, Repetition
+from poqi_checker.actors.runs.replay import replayed
 from poqi_checker.actors.runs.result import (
     BEYOND,
     LEAVES_BOUNDS,
@@ -52,10 +56,10 @@ from poqi_checker.actors.runs.result import (
     SearchedLies,
     scope_of_search,
 )
-from poqi_checker.actors.runs.run import repeat_while_learning
-from poqi_checker.actors.runs.runnable import Runnable
+from poqi_checker.actors.runs.run import repeat_while_learning, tell
+from poqi_checker.actors.runs.runnable import Answering, Runnable, first_of
+from poqi_checker.actors.runs.script import RandomScripts
 from poqi_checker.actors.search.explore import ProcessRunSetup, ProtocolRuns, ProtocolSettings
-from poqi_checker.actors.steps.purity import changed_globals, global_values
 from poqi_checker.budget import Budget
 from poqi_checker.random_runs import RunSource
 from poqi_checker.system import require_known
@@ -69,6 +73,14 @@ if TYPE_CHECKING:
 
 _WORK_TO_LEARN_LIES = 20_000_000
 """How long a search may take whose messages liars need for a recorded run."""
+
+
+_REPEATED_WORK = 250_000
+
+
+def _are_true(conditions: Sequence[Condition[Kind]], processes: Sequence[Process]) -> object:
+    answers = [bool(condition(cast("Sequence[Kind]", processes))) for condition in conditions]
+    return answers if len(answers) > 1 else answers[0]
 
 
 def _some_holds(found: Findings) -> bool:
@@ -175,6 +187,8 @@ class Protocol(Runnable, Generic[Kind]):
             len(self._prototypes), crashes, liars, restarts=restarts, mid_step=mid_step_crashes
         )
         self._may_lie = possible_liars(self._prototypes, liars, may_lie)
+        # Now no process has run, so what a library registers later is not taken for a constant.
+        add_constants(Reachable(self._prototypes, self._functions()))
 
     @property
     def properties(self) -> tuple[str, ...]:
@@ -253,13 +267,96 @@ class Protocol(Runnable, Generic[Kind]):
         asked = self if len(self.properties) == 1 else self.without_sometimes()
         return SimulatedRuns(asked._target(), steps)
 
-    def _simulated(self, found: ModelResult | None, notes: list[str]) -> ModelResult | None:
-        # Random runs end with the first run that they find, so a witness would hide violations.
-        if self.sometimes and len(self.properties) > 1:
-            names = joined(list(map(repr, self.sometimes)))
-            notes.append(f"these runs do not look for {names}; name one alone with --property")
-        is_witness = found is not None and found.name in self.sometimes
-        return reversed_result(found, None) if found and is_witness else found
+    @contextmanager
+    def _simulation(self, notes: list[str]) -> Iterator[Answering]:
+        def answer(result: ModelResult | None) -> ModelResult | None:
+            # Random runs end with the first run that they find, so a witness would hide violations.
+            if self.sometimes and len(self.properties) > 1:
+                names = joined(list(map(repr, self.sometimes)))
+                notes.append(f"these runs do not look for {names}; name one alone with --property")
+            if result is None:
+                return None
+            found, budget = Findings((result,), 0, 0, 0, False, 0, None), Budget()
+            found = self._confirmed(self._with_honest_witnesses(found, budget), repetition, budget)
+            notes.extend(found.notes)
+            (result,) = found.results
+            if result.run is None:
+                return None
+            return reversed_result(result, None) if result.name in self.sometimes else result
+
+        with self._repetition() as repetition:
+            yield answer
+
+    def _caller(self) -> Caller:
+        """Return the plain calls of the methods, and of each function of the processes."""
+        conditions = self.never | self.sometimes | self.in_the_end | self.settles
+        functions = {label_of(name): partial(_are_true, [it]) for name, it in conditions.items()}
+        functions |= {label_of(name): partial(_are_true, it) for name, it in self.leads_to.items()}
+        asked: dict[str, Callable[[list[Process]], object]] = {**functions}
+        if self.refines is not None:
+            asked[label_of(self.refines.name)] = self.refines.mapping
+        if (within := cast("Callable[[Process], object] | None", self._within)) is not None:
+            asked["within"] = lambda processes: [bool(within(one)) for one in processes]
+        is_fifo = self._network.name == "fifo"
+        return Caller(self._prototypes, asked, is_fifo=is_fifo, records=bool(self.history))
+
+    def _repetition(self) -> Repetition:
+        return Repetition(self._caller(), lambda: Reachable(self._prototypes, self._functions()))
+
+    def _confirmed(self, found: Findings, repetition: Repetition, budget: Budget) -> Findings:
+        """Return ``found`` without the verdicts whose runs go otherwise without copies."""
+        within = cast("Callable[[Process], object] | None", self._within)
+        scripts = RandomScripts(
+            repetition.caller, self._network, within, self._lies.at_hand, restarts=self._restarts
+        )
+        work = min(_REPEATED_WORK + budget.work.done / 30, 10 * _REPEATED_WORK)
+        found = replace(found, results=tuple(map(self._with_calls, found.results)))
+        return repetition.confirmed(found, partial(scripts.runs, self._choices(), work))
+
+    def _with_calls(self, result: ModelResult) -> ModelResult:
+        """Return ``result`` with a :class:`.RepeatableRun`, which a checkpoint does not store."""
+        name, run = result.name, result.run
+        if run is None or isinstance(run, RepeatableRun):
+            return result
+        try:
+            told, _ = first_of(
+                self._setups_for(run, name),
+                lambda setup: tell(setup, replayed(setup, run, name), grouped=False),
+            )
+        except DepartureError:
+            return ModelResult(name, Verdict.UNDETERMINED, reason=NOT_REPEATED)
+        repeatable = RepeatableRun(*run)
+        repeatable.calls = cast("RepeatableRun", told).calls
+        return replace(result, run=repeatable)
+
+    def _with_honest_witnesses(self, found: Findings, budget: Budget) -> Findings:
+        """Return ``found`` with a run without faults for each ``sometimes`` that has one."""
+        names = [
+            one.name
+            for one in found.results
+            if one.name in self.sometimes and one.run is not None
+            if one.run.lying or any(step.faulty for step in one.run.steps)
+        ]
+        if not names:
+            return found
+        honest = self.only(names)
+        honest.crashes = honest.liars = 0
+        honest._network, honest._mid_step = replace(self._network, loses=False), False
+        own = replace(budget.beside(), first=False, used=0, exhausted=None, violated={})
+        ends = own.work.done + max(own.work.done, 1_000_000)
+        own.is_turn_over = lambda: own.work.done > ends
+        own.sought = frozenset(names)
+        with method_timeout():
+            sweep = Sweep(honest._runs(), "auto", own)
+            without = CheckTurns(sweep, None, CheckRuns(honest._target()), own).findings()
+        better = {one.name: one for one in without.results if one.name in names and one.run}
+        notes = [
+            f"{name!r} was reached only with the help of faults"
+            for name in names
+            if name not in better
+        ]
+        results = tuple(better.get(one.name, one) for one in found.results)
+        return replace(found, results=results, notes=(*found.notes, *notes))
 
     def _runs(
         self, tested: set[str] | None = None, lies: Lies | None = None
@@ -290,17 +387,17 @@ class Protocol(Runnable, Generic[Kind]):
         budget = Budget() if budget is None else budget
         budget.begin_check(self.sometimes)
         kinds, tested = dict.fromkeys(map(type, self._prototypes)), set[str]()
-        before = global_values(kinds)
 
         def with_whole() -> Sweep[Kind]:
             return Sweep(self._runs(tested, Lies(assembles=False)), engine, budget)
 
         random = CheckRuns(self._apart()._target())
-        with method_timeout(), self._saving(save) as folder:
+        with self._repetition() as repetition, method_timeout(), self._saving(save) as folder:
             sweep = Sweep(self._runs(tested), engine, budget, folder)
             whole = with_whole if self._lies_asked == "auto" else None
             found = CheckTurns(sweep, whole, random, budget).findings()
             found, searched = self._with_invented(found, engine, budget, bool(random.last.number))
+            found = self._confirmed(self._with_honest_witnesses(found, budget), repetition, budget)
         scope = scope_of_search(
             len(self._prototypes),
             self.crashes,
@@ -324,7 +421,6 @@ class Protocol(Runnable, Generic[Kind]):
             results=tuple(results),
             notes=(
                 *(() if folder is None else dict.fromkeys(folder.notes)),
-                *changed_globals(before, global_values(kinds)),
                 *self._remarks(found.results),
                 *found.notes,
                 *random.notes(found),

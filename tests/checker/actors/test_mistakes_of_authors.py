@@ -610,7 +610,7 @@ class Meeting(Process):
 def test_processes_that_share_a_variable_get_a_note() -> None:
     """The checker notices that the values of global variables and class attributes have changed."""
     notes = Protocol([Meeting] * 2, never={"late": lambda all: False}).check().notes
-    assert [note.split(" changed")[0] for note in notes[:2]] == ["Meeting.met", "ARRIVED"]
+    assert any("Meeting.met and ARRIVED changed" in note for note in notes)
 
 
 def test_a_property_that_is_true_at_once_is_noted() -> None:

@@ -49,7 +49,8 @@ class NamedList(list[Any]):
 
 
 class NamedNumber(int):
-    first: Any = 0
+    def __init__(self, number: int) -> None:
+        self.first: Any = 0
 
 
 LISTS: tuple[Callable[[], Any], ...] = (list, UserList, NamedList, lambda: deque(maxlen=3))
@@ -163,4 +164,7 @@ def test_every_state_is_that_of_a_plain_program(seeds: range) -> None:
 
         ends = {"ends": lambda all: all[0].steps == STEPS}
         found = Protocol([Program], never={"differs": differs}, in_the_end=ends).check("full")
-        assert [one.verdict.value for one in found.results] == ["holds", "holds"], seed
+        assert [one.verdict.value for one in found.results] == ["holds", "holds"], (
+            seed,
+            found.notes,
+        )

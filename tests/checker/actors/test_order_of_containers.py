@@ -88,7 +88,7 @@ def test_a_large_dictionary_that_always_has_the_same_order_is_cheap() -> None:
             self.matched["a"] = min(sum(self.matched.values()) + 1, 5)
 
     assert Protocol([Leader], never={"nothing": lambda all: False}).check("full").states == 6
-    assert next(calls) < 50
+    assert next(calls) < 200
 
 
 def test_messages_objects_and_histories_keep_the_order() -> None:

@@ -123,3 +123,36 @@ def test_the_witness_is_saved_shown_and_replayed(tmp_path, monkeypatch, capsys) 
     assert "light is reached" in poqi("trace", "replay", "out.itf.json")
     poqi("trace", "replay", "out.itf.json", "--protocol", "dark.py", status=1)
     assert "violated, since no run gets there" in poqi("check", "dark.py", status=1)
+
+
+class Asker(Process):
+    def start(self):
+        self.answer = None
+        self.send(self.others, "question")
+
+    def receive(self, sender, message):
+        if message == "answer":
+            self.answer = sender
+
+
+class Answerer(Process):
+    def receive(self, asker, message):
+        if message == "question":
+            self.send(asker, "answer")
+
+
+@pytest.mark.parametrize("is_simulated", [False, True])
+def test_a_run_without_faults_is_preferred_to_a_shorter_one(is_simulated: bool) -> None:
+    answered = {"answered": lambda all: all[0].answer}
+    protocol = Protocol([Asker, Answerer], liars=1, may_lie=Answerer, sometimes=answered)
+    result = protocol.simulate(100)[0] if is_simulated else protocol.check().results[0]
+    assert (len(result.run.steps), result.run.lying) == (3, ())
+    protocol.replay(result.run, "answered")
+    assert is_simulated or not protocol.check().notes
+
+
+def test_a_note_says_if_only_faults_get_there() -> None:
+    down = {"down": lambda all: all[0].crashed}
+    found = Protocol([Asker, Answerer], crashes=1, restarts=False, sometimes=down).check()
+    assert found.verdict.value == "holds"
+    assert found.notes == ("'down' was reached only with the help of faults",)

@@ -9,6 +9,9 @@ from typing import TypeVar
 Result = TypeVar("Result")
 
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+(?=>)")
+_LONG_NUMBER = re.compile(r"(?<![\w.])(?:(\d{13,15})|(?:0[xX])?([0-9a-fA-F]{11,12}))(?![\w.])")
+_HEAP = 1 << 36
+"""How far the address of an object can be from that of another one, at most."""
 
 
 def once_per_class(function: Callable[[type], Result]) -> Callable[[type], Result]:
@@ -35,7 +38,8 @@ def slots_of(kind: type) -> tuple[str, ...]:
         for name in (slots,) if isinstance(slots, str) else slots:
             is_private = name.startswith("__") and not name.endswith("__")
             found.append(_prefix(one) + name if is_private else name)
-    return tuple(name for name in found if name not in ("__dict__", "__weakref__"))
+    others = "__dict__", "__weakref__", *vars(kind).get("_not_fields", ())
+    return tuple(name for name in found if name not in others)
 
 
 def fields_of(value: object) -> dict[str, object]:
@@ -61,4 +65,17 @@ def as_in_source(kind: type, name: str) -> str:
 
 def without_addresses(text: str) -> str:
     """Remove the memory addresses from the ``repr`` of a value, as each copy has others."""
-    return _ADDRESS.sub("", text)
+    return _LONG_NUMBER.sub(_unless_address, _ADDRESS.sub("", text))
+
+
+def _unless_address(match: re.Match[str]) -> str:
+    """Return a matched number, or nothing if it is an ``id``, in decimal or hexadecimal digits."""
+    number = int(match[1]) if match[1] else int(match[2], 16)
+    # Small objects, and large ones such as classes, lie in two parts of the memory.
+    is_near = any(abs(number - id(one)) < _HEAP for one in (match, re.RegexFlag))
+    return "" if is_near and not number % 8 else match[0]
+
+
+def is_array(kind: type) -> bool:
+    """Return whether ``kind`` is the class of arrays in NumPy, which need not be loaded."""
+    return kind.__name__ == "ndarray" and kind.__module__ == "numpy"

@@ -8,13 +8,14 @@ variables.
 from collections.abc import Callable, Collection, Iterator, Mapping, Set
 from dataclasses import dataclass, fields, is_dataclass
 from enum import Enum
+from functools import partial
 from types import MappingProxyType, ModuleType
 from typing import NamedTuple
 
 from poqi_common.output import MARK
 from poqi_common.words import counted, joined
 from poqi_core.version import __version__, too_new_error
-from poqi_traces.custom.fields import fields_of, without_addresses
+from poqi_traces.custom.fields import fields_of, is_array, without_addresses
 from poqi_traces.custom.signatures import with_short_signatures
 from poqi_traces.itf.codec import AnyValue, Json, by_name, decode, encode, parse, written
 from poqi_traces.trace import TraceError
@@ -342,6 +343,8 @@ def _converted(value: object, part: Callable[[object], Json]) -> Json:
         return f"{type(value).__name__}.{value.name}"
     if isinstance(value, int):
         return {"#bigint": str(value)}
+    if is_array(type(value)):
+        return part(value.tolist())  # type: ignore[attr-defined]
     if isinstance(value, Mapping):
         return {"#map": [[part(key), part(one)] for key, one in value.items()]}
     if isinstance(value, Set):
@@ -354,6 +357,8 @@ def _converted(value: object, part: Callable[[object], Json]) -> Json:
         return {"#tup": parts} if names is None else by_name(dict(zip(names, parts, strict=True)))
     if isinstance(value, Collection) and not isinstance(value, bytes):
         return list(map(part, value))
+    if isinstance(value, partial):  # Its text has those of its objects, which can hold anything.
+        return f"partial({getattr(value.func, '__qualname__', '...')})"
     kind = type(value)
     is_shared = isinstance(value, ModuleType) or kind.__module__ == "logging"
     if (kind.__dictoffset__ or kind.__repr__ is object.__repr__) and not (

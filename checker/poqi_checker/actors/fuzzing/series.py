@@ -9,6 +9,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.actors.fuzzing.fuzzer import Fuzzer, Target
 from poqi_checker.actors.fuzzing.variety import most_values
 from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
+from poqi_checker.actors.runs.repetition import NOT_REPEATED
 from poqi_checker.actors.runs.result import Findings
 from poqi_checker.budget import Budget, Resource, bounded_by, work_so_far
 from poqi_checker.random_runs import Note, RunSource, Series
@@ -110,7 +111,9 @@ class CheckRuns:
         runs, _, _, errors, variety = self.last
         if not any(result.name == NO_ERROR for result in found.results):
             yield from errors
-        is_open = any(result.verdict is Verdict.UNDETERMINED for result in found.results)
+        is_open = any(
+            it.verdict is Verdict.UNDETERMINED and it.reason != NOT_REPEATED for it in found.results
+        )
         if runs and is_open and found.exhausted is not Resource.VIOLATION:
             yield (
                 f"{counted(runs, 'random run')} found no violation of the undetermined "

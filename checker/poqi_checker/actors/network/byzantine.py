@@ -17,7 +17,7 @@ from poqi_checker.actors.network.signatures import Publication, signatures_in
 from poqi_checker.actors.network.terms import Term, Terms
 from poqi_checker.actors.network.words import Texts, WordInventor
 from poqi_checker.actors.processes.attributes import frozen_attributes
-from poqi_checker.actors.processes.freeze import Strict, StrictNumbering
+from poqi_checker.actors.processes.freeze import Strict, StrictNumbering, with_copied_constants
 from poqi_checker.actors.processes.lint import encoded_messages, is_encoded, texts_with_numbers
 from poqi_checker.actors.processes.observation import load, process_with
 from poqi_checker.actors.processes.process import (
@@ -76,6 +76,8 @@ class Lies:
         for message in messages:
             if not isinstance(message, Publication):
                 self._said.number(message)
+                # A constant has no parts to replace, but a liar can also send one that equals it.
+                self._said.number(with_copied_constants(message))
         if len(self) > known:
             self._told = {}
             largest = max([*self.largest[-1:], *self._said.values[known:]], key=size_of)
@@ -103,6 +105,10 @@ class Lies:
             self._told[lying] = [*self.messages, *replaced, *built]
             self._unusual[lying] = frozenset(map(Strict, (*doubtful, *built)))
         return self._told.get(lying, ())
+
+    def at_hand(self, lying: tuple[int, ...]) -> Sequence[Hashable]:
+        """Return :meth:`told_by` if that is known, and otherwise the whole messages."""
+        return self._told.get(lying) or self._said.values
 
     def unusual(self, lying: tuple[int, ...]) -> frozenset[Strict]:
         """Return the lies on which an error is not a violation, such as empty certificates."""

@@ -4,9 +4,18 @@ A *path* such as ``raft.transport.lock`` leads from a process through the fields
 passes through containers: ``peers.lock`` means the lock of each peer.
 """
 
+import gc
 import re
 from collections import deque
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from itertools import islice
+from types import (
+    FrameType,
+    FunctionType,
+    ModuleType,
+)
+from typing import cast
+from weakref import KeyedRef, ProxyTypes, ReferenceType, WeakMethod
 
 from poqi_checker.actors.processes.freeze import (
     UncopyableError,
@@ -22,6 +31,7 @@ from poqi_traces.custom.fields import as_in_source, fields_of, once_per_class
 
 _INDEX = re.compile(r"\[[^]]*\]")
 _MOST_LISTED = 6
+_MOST_FOLLOWED = 10_000
 
 
 @once_per_class
@@ -67,14 +77,51 @@ def frozen_attributes(
         return freeze_together(values, in_order, owner)
     except UncopyableError as error:
         places = _places(zip(names, values, strict=True), error.objects, owner)
-        listed = tuple(dict.fromkeys(_INDEX.sub("", path) for path in places))[:_MOST_LISTED]
+        advice = _advice(
+            places, {id(owner), *outline(values, owner).met} - {*map(id, error.objects)}
+        )
         raise ModelError(
-            f"a process cannot remember {_described(places)}, which cannot be copied; if no "
-            f"result depends on that, add {listed!r} to leaves_out in the class of the process"
+            f"a process cannot remember {_described(places)}, which cannot be copied; {advice}"
         ) from None
     finally:
         for holder, name, value in hidden:
             object.__setattr__(holder, name, value)
+
+
+def _advice(places: Mapping[str, object], state: Collection[int]) -> str:
+    """Say how to do without copies of some objects; ``state`` has the ``id`` of the others."""
+    rebuilt = (
+        "write Rebuilt(Class, arguments) for the library's object in place of Class(arguments), "
+        "so that it is made again from its calls"
+    )
+    # What is left out would go on working on the objects of the first run, not on their copies.
+    if any(_refers_to(one, state) for one in places.values()):
+        return rebuilt
+    listed = tuple(dict.fromkeys(_INDEX.sub("", path) for path in places))[:_MOST_LISTED]
+    return (
+        f"if no result depends on that, add {listed!r} to leaves_out in the class of the process; "
+        f"otherwise {rebuilt}"
+    )
+
+
+def _refers_to(value: object, others: Collection[int]) -> bool:
+    """Return whether an object leads to one with an ``id`` in ``others``, not through globals."""
+    found, met = [value], {id(value)}
+    for one in islice(found, _MOST_FOLLOWED):  # This list grows while the loop runs.
+        parts: Iterable[object] = gc.get_referents(one)
+        if type(one) is FunctionType:
+            parts = one.__closure__, one.__defaults__
+        elif type(one) in (ReferenceType, WeakMethod, KeyedRef):
+            parts = [cast("ReferenceType[object]", one)()]
+        elif type(one) in ProxyTypes:
+            return True
+        for part in parts:
+            if id(part) in others:
+                return True
+            if id(part) not in met and not isinstance(part, type | ModuleType | FrameType):
+                met.add(id(part))
+                found.append(part)
+    return False
 
 
 def frozen_message(message: object) -> Hashable:

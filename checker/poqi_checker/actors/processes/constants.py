@@ -2,6 +2,10 @@
 
 An object without ``__eq__`` equals only itself, so a copy of ``LEADER`` would be another role.  A
 state therefore refers to such a *constant* instead of copying it, and nobody may change it.
+
+There are two sorts.  Ordinary objects that a variable holds directly are found by their class, and
+printed by name.  *Further* constants are those that the code of a protocol leads to when it is
+defined (:mod:`.variables`): fields of global objects, dataclasses and callable objects.
 """
 
 import sys
@@ -17,6 +21,14 @@ _constants: dict[type, dict[int, Outside]] = {}
 contents: dict[Outside, object] = {}
 """What the fields of each constant held when a process first had it."""
 
+further: dict[int, Outside] = {}
+"""``id`` of a further constant -> the reference to it."""
+
+
+def add_constant(name: str, value: object) -> None:
+    """Make an object a further constant."""
+    further.setdefault(id(value), Outside(name, id(value), value))
+
 
 def forget_constants() -> None:
     """Look for constants again from now on, as a program may have defined or changed some."""
@@ -25,12 +37,13 @@ def forget_constants() -> None:
 
 
 def constant_for(value: object) -> Outside | None:
-    """Return the reference to an object if it is a constant, and otherwise None."""
+    """Return the reference to an ordinary object that a variable holds, and otherwise None."""
     kind = type(value)
     known = _constants.get(kind)
     if known is None:
         known = _constants[kind] = {}
-        for name, one in _variables(kind) if equals_only_itself(kind) else ():
+        is_ordinary = equals_only_itself(kind) and not callable(value)
+        for name, one in _variables(kind) if is_ordinary else ():
             if type(one) is kind:
                 known.setdefault(id(one), Outside(name, id(one), one))
     return known.get(id(value))
@@ -63,7 +76,7 @@ def _modules(kind: type) -> Iterator[ModuleType]:
     """Yield the package of a class, and the user's own modules; any library for ``object``."""
     package = kind.__module__.partition(".")[0]
     for name, module in sorted(sys.modules.items()):
-        if type(module) is ModuleType:
+        if type(module) is ModuleType and not name.startswith("poqi_checker.actors."):
             top, file = name.partition(".")[0], str(vars(module).get("__file__"))
             is_installed = kind is not object and "-packages" in file
             if top == package or not (is_installed or top in sys.stdlib_module_names):

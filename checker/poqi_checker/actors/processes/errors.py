@@ -68,6 +68,9 @@ def possible_error(error: str) -> str:
     return f"{error}; it is not known whether any run reaches this call"
 
 
+NEVER_RETURNS = "it seems never to return"
+"""The text of the error that interrupts a call."""
+
 _CHECK_EVERY = 5.0
 """Seconds that a user's function can run before it may be interrupted as stuck.
 
@@ -86,7 +89,15 @@ _CALLERS = tuple(
             "processes.state",
             "network.",
         ),
-        *("steps.step", "properties.", "search.dead_messages", "fuzzing.", "proof."),
+        *(
+            "steps.step",
+            "properties.",
+            "runs.calls",
+            "runs.script",
+            "search.dead_messages",
+            "fuzzing.",
+            "proof.",
+        ),
     )
 )
 """Prefixes of the names of all modules that call a user's functions."""
@@ -124,7 +135,7 @@ def method_timeout() -> Iterator[None]:
         call = _users_call(frame)
         if call is not None and call is last:
             last = None
-            raise TimeoutError("it seems never to return")
+            raise TimeoutError(NEVER_RETURNS)
         last = call
 
     if not is_free:

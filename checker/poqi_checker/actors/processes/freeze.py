@@ -17,8 +17,8 @@ from dis import get_instructions
 from enum import Enum
 from functools import cache, cached_property, partial
 from itertools import repeat
-from operator import is_
-from sys import stdlib_module_names
+from operator import attrgetter, is_, itemgetter, methodcaller
+from sys import modules, stdlib_module_names
 from types import (
     BuiltinFunctionType,
     CellType,
@@ -28,10 +28,10 @@ from types import (
     ModuleType,
     SimpleNamespace,
 )
-from typing import NamedTuple, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias, TypeVar, cast
 from weakref import ReferenceType
 
-from poqi_checker.actors.processes.constants import constant_for, contents
+from poqi_checker.actors.processes.constants import constant_for, contents, further
 from poqi_checker.actors.processes.frozen import (
     OWNER,
     PLAIN,
@@ -42,6 +42,7 @@ from poqi_checker.actors.processes.frozen import (
     Outside,
     PickleRecipe,
     Shared,
+    has_shared,
     is_immutable,
     is_open,
     note_if_steady,
@@ -53,14 +54,20 @@ from poqi_checker.actors.processes.thaw import (
     METHODS,
     PRIMITIVES,
     SEQUENCES,
+    WRAPPER_NAMES,
     AnyCall,
+    array_of,
     maker_of,
     thaw,
     with_attributes,
 )
 from poqi_checker.system import ModelError
 from poqi_core.interning import Numbering
-from poqi_traces.custom.fields import fields_of, slots_of
+from poqi_traces.custom.fields import equals_only_itself, fields_of, is_array, slots_of
+
+if TYPE_CHECKING:
+    from numpy import float64
+    from numpy.typing import NDArray
 
 Value = TypeVar("Value")
 
@@ -85,7 +92,7 @@ def same_types(one: object, other: object) -> bool:
         if part is not its:
             kind = type(part)
             if kind is type(its) and issubclass(kind, tuple):
-                left += part  # type: ignore[arg-type]
+                left += part
                 right += its  # type: ignore[arg-type]
             elif not ((kind is type(its) and kind in PLAIN) or _same_kind(part, its)):
                 return False
@@ -223,6 +230,8 @@ class _Freezing:
         if kind in PLAIN:
             return value
         freezer, can_change, _, _ = _classes.get(kind) or _class(kind)
+        if id(value) in further and freezer is not _freeze_ordinary:
+            return value if freezer in _KEEPING else further[id(value)]
         return self.mutable(value, freezer) if can_change else freezer(value, self)
 
     def mutable(self, value: object, freezer: _Freezer) -> Hashable:
@@ -465,6 +474,22 @@ def _check_constants(constants: Iterable[Outside]) -> None:
         every += [one for one in dict.fromkeys(freezing.constants) if one not in every]
 
 
+def with_copied_constants(frozen: Hashable) -> Hashable:
+    """Return a frozen value with an equal copy in place of each constant that has ``__eq__``."""
+    if type(frozen) is Outside and not (
+        frozen.is_of_process or equals_only_itself(type(frozen.value))
+    ):
+        one = object.__new__(type(frozen.value))
+        for name, part in fields_of(frozen.value).items():
+            object.__setattr__(one, name, part)
+        copied = freeze(one)
+        return frozen if has_shared(copied) else copied
+    if not isinstance(frozen, tuple | frozenset) or id(frozen) in STEADY:
+        return frozen
+    parts = list(map(with_copied_constants, frozen))
+    return frozen if all(map(is_, parts, frozen)) else maker_of(frozen)(parts)
+
+
 def without_order(frozen: Hashable) -> Hashable:
     """Return a frozen value as ``==`` sees it: without the order of its dictionaries."""
     return freeze_together([thaw(frozen)], [False])[0]
@@ -515,7 +540,7 @@ def _freeze_ordinary(value: object, freezing: _Freezing) -> Hashable:
     """Freeze an object that equals only itself."""
     constant = constant_for(value)
     if constant is None:
-        return freezing.mutable(value, _freeze_record)
+        return further.get(id(value)) or freezing.mutable(value, _freeze_record)
     freezing.constants += (constant,)
     return constant
 
@@ -537,6 +562,13 @@ def _freeze_by_recipe(value: object, freezing: _Freezing) -> Hashable:
     if any(more) or (isinstance(freezing, _Sharing) and is_open(recipe)):
         raise UncopyableError([value])
     return Frozen(type(value), (), recipe, freezing.attributes(value))
+
+
+def _freeze_array(value: "NDArray[float64]", freezing: _Freezing) -> Hashable:
+    """Freeze an array of NumPy; its own recipe would let a copy write into the frozen bytes."""
+    content = value.ravel().tolist() if value.dtype.hasobject else value.tobytes()
+    arguments = freezing.freeze(content), value.dtype, value.shape
+    return Frozen(type(value), (), PickleRecipe(array_of, arguments, None))
 
 
 def _freeze_record(value: object, freezing: _Freezing) -> Hashable:
@@ -608,7 +640,8 @@ def _freeze_cell(value: object, freezing: _Freezing) -> Hashable:
 
 
 def _freeze_function(value: FunctionType, freezing: _Freezing) -> Hashable:
-    if "<locals>" not in value.__qualname__:
+    # ``functools.wraps`` gives a function the name of another one, but not its code.
+    if "<locals>" not in value.__code__.co_qualname or _is_found_by_name(value):
         return value
     defaults = value.__defaults__, value.__kwdefaults__
     frozen: object = freezing.freeze(defaults)
@@ -621,7 +654,20 @@ def _freeze_function(value: FunctionType, freezing: _Freezing) -> Hashable:
         else freezing.freeze(cell.cell_contents)
         for cell, variable in zip(value.__closure__ or (), _captured(value.__code__), strict=True)
     ]
-    return Frozen(FunctionType, (frozen, *cells), value.__code__)
+    if "__wrapped__" not in vars(value):
+        return Frozen(FunctionType, (frozen, *cells), value.__code__)
+    names = [(name, getattr(value, name)) for name in WRAPPER_NAMES]
+    return Frozen(
+        FunctionType, (frozen, *cells), value.__code__, (*names, *freezing.attributes(value))
+    )
+
+
+def _is_found_by_name(function: FunctionType) -> bool:
+    """Return whether a decorator has made a function once, for its module or its class."""
+    found: object = modules.get(function.__module__)
+    for name in function.__qualname__.split("."):
+        found = getattr(found, name, None)
+    return getattr(found, "__func__", found) is function
 
 
 def _freeze_method(value: MethodType, freezing: _Freezing) -> Hashable:
@@ -645,6 +691,10 @@ def _is_method_of(kind: type, function: object) -> bool:
 def _refuse(value: object, freezing: _Freezing) -> Hashable:
     freezing.refused += (value,)
     return Link(id(value))
+
+
+_KEEPING = _keep, _freeze_function, _freeze_method, _freeze_foreign
+"""The freezers of further constants that need no reference, as they can stand for themselves."""
 
 
 class _Class(NamedTuple):
@@ -718,8 +768,17 @@ def _freezer_of(kind: type) -> tuple[object, bool]:
         return next(found, _keep), False
     if issubclass(kind, partial):
         return _freeze_partial, False
+    return _freezer_of_object(kind)
+
+
+def _freezer_of_object(kind: type) -> tuple[object, bool]:
+    """Return what :func:`_freezer_of` does, for a class that is no container or function."""
     if issubclass(kind, ReferenceType):
         return _refuse, False
+    if kind in (attrgetter, itemgetter, methodcaller):
+        return _freeze_by_recipe, False
+    if is_array(kind):
+        return _freeze_array, True
     if not any(name in vars(one) for one in kind.__mro__[:-1] for name in ("__eq__", "__call__")):
         return _freezer_without_equality(kind)
     parameters = vars(kind).get("__dataclass_params__")

@@ -114,6 +114,11 @@ class Reader:
         self._classes = {one.__name__: one for one in classes if one is not PickleRecipe}
         self._examples = {type(part): part for part in parts}
         self._known = {_written(part): part for part in parts if type(part) not in PLAIN}
+        self._recipes = {
+            ast.dump(ast.parse(text, mode="eval").body): part
+            for text, part in self._known.items()
+            if type(part) is PickleRecipe
+        }
 
     def message(self, text: str) -> Hashable:
         """Return the frozen message that ``text`` describes.
@@ -136,6 +141,8 @@ class Reader:
                 return dict(zip(map(self._value, keys), map(self._value, values), strict=True))
             case ast.Name("inf" | "nan") | ast.UnaryOp(ast.USub(), ast.Name("inf")):
                 return float(ast.unparse(node))
+            case ast.Call(ast.Name(PickleRecipe.__name__)):
+                return self._recipes[ast.dump(node)]
             case ast.Call(ast.Name(name), [content], []):
                 return self._with_content(self._classes[name], self._value(content))
             case ast.Call(ast.Name(name), [], named):

@@ -180,12 +180,19 @@ class Shuffle:
         is_too_large: True if the dictionaries have too many orders to try; nothing is to be called.
     """
 
-    def __init__(self, orders: Mapping[_Dictionary, Sequence[int]] | None = None) -> None:
-        self._orders = orders or {}
+    def __init__(
+        self, orders: Mapping[_Dictionary, Sequence[int]] | None = None, *, all_sets: bool = False
+    ) -> None:
+        """Create a shuffle; with ``all_sets`` it also reverses sets of numbers."""
+        self._orders, self._all_sets = orders or {}, all_sets
         self.attribute: Attribute = -1, ""
         self.offered: set[_Dictionary] = set()
         self.read: set[_Dictionary] = set()
         self.has_sets = self.is_too_large = False
+
+    def reverses(self, elements: Collection[object]) -> bool:
+        """Return whether a set of these elements is reversed."""
+        return self._all_sets or has_unsteady_order(elements)
 
     def arranged(
         self, frozen: Hashable, pairs: Sequence[Element]

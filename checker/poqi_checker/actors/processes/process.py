@@ -62,6 +62,11 @@ class Turn:
         Any further calls return their first option.
         """
 
+    def pick(self, options: Sequence[object]) -> int:
+        """Return the index of the option that the next call of :meth:`Process.choose` returns."""
+        place = len(self.chosen)
+        return self._script[place] % len(options) if place < len(self._script) else 0
+
     def next_script(self) -> list[int]:
         """Return the options for the next call of the same method; empty after the last."""
         chosen = list(self.chosen)
@@ -165,8 +170,7 @@ class Process:
         if not options:
             raise ModelError("self.choose() has nothing to choose from")
         turn = self._turn
-        place = len(turn.chosen)
-        option = turn._script[place] % len(options) if place < len(turn._script) else 0
+        option = turn.pick(options)
         turn.chosen.append((option, len(options)))
         turn.options.append(options[option])
         return options[option]

@@ -12,10 +12,9 @@ from poqi_checker.actors.processes.frozen import Frozen, Outside, Shared
 from poqi_checker.actors.processes.observation import Memory, load
 from poqi_checker.actors.processes.order import Shuffle
 from poqi_checker.actors.processes.process import Packet, Process
-from poqi_checker.actors.processes.text import value_as_text
+from poqi_checker.actors.processes.text import value_as_text, value_in_own_words
 from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.system import Alike, ModelError
-from poqi_traces.custom.fields import without_addresses
 
 START, RESTART, CRASH = "start", "restart", "crash"
 """Names of the built-in events: a process starts, restarts after a crash, or crashes for good."""
@@ -125,7 +124,7 @@ def message_as_text(message: Hashable) -> str:
     if isinstance(value, str):
         return f'"{value}"'
     has_own_words = type(value).__str__ is not object.__str__
-    return without_addresses(str(value)) if has_own_words else value_as_text(value)
+    return value_in_own_words(value) if has_own_words else value_as_text(value)
 
 
 def sent_as_text(packet: Packet, processes: Collection[int], name: Callable[[int], str]) -> str:

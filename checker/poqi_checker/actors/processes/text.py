@@ -1,17 +1,26 @@
 """A user's values as text, and what a step has changed in them, such as ``core.term = 2``."""
 
 from collections import deque
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
 from enum import Enum
+from functools import partial
 from types import MethodType
 from typing import NamedTuple, TypeAlias
 
-from poqi_checker.actors.processes.constants import constant_for
-from poqi_checker.actors.processes.freeze import is_record
-from poqi_checker.actors.processes.frozen import OWNER, PLAIN, is_left_out
-from poqi_traces.custom.fields import as_in_source, equals_only_itself, fields_of, without_addresses
+from poqi_checker.actors.processes.constants import constant_for, further
+from poqi_checker.actors.processes.freeze import freeze, is_record
+from poqi_checker.actors.processes.frozen import OWNER, PLAIN, STEADY, is_left_out
+from poqi_checker.actors.processes.thaw import thaw
+from poqi_checker.system import ModelError
+from poqi_traces.custom.fields import (
+    as_in_source,
+    equals_only_itself,
+    fields_of,
+    is_array,
+    without_addresses,
+)
 
 _ABSENT = object()
 _CONTAINERS = dict, list, deque, tuple, set, frozenset
@@ -24,6 +33,7 @@ class _Style(Enum):
     SHORT = "for printed runs"
     OPEN = "with the fields that a class's own ``__repr__`` may hide"
     LITERAL = "with the fields of constants, and all names as Python has them"
+    COMPARED = "with all fields of all objects, and dictionaries sorted"
 
 
 class _Writer:
@@ -57,7 +67,10 @@ class _Writer:
             texts = [self._beside(value, part) for part in value]
             return f"{{{', '.join(sorted(texts))}}}"
         if isinstance(value, dict):
-            pairs = (f"{self.text(key)}: {self.text(it)}" for key, it in value.items())
+            items = list(value.items())
+            if self._style is _Style.COMPARED:
+                items.sort(key=lambda item: self._beside(value, item[0]))
+            pairs = (f"{self.text(key)}: {self.text(it)}" for key, it in items)
             return f"{{{', '.join(pairs)}}}"
         if isinstance(value, list | deque):
             return f"[{', '.join(map(self.text, value))}]"
@@ -65,13 +78,27 @@ class _Writer:
             return f"({', '.join(map(self.text, value))}{',' if len(value) == 1 else ''})"
         if isinstance(value, tuple) and kind.__repr__.__module__ == "collections":
             return self._record(kind, zip(getattr(value, "_fields", ()), value, strict=True))
-        if self._style is not _Style.LITERAL:
-            if isinstance(value, MethodType) and not isinstance(value.__self__, type):
-                holder = "self" if value.__self__ is OWNER else type(value.__self__).__name__
-                return f"{holder}.{getattr(value, '__name__', 'method')}"
-            if is_record(value) and (constant := constant_for(value)):
-                return constant.name
-        return self._object(value)
+        if is_array(kind):
+            return f"array({self.text(value.tolist())})"  # type: ignore[attr-defined]
+        return self._name(value) or self._object(value)
+
+    def _name(self, value: object) -> str:
+        """Return the name of a bound method or of a constant; empty to write the value out."""
+        if self._style is _Style.LITERAL:
+            return ""
+        if isinstance(value, MethodType) and not isinstance(value.__self__, type):
+            holder = "self" if value.__self__ is OWNER else type(value.__self__).__name__
+            return f"{holder}.{getattr(value, '__name__', 'method')}"
+        if not is_record(value):
+            return ""
+        constant = further.get(id(value))
+        if self._style is _Style.COMPARED:
+            # Which other objects are constants depends on when a process first met their class.
+            return "" if constant is None else constant.name
+        if constant is not None and fields_of(value):
+            constant = None  # Older trace files have its fields.
+        constant = constant_for(value) or constant
+        return "" if constant is None else constant.name
 
     def _beside(self, elements: Iterable[object], element: object) -> str:
         if type(element) in PLAIN:
@@ -87,13 +114,15 @@ class _Writer:
         has_own_words = kind.__repr__ is not object.__repr__
         if is_dataclass(kind):
             has_own_words = not hasattr(kind.__repr__, "__wrapped__") or not kind.__dictoffset__
-        if has_own_words and not (self._style is _Style.OPEN and is_record(value)):
-            if not is_record(value):
-                return without_addresses(repr(value))
-            # Its own text may need what was left out, or show only the address of a part.
-            with suppress(Exception):
-                if (text := repr(value)) == without_addresses(text):
-                    return text
+        is_open = self._style in (_Style.OPEN, _Style.COMPARED)
+        if isinstance(value, partial) and (
+            self._style is _Style.COMPARED or not _own_text(value, repr)
+        ):
+            return f"partial{self.text((value.func, *value.args, *value.keywords.items()))}"
+        if has_own_words and not is_record(value):
+            return without_addresses(repr(value))
+        if has_own_words and not is_open and (text := _own_text(value, repr)) is not None:
+            return text
         if kind.__dictoffset__ or is_record(value):
             return self._record(kind, fields_of(value).items())
         return without_addresses(repr(value))
@@ -107,6 +136,23 @@ class _Writer:
             if not is_left_out(part)
         )
         return f"{kind.__name__}({', '.join(parts)})"
+
+
+def _own_text(value: object, write: Callable[[object], str]) -> str | None:
+    """Return what ``repr`` or ``str`` makes of a value; None if a copy would get another text."""
+    try:
+        text = write(value)
+    except Exception:  # It may need what was left out.
+        return None
+    steady = without_addresses(text)
+    if steady != text and is_record(value):
+        return None  # Its fields say more than the addresses of its parts.
+    with suppress(ModelError):
+        twin = thaw(freeze(value))
+        # The copy of a set can have another order.
+        if twin is not value and sorted(without_addresses(write(twin))) != sorted(steady):
+            return None
+    return steady
 
 
 def _is_ordinary(value: object) -> bool:
@@ -123,10 +169,40 @@ def value_in_full(value: object) -> str:
     return _Writer(_Style.LITERAL).text(value)
 
 
+def value_to_compare(value: object) -> str:
+    """Format a value so that it has the same text as its copies, also in a forked process."""
+    return _Writer(_Style.COMPARED).text(value)
+
+
+def fields_to_compare(name: str, value: object) -> dict[str, str]:
+    """Map the path of each field in an attribute, as ``core.term``, to :func:`value_to_compare`."""
+    places, fields = [(name, value)], dict[str, str]()
+    opened = set[int]()
+    for path, part in places:  # This list grows while the loop runs.
+        is_whole = id(part) in opened or id(part) in further or hasattr(type(part), "_not_fields")
+        held = fields_of(part) if _is_mutable_record(part) and not is_whole else {}
+        if held:
+            opened.add(id(part))
+            kept = ((key, it) for key, it in held.items() if not is_left_out(it))
+            places += [(f"{path}.{as_in_source(type(part), key)}", it) for key, it in kept]
+        # Two classes of an object can have the same private name.
+        text = type(part).__name__ if held else _Writer(_Style.COMPARED, opened).text(part)
+        fields[path] = fields.get(path, "") + text
+    return fields
+
+
+def value_in_own_words(value: object) -> str:
+    """Format a value like ``str``, unless that differs from one copy to the next."""
+    text = None if is_array(type(value)) else _own_text(value, str)
+    return value_as_text(value) if text is None else text
+
+
 def option_as_text(option: object) -> str:
     """Format what ``choose`` has returned: like ``str``, unless that shows only an address."""
     text = str(option)
-    return text if text == without_addresses(text) else value_as_text(option)
+    if type(option) in PLAIN or id(option) in STEADY:
+        return text
+    return value_in_own_words(option) if text == without_addresses(text) else value_as_text(option)
 
 
 class _Place(NamedTuple):
@@ -213,6 +289,8 @@ def _parts(value: object) -> dict[str, object] | None:
     if isinstance(value, list | deque | tuple):
         return {f"[{index}]": part for index, part in enumerate(value)}
     if not is_record(value) or constant_for(value) or type(value).__module__ == "collections":
+        return None
+    if hasattr(type(value), "_not_fields"):  # A ``Rebuilt`` is shown as its calls.
         return None
     held = {name: part for name, part in fields_of(value).items() if not is_left_out(part)}
     parts = {f".{as_in_source(type(value), name)}": part for name, part in held.items()}

@@ -18,7 +18,7 @@ from types import (
     MethodWrapperType,
     SimpleNamespace,
 )
-from typing import Protocol, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, Protocol, TypeAlias, TypeVar, cast
 
 from poqi_checker.actors.processes.frozen import (
     OWNER,
@@ -38,10 +38,12 @@ from poqi_checker.actors.processes.order import (
     ReversedFrozenSet,
     ReversedSet,
     Shuffle,
-    has_unsteady_order,
 )
 from poqi_checker.system import ModelError
 from poqi_traces.custom.fields import equals_only_itself, fields_of, once_per_class, slots_of
+
+if TYPE_CHECKING:
+    from numpy import dtype, float64
 
 Value = TypeVar("Value")
 
@@ -67,6 +69,9 @@ _IN_CYCLE = (
     "a process cannot remember a tuple or a frozenset that is needed to build one of its own "
     "elements; use a list or a set"
 )
+
+WRAPPER_NAMES = "__module__", "__name__", "__qualname__"
+"""What ``functools.wraps`` sets in a function, beside its attributes."""
 
 FUNCTIONS: dict[Hashable, FunctionType] = {}
 """Cache of nested functions and lambdas, by code object.
@@ -126,7 +131,7 @@ def thaw(value: object, shared: Memo | None = None, shuffle: Shuffle | None = No
             return _referred_to(cast("Shared | Link", value), shared, shuffle)
         own = [thaw(part, shared, shuffle) for part in value]
         is_same = all(map(is_, own, value))
-        if kind is frozenset and shuffle is not None and has_unsteady_order(value):
+        if kind is frozenset and shuffle is not None and shuffle.reverses(value):
             shuffle.has_sets = True
             return ReversedFrozenSet(value if is_same else frozenset(own))
         return value if is_same else maker_of(value)(own)
@@ -266,6 +271,17 @@ def _cooked(recipe: PickleRecipe) -> object:
     return one
 
 
+def array_of(
+    content: bytes | list[object], kind: "dtype[float64]", shape: tuple[int, ...]
+) -> object:
+    """Make an array of NumPy from its bytes, or from the objects in it."""
+    import numpy as np  # Lazy import: it is slow, and loaded already if a state has an array.
+
+    if isinstance(content, bytes):
+        return np.ndarray(shape, kind, bytearray(content)).copy()
+    return np.fromiter(content, kind, len(content)).reshape(shape).copy()
+
+
 def _must_wait(keys: Iterable[object], shared: Memo) -> bool:
     """Return whether the hash of some frozen key may need an object that is not complete yet."""
     return _WAITING_KEY in shared and any(type(key) not in PLAIN and is_open(key) for key in keys)
@@ -293,7 +309,7 @@ def _set_of_immutables(
     if shuffle is None:
         return set(iter(content))  # A direct copy of a set can have another order.
     parts = _all_thawed(content, shared, shuffle)
-    if not has_unsteady_order(content):
+    if not shuffle.reverses(content):
         return set(parts)
     shuffle.has_sets = True
     return ReversedSet(parts)
@@ -305,7 +321,7 @@ def _thawed_set(
     kind, content, _, attributes = frozen
     # The order of a set of ordinary objects follows their addresses, so this one gets a fixed one.
     is_fixed = kind is set and len(content) > 1 and any(map(_is_hashed_by_address, content))
-    is_reversed = kind is set and shuffle is not None and has_unsteady_order(content)
+    is_reversed = kind is set and shuffle is not None and shuffle.reverses(content)
     if shuffle is not None and (is_fixed or is_reversed):
         shuffle.has_sets = True
     one = cast("set[object]", ReversedSet() if is_fixed or is_reversed else _blank(kind, set, None))
@@ -335,7 +351,7 @@ def _is_hashed_by_address(frozen: object) -> bool:
 
 def _built_at_once(frozen: Frozen, shared: Memo, shuffle: Shuffle | None) -> object:
     """Make a function, a bound method or a frozenset, each of which needs its parts first."""
-    kind, content, made_with, _ = frozen
+    kind, content, made_with, attributes = frozen
     parts = _all_thawed(content, shared, shuffle)
     if kind is MethodType:
         return MethodType(cast("AnyCall", parts[0]), parts[1])
@@ -347,6 +363,8 @@ def _built_at_once(frozen: Frozen, shared: Memo, shuffle: Shuffle | None) -> obj
         closure = tuple(it if type(it) is CellType else CellType(it) for it in parts[1:])
         made = FunctionType(first.__code__, first.__globals__, first.__name__, defaults, closure)
         made.__kwdefaults__ = keywords
+        for name, part in attributes:
+            setattr(made, name, thaw(part, shared, shuffle))
         return made
     if kind is frozenset:
         for element, part in zip(content, parts, strict=True):

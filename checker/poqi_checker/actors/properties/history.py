@@ -19,6 +19,7 @@ from poqi_checker.actors.processes.thaw import OWNER_KEY, Memo, thaw
 from poqi_checker.budget import ExhaustedError
 from poqi_checker.system import ModelError, truth_value
 from poqi_checker.verdict import Verdict
+from poqi_traces.custom.fields import without_addresses
 
 Result = TypeVar("Result", bound=Hashable)
 
@@ -109,7 +110,7 @@ def in_any_order(name: str, call: Callable[[Shuffle | None], Result]) -> Result:
         try:
             return call(shuffle)
         except AssertionError as error:
-            return Broken(str(error))
+            return Broken(without_addresses(str(error)))
 
     def meaning(result: Result | Broken) -> Hashable:
         return None if isinstance(result, Broken) else Strict(without_order(result))
@@ -215,7 +216,7 @@ class Histories:
         try:
             return rule.after(before, process, event)
         except AssertionError as error:
-            return Broken(str(error))
+            return Broken(without_addresses(str(error)))
         except (ModelError, ExhaustedError):
             raise
         except Exception as error:

@@ -7,13 +7,16 @@ import re
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from copy import copy
 from operator import eq
-from typing import Generic, NamedTuple, Protocol, Self, TypeVar
+from typing import Generic, NamedTuple, Protocol, Self, TypeVar, cast
 
+from poqi_checker.actors.processes.errors import NO_ERROR
 from poqi_checker.actors.processes.freeze import StrictNumbering, same_types
 from poqi_checker.actors.processes.guard import GuardedObserver, GuardedSystem
 from poqi_checker.actors.processes.literals import literal
-from poqi_checker.actors.processes.state import ProcessEvent
+from poqi_checker.actors.processes.state import ProcessEvent, ProcessState
 from poqi_checker.actors.properties.liveness import LivenessProperty, PendingProperties
+from poqi_checker.actors.runs.calls import RepeatableRun
+from poqi_checker.actors.runs.script import Steps, calls_of
 from poqi_checker.actors.steps.step import HandlerSystem
 from poqi_checker.budget import bounded_by
 from poqi_checker.engine.cells import Coupling
@@ -129,6 +132,7 @@ class SingleRun(
     Attributes:
         seen: what the properties can see of each process, such as its attributes.
         told_steps: the description of each step so far.
+        taken: the process, the event and the outcome of each step so far.
     """
 
     def __init__(
@@ -155,6 +159,7 @@ class SingleRun(
         """Message number -> number of the first step that sent the message."""
         self._lies: dict[int, tuple[list[Event], Listener[State, Event] | None]] = {}
         self.told_steps: tuple[ToldStep, ...] = ()
+        self.taken: tuple[tuple[int, Event, Outcome[State, Message, Shown]], ...] = ()
         self._past = [self.states]
         """The states of all processes, initially and after each step."""
 
@@ -298,6 +303,7 @@ class SingleRun(
             _message_of(event),
         )
         self.told_steps = (*self.told_steps, told)
+        self.taken = (*self.taken, (process, event, outcome))
         return told
 
     def deliver_all(
@@ -534,6 +540,11 @@ def tell(
     # With neither a safety violation nor a cycle, the violation is that the run ends here.
     resting = not (for_ever or at_once)
     reason = run.reason(found.property_name)
-    return told._replace(
-        for_ever=for_ever, resting=resting, values=run.values(), reason=reason
-    ), seen
+    told = told._replace(for_ever=for_ever, resting=resting, values=run.values(), reason=reason)
+    if not isinstance(setup.system, HandlerSystem):
+        return told, seen
+    name, repeatable = found.property_name, RepeatableRun(*told)
+    is_condition = at_once and name != NO_ERROR and name in setup.observer.properties
+    first, steps = cast("Sequence[ProcessState]", found.initial), cast("Steps", run.taken)
+    repeatable.calls = calls_of(setup.system, first, steps, name if is_condition else None)
+    return repeatable, seen

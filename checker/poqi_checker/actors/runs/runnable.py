@@ -2,7 +2,8 @@
 
 from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import partial
 from typing import TypeAlias, TypeVar
 
@@ -19,6 +20,9 @@ Result = TypeVar("Result")
 
 # Only the author of the protocol knows the types of its states and messages.
 AnySetup: TypeAlias = RunSetup
+
+Answering: TypeAlias = Callable[[ModelResult | None], ModelResult | None]
+"""A function that turns the find of random runs, if any, into their answer."""
 
 
 class Runnable(ABC):
@@ -67,19 +71,22 @@ class Runnable(ABC):
             ModelError: the protocol has a mistake.
         """
         series = Series(seed, runs, seconds, workers)
-        with method_timeout():
-            source = self._run_source(steps)
-        drawn = draw_runs(source, series, progress)
+        notes = [] if notes is None else notes
+        with self._simulation(notes) as answer:
+            with method_timeout():
+                source = self._run_source(steps)
+            drawn = draw_runs(source, series, progress)
+            notes += [str(one) for one in drawn.counts if isinstance(one, Note)][:1]
+            found = (ModelResult(it, Verdict.VIOLATED, run) for it, (_, run) in drawn.first.items())
+            result = answer(next(found, None))
         if handled is not None:
             handled.update({it: n for it, n in drawn.counts.items() if not isinstance(it, Note)})
-        if notes is not None:
-            notes += [str(one) for one in drawn.counts if isinstance(one, Note)][:1]
-        found = (ModelResult(name, Verdict.VIOLATED, run) for name, (_, run) in drawn.first.items())
-        return self._simulated(next(found, None), [] if notes is None else notes), drawn.runs
+        return result, drawn.runs
 
-    def _simulated(self, found: ModelResult | None, notes: list[str]) -> ModelResult | None:
-        """Return the answer of random runs that have ``found`` this, and add to their ``notes``."""
-        return found
+    @contextmanager
+    def _simulation(self, notes: list[str]) -> Iterator[Answering]:
+        """Enclose random runs; the answer for what they find may add to their ``notes``."""
+        yield lambda found: found
 
     def shrink(self, run: ToldRun, name: str) -> ToldRun:
         """Return ``run`` without the steps that are not needed to violate the property ``name``.
@@ -89,7 +96,7 @@ class Runnable(ABC):
             ModelError: the protocol has a mistake, or has no property with this name.
         """
         setups = self._setups_for(run, name)
-        return _first_of(setups, lambda setup: shorten_told_run(setup, run, name))
+        return first_of(setups, lambda setup: shorten_told_run(setup, run, name))
 
     def replay(self, run: ToldRun, name: str = "") -> None:
         """Replay ``run``; if ``name`` is given, check that the run violates that property.
@@ -99,10 +106,10 @@ class Runnable(ABC):
             ModelError: the protocol has a mistake, or has no property with this name.
         """
         setups = self._setups_for(run, name)
-        _first_of(setups, lambda setup: replayed(setup, run, name))
+        first_of(setups, lambda setup: replayed(setup, run, name))
 
 
-def _first_of(
+def first_of(
     setups: Iterable[Callable[[], AnySetup]], work: Callable[[AnySetup], Result]
 ) -> Result:
     """Try ``work`` with each choice of faulty processes until it succeeds; return its result.

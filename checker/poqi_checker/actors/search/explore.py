@@ -546,8 +546,13 @@ class ProtocolRuns(Generic[Kind]):
             results = [self._with_records(one, cells) for one in filter(self._is_reported, results)]
             results += self._results_of_liveness(liveness, checked, system, budget)
             # A resumed search has not taken every step, so it cannot tell which have no effect.
+            is_settled = not liveness and budget.has_violated(names)
             is_whole = found.complete and not (saved is not None and saved.is_resumed)
-            notes = [*guarded.notes()] if is_whole and not budget.counterexamples else []
+            notes = (
+                [*guarded.notes()]
+                if is_whole and not (budget.counterexamples or is_settled)
+                else []
+            )
             notes += self._notes_on_bounds(cells, is_left=found.beyond)
             messages = guarded.messages(tables.messages_in(sent))
             return Findings.of(results, found, budget, notes, messages)

@@ -4,16 +4,13 @@ Such a method uses a clock, random numbers, or a global variable or class attrib
 """
 
 from collections import Counter
-from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Collection, Hashable, Iterator, Sequence
 from types import FunctionType
 
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.processes.errors import line_of_function
-from poqi_checker.actors.processes.freeze import Strict, freeze, is_record
+from poqi_checker.actors.processes.freeze import Strict
 from poqi_checker.actors.processes.process import Packet, Process
-from poqi_checker.system import ModelError
-from poqi_traces.custom.fields import fields_of
 
 
 def comparable_messages(sends: Sequence[Packet], network: NetworkKind) -> Hashable:
@@ -68,39 +65,3 @@ def clocks_and_random_numbers(kinds: Collection[type[Process]]) -> Iterator[str]
                     f"{where} uses {source}, whose "
                     "results differ from run to run; use a @timer or self.choose(...) instead"
                 )
-
-
-def global_values(kinds: Collection[type[Process]]) -> dict[str, Hashable]:
-    """Take a snapshot of the processes' class attributes and of the globals that they use.
-
-    The result maps each variable's name to a frozen copy of its value.
-    """
-    functions, found = list[FunctionType](), dict[str, object]()
-    for kind in kinds:
-        for base in kind.__mro__[: kind.__mro__.index(Process)]:
-            found |= {f"{base.__name__}.{name}": value for name, value in vars(base).items()}
-            functions += [value for value in vars(base).values() if isinstance(value, FunctionType)]
-    for function in functions:  # This list grows while the loop runs.
-        for name in function.__code__.co_names:
-            value = function.__globals__.get(name)
-            if isinstance(value, FunctionType) and value not in functions:
-                functions.append(value)
-            found[name] = value
-    values = dict[str, Hashable]()
-    for name, value in found.items():
-        with suppress(ModelError):
-            if isinstance(value, int | float | str | list | dict | set):
-                values[name] = freeze(value)
-            elif is_record(value):
-                values[name] = freeze(fields_of(value))
-    return values
-
-
-def changed_globals(before: Mapping[str, Hashable], now: Mapping[str, Hashable]) -> Iterator[str]:
-    """Yield a warning for each global variable or class attribute that processes have changed."""
-    for name, value in now.items():
-        if before.get(name, value) != value:
-            yield (
-                f"{name} changed during the search; processes must not share memory, so keep it "
-                "in an attribute of the process"
-            )

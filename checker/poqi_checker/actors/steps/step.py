@@ -169,7 +169,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         ``prototypes`` contains an instance for every process, including liars.  ``processes``
         contains the numbers of the honest ones.
         """
-        self._prototypes = prototypes
+        self.prototypes = prototypes
         self._kinds = [type(one) for one in prototypes]
         self._timers = {kind: timer_methods(kind) for kind in set(self._kinds)}
         self._tracker, self.facts = tracker, method_facts
@@ -178,7 +178,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
         self._mid_step = mid_step
         self._tolerated: dict[type[Process], str] = {}
         """Class -> the first error that it has raised on an unusual lie."""
-        self._records, self._has_unused_records = records, False
+        self.records, self._has_unused_records = records, False
         self._known_results = method_facts.results
         self._last: tuple[int, ProcessState, ProcessEvent, list[_MethodResult]] | None = None
         self._initial: dict[int, Sequence[ProcessState]] = {}
@@ -237,7 +237,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
 
     def _before_start(self, process: int) -> Memory:
         """Return the attributes that ``start`` finds, with the true order of their dictionaries."""
-        prototype = self._prototypes[process]
+        prototype = self.prototypes[process]
         attributes = initial_attributes(prototype)
         names = sorted(attributes)
         values = frozen_attributes(attributes, names, prototype, process)
@@ -492,7 +492,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
                 turn.recorded.clear()
                 moments.clear()
             chosen = turn.chosen
-            records = tuple(turn.recorded) if self._records else ()
+            records = tuple(turn.recorded) if self.records else ()
             self._has_unused_records |= len(turn.recorded) > len(records)
             if after is memory and not (turn.sent or chosen or records):
                 # Fast path: most messages have no effect.
@@ -538,7 +538,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
 
     def _note_moment(self, moments: list[MomentOfSend], one: Process) -> None:
         memory = self._tracker.remember(type(one), vars(one), None, one, one.me)
-        records = len(one._turn.recorded) if self._records else 0
+        records = len(one._turn.recorded) if self.records else 0
         moments.append(MomentOfSend(memory, len(one._turn.chosen), records))
 
     def shown_at_first(self, process: int, state: ProcessState) -> Seen:

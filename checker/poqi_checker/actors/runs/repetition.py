@@ -1,0 +1,266 @@
+"""Repeat runs the plain way, and take back the verdicts if a step then has another effect.
+
+The plain way begins with ``start`` in a fresh process, keeps each object through the whole run,
+and copies only messages.  Each counterexample is repeated.  A verdict that rests on all runs needs
+some random ones, so this is a test, and can miss state that only a rare step depends on.
+"""
+
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from itertools import chain, islice
+from textwrap import shorten
+from typing import NamedTuple
+
+from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
+from poqi_checker.actors.processes.observation import Memory
+from poqi_checker.actors.processes.order import Shuffle
+from poqi_checker.actors.processes.process import Packet
+from poqi_checker.actors.processes.state import (
+    START,
+    ProcessEvent,
+    event_as_text,
+    process_as_text,
+)
+from poqi_checker.actors.processes.thaw import thaw
+from poqi_checker.actors.processes.variables import Reachable, Variable, changed_variables
+from poqi_checker.actors.runs.calls import (
+    ERROR,
+    LOOK,
+    NOTHING,
+    RECEIVE,
+    STUCK,
+    Call,
+    Caller,
+    Effect,
+    RepeatableRun,
+    unpickled,
+)
+from poqi_checker.actors.runs.fresh import FreshProcess
+from poqi_checker.actors.runs.result import Findings, ModelResult
+from poqi_checker.verdict import Verdict
+from poqi_common.words import joined
+from poqi_traces.custom.trace import ToldRun
+
+NOT_REPEATED = "a run goes otherwise without copies"
+"""Reason for an undetermined verdict."""
+
+_WORK_OF_A_FORK = 5_000
+_MOST_WATCHED = 10
+"""How many further runs are repeated to find the variable that they change."""
+_MOST_NAMED, _WIDTH = 3, 100
+"""How many fields or variables a note names, and how long the text of a value can be."""
+
+
+class Difference(NamedTuple):
+    """A call with another effect than on copies.
+
+    Attributes:
+        calls: the run up to it.
+        is_order: whether the order of a set explains it.
+    """
+
+    calls: Sequence[Call]
+    step: str
+    live: Effect
+    copied: Effect
+    is_order: bool
+
+    def __str__(self) -> str:
+        live, copied = self.live, self.copied
+        labels = [it for it in {**live, **copied} if live.get(it) != copied.get(it)]
+        fields = [
+            f"{label} is {_shown(live, label)}, but {_shown(copied, label)} on a copy"
+            for label in ([ERROR] if ERROR in labels else labels[:_MOST_NAMED])
+        ]
+        return f"{self.step}, {'; '.join(fields)}"
+
+
+def _clearest(differences: Iterable[Difference | None]) -> Difference | None:
+    """Return the difference in the shortest run, but one that an order explains only at last."""
+    return min(filter(None, differences), key=lambda it: (it.is_order, len(it.calls)), default=None)
+
+
+def _shown(effect: Effect, label: str) -> str:
+    return shorten(effect.get(label, "nothing"), _WIDTH, placeholder=" ...")
+
+
+class _LiveRun:
+    """A run on objects that live from its start to its end."""
+
+    def __init__(self, caller: Caller, calls: Sequence[Call]) -> None:
+        self._caller, self._calls = caller, calls
+        self._processes = {
+            it.process: caller.copy(it.process, ()) for it in calls if it.event == START
+        }
+        self._memories: dict[int, Memory] = {}
+        self._sent: dict[tuple[int, str], Hashable] = {}
+
+    def steps(self) -> Iterator[Difference | None]:
+        """Make each call; yield None after it if it has the same effect as on copies."""
+        caller = self._caller
+        for number, call in enumerate(self._calls):
+            before, message = dict(self._memories), self._message(call)
+            if call.event == LOOK:
+                answers = caller.look(before)
+                effect = {label: answers[label] for asked in call.effects for label in asked}
+            else:
+                one = self._processes[call.process]
+                memory, sent, effect, _ = caller.call(
+                    one, call, thaw(message), caller.turn_for(call)
+                )
+                self._memories[call.process] = memory or ()
+                self._sent.update({(number, caller.text(it.message)): it.message for it in sent})
+            copied = next((it for it in call.effects if it != effect), None)
+            if copied is None:
+                yield None
+            else:
+                calls, is_order = (
+                    self._calls[: number + 1],
+                    effect != STUCK and self._reads_order(call, before, message),
+                )
+                yield Difference(calls, self._step(calls, message), effect, copied, is_order)
+                return
+
+    def _message(self, call: Call) -> Hashable:
+        if call.event != RECEIVE:
+            return None
+        return (
+            unpickled(call.message)
+            if isinstance(call.message, bytes)
+            else self._sent.get(call.message)
+        )
+
+    def _reads_order(self, call: Call, memories: Mapping[int, Memory], message: Hashable) -> bool:
+        """Return whether a call has another effect on copies with all sets reversed."""
+        caller = self._caller
+
+        def effect(shuffle: Shuffle | None) -> Effect:
+            if call.event == LOOK:
+                return caller.look(memories, shuffle)
+            one = caller.copy(call.process, memories.get(call.process, ()), shuffle)
+            return caller.call(
+                one, call, thaw(message, None, shuffle), caller.turn_for(call)
+            ).effect
+
+        first, backwards, again = effect(None), effect(Shuffle(all_sets=True)), effect(None)
+        return first == again != backwards
+
+    def _step(self, calls: Sequence[Call], message: Hashable) -> str:
+        """Say when the last of ``calls`` is made, as in "when voter 0 starts"."""
+
+        def name(process: int) -> str:
+            return process_as_text(self._caller.kinds[process], process)
+
+        call = calls[-1]
+        steps = sum(it.event not in (START, NOTHING, LOOK) for it in calls)
+        if call.event in (LOOK, NOTHING):
+            place = "" if call.event == LOOK else f" in {name(call.process)}"
+            return f"after step {steps}{place}" if steps else f"at the start{place}"
+        packet = Packet(call.sender, (), message) if call.event == RECEIVE else None
+        doing = event_as_text(ProcessEvent(call.event, packet, cut=call.cut is not None), name)
+        step = "" if call.event == START else f"in step {steps}, "
+        return f"{step}when {name(call.process)} {shorten(doing, 2 * _WIDTH, placeholder=' ...')}"
+
+
+class Repetition(FreshProcess[Sequence[Sequence[Call]], Difference | None]):
+    """A context for a check, at whose end its runs can be repeated once."""
+
+    def __init__(self, caller: Caller, reachable: Callable[[], Reachable]) -> None:
+        """Prepare the repetition; ``reachable`` looks at the variables outside the processes."""
+        super().__init__(self._first_difference)
+        self.caller, self._reachable, self._before = caller, reachable, reachable().contents
+
+    def _first_difference(self, runs: Sequence[Sequence[Call]]) -> Difference | None:
+        found = list[Difference]()
+        with method_timeout():
+            for calls in runs:
+                found += filter(None, _LiveRun(self.caller, calls).steps())
+                if found and found[-1].live == STUCK:
+                    break
+        return _clearest(found)
+
+    def confirmed(
+        self,
+        found: Findings,
+        draw: Callable[[int], Sequence[Sequence[Call]]],
+    ) -> Findings:
+        """Return ``found`` without the verdicts whose runs go otherwise on live objects.
+
+        ``draw`` returns random runs, given the work that each takes beside its steps.
+        """
+        scripts = {
+            it.name: it.run.calls for it in found.results if isinstance(it.run, RepeatableRun)
+        }
+        jobs: list[Sequence[Sequence[Call]]] = [[calls] for calls in scripts.values()]
+        changed = list[Variable]()
+        if any(map(_rests_on_all_runs, found.results)) or (found.complete and not found.results):
+            # If the whole check has left all variables as they were, one process stays fresh.
+            changed = changed_variables(self._before, self._reachable().contents)
+            runs = draw(_WORK_OF_A_FORK if changed else 0)
+            jobs += [[calls] for calls in runs] if changed else [runs]
+        differences = self.results(jobs)
+        if any(it and it.live == STUCK for it in differences):  # A fork has no library's threads.
+            differences = list(map(self._first_difference, jobs))
+        of_run = dict(zip(scripts, differences, strict=False))
+        at_random = _clearest(differences[len(scripts) :])
+        results, shown = list[ModelResult](), [at_random]
+        for one in found.results or ([ModelResult(NO_ERROR, Verdict.HOLDS)] if at_random else []):
+            own = [of_run.get(one.name), at_random if _rests_on_all_runs(one) else None]
+            shown += own
+            if any(it and not it.is_order for it in own):
+                results.append(ModelResult(one.name, Verdict.UNDETERMINED, reason=NOT_REPEATED))
+            else:
+                results.append(replace(one, run=one.run and ToldRun(*one.run)))
+        worst = _clearest(shown)
+        notes = list(found.notes)
+        if worst is not None:
+            # What a search says of idle timers and messages is as doubtful as its verdicts.
+            notes = [self._note(worst, chain(*jobs)), *(notes if worst.is_order else ())]
+        elif named := self._names(one for one in changed if one.is_named):
+            notes.append(
+                f"{named} changed during the search, which does not see state outside the "
+                "processes; in some random runs, no step depended on that"
+            )
+        return replace(found, results=tuple(results), notes=tuple(notes))
+
+    def _note(self, difference: Difference, runs: Iterable[Sequence[Call]]) -> str:
+        if difference.is_order:
+            return (
+                f"a result depends on the order of a set, and the search has tried only one: in a "
+                f"run without copies, {difference}; use sorted(...)"
+            )
+        names = self._names(self._changed_by([difference.calls, *islice(runs, _MOST_WATCHED)]))
+        cause = (
+            f"{names} changed outside the processes, where no search sees it, so keep such "
+            "state in their attributes"
+            if names
+            else "a copy lacks something, such as what leaves_out names or an object's identity"
+        )
+        return f"in a run without copies, {difference}; {cause}"
+
+    def _changed_by(self, runs: Iterable[Sequence[Call]]) -> list[Variable]:
+        """Return the variables that the check has changed, or that a run does for a while."""
+        now, changed = self._reachable().contents, list[Variable]()
+        in_the_end = changed_variables(self._before, now)
+        for calls in runs:
+            unchecked = [call._replace(effects=()) for call in calls]
+            with method_timeout():
+                for call, _ in zip(calls, _LiveRun(self.caller, unchecked).steps(), strict=True):
+                    if call.event not in (LOOK, NOTHING):
+                        changed += changed_variables(now, now := self._reachable().contents)
+            if changed := changed or in_the_end:
+                break
+        return changed + in_the_end
+
+    def _names(self, variables: Iterable[Variable]) -> str:
+        own = {kind.__module__ for kind in self.caller.kinds}
+        names = [
+            name if module in own else f"{name} (of {module})" for module, name, _ in variables
+        ]
+        return joined([*dict.fromkeys(names)][: 2 * _MOST_NAMED]) if names else ""
+
+
+def _rests_on_all_runs(result: ModelResult) -> bool:
+    """Return whether a verdict says that some steps are impossible, as a deadlock does."""
+    run = result.run
+    return result.verdict is Verdict.HOLDS if run is None else bool(run.resting or run.for_ever)
