@@ -40,7 +40,7 @@ class Shares:
     random_beside_stalled: float = 2  # while all others have stalled on liars,
     random_beside_short: float = 0.02  # and while a search without liars is short,
     short_search: int = 4_000_000  # which it is up to this work.
-    random_after_short: float = 2  # The factor for as much work again, which makes up for that.
+    random_after_short: float = 1  # The factor for as much work again.
     second_seed: float = 1 / 3  # With liars, the share of a second series beside the first,
     second_seed_after: int = 2_000_000  # after this work.  One seed can be very unlucky.
     random_grace: int = 300_000  # A find waits so long for a shortest run from a short search.

@@ -131,11 +131,11 @@ def test_a_method_loses_its_share_without_progress_and_keeps_it_with() -> None:
     assert later_random < random / 2
 
 
-def test_random_runs_lose_nothing_to_a_search_that_only_seemed_short() -> None:
+def test_random_runs_get_their_whole_share_once_a_search_is_not_short() -> None:
     accounts, short = Accounts(Budget(), has_liars=False), Shares().short_search
     due = [accounts.random_share(work) for work in range(0, 2 * short, short // 10)]
     assert mean(due[:10]) < 0.1
-    assert mean(due) >= Shares().random_runs
+    assert set(due[10:]) == {Shares().random_runs}
 
 
 @pytest.mark.parametrize(
