@@ -370,6 +370,29 @@ def test_a_coroutine_can_be_rebuilt_and_can_be_called_from_its_callback() -> Non
     assert (verdicts(found.check("full")), found.check("full").states) == (["holds"], 4)
 
 
+def test_a_generator_that_a_method_returns_works_on_the_rebuilt_object() -> None:
+    class Queue:
+        def __init__(self):
+            self.left = [3, 2, 1]
+
+        def events(self):
+            while self.left:
+                yield self.left.pop()
+
+    class Node(Process):
+        def start(self):
+            self.queue, self.taken = Rebuilt(Queue), []
+
+        @timer
+        def takes_one(self):
+            if self.queue.left:
+                self.taken.append(next(self.queue.events()))
+
+    never = {"lost": lambda all: all[0].taken + all[0].queue.left[::-1] != [1, 2, 3]}
+    found = Protocol([Node], never=never).check("full")
+    assert (verdicts(found), found.states) == (["holds"], 4)
+
+
 def test_what_refers_back_to_the_state_is_not_to_be_left_out() -> None:
     heard = {"heard": lambda all: all[0].heard}
     with pytest.raises(ModelError, match=r"reader\.parser .* Rebuilt\(") as refusal:

@@ -772,7 +772,7 @@ def _freezer_of(kind: type) -> tuple[object, bool]:
 
 
 def _freezer_of_object(kind: type) -> tuple[object, bool]:
-    """Return what :func:`_freezer_of` does, for a class that is no container or function."""
+    """Return what :func:`_freezer_of` does, for classes other than containers and functions."""
     if issubclass(kind, ReferenceType):
         return _refuse, False
     if kind in (attrgetter, itemgetter, methodcaller):

@@ -31,10 +31,10 @@ SENT, RECORDED, ERROR = "what it sends", "what it records", "its error"
 FAILED: Effect = {ERROR: "raised"}
 STUCK: Effect = {ERROR: "a timeout"}
 RECEIVE, NOTHING, LOOK = "", " nothing", " look"
-"""Further events of a :class:`Call`: a message, no step at all, and a call of all properties."""
+"""Further events of a :class:`MethodCall`: a message, no step, and a call of all properties."""
 
 
-class Call(NamedTuple):
+class MethodCall(NamedTuple):
     """A call of a method; it can be sent to a forked process.
 
     Attributes:
@@ -57,7 +57,7 @@ class Call(NamedTuple):
 class RepeatableRun(ToldRun):
     """A counterexample together with its calls."""
 
-    calls: Sequence[Call] = ()
+    calls: Sequence[MethodCall] = ()
 
 
 class Called(NamedTuple):
@@ -114,12 +114,12 @@ class Caller:
         """Return a new object for a process in a state."""
         return process_with(self.kinds[process], memory, Turn(process, self.kinds), shuffle)
 
-    def turn_for(self, call: Call) -> PickingTurn:
+    def turn_for(self, call: MethodCall) -> PickingTurn:
         """Return a turn in which ``choose`` answers as in ``call``."""
         script, texts = [it for it, _ in call.picks], [it for _, it in call.picks]
         return PickingTurn(call.process, self.kinds, script, texts)
 
-    def call(self, one: Process, call: Call, message: object, turn: PickingTurn) -> Called:
+    def call(self, one: Process, call: MethodCall, message: object, turn: PickingTurn) -> Called:
         """Make a call on the object ``one``; ``message`` is the thawed message, if it has one."""
         vars(one)["_turn"] = turn
         try:
@@ -148,7 +148,7 @@ class Caller:
         elif event not in (RECEIVE, NOTHING):
             getattr(one, event)()
 
-    def _crash_in(self, one: Process, call: Call, message: object, turn: Turn) -> None:
+    def _crash_in(self, one: Process, call: MethodCall, message: object, turn: Turn) -> None:
         """Let a method run to its end, as a search does, and crash in an earlier state of it."""
         event, sends = cast("tuple[str, int]", call.cut)
         moments: list[Memory] = []
@@ -217,7 +217,7 @@ class Caller:
                 answers[label] = "an error"
         return answers
 
-    def variants(self, memory: Memory, call: Call, message: Hashable) -> Iterator[Called]:
+    def variants(self, memory: Memory, call: MethodCall, message: Hashable) -> Iterator[Called]:
         """Make a call on copies, once for each way in which ``choose`` can answer."""
         script: list[int] = []
         while True:

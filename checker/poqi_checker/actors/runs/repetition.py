@@ -29,9 +29,9 @@ from poqi_checker.actors.runs.calls import (
     NOTHING,
     RECEIVE,
     STUCK,
-    Call,
     Caller,
     Effect,
+    MethodCall,
     RepeatableRun,
     unpickled,
 )
@@ -59,7 +59,7 @@ class Difference(NamedTuple):
         is_order: whether the order of a set explains it.
     """
 
-    calls: Sequence[Call]
+    calls: Sequence[MethodCall]
     step: str
     live: Effect
     copied: Effect
@@ -87,7 +87,7 @@ def _shown(effect: Effect, label: str) -> str:
 class _LiveRun:
     """A run on objects that live from its start to its end."""
 
-    def __init__(self, caller: Caller, calls: Sequence[Call]) -> None:
+    def __init__(self, caller: Caller, calls: Sequence[MethodCall]) -> None:
         self._caller, self._calls = caller, calls
         self._processes = {
             it.process: caller.copy(it.process, ()) for it in calls if it.event == START
@@ -121,7 +121,7 @@ class _LiveRun:
                 yield Difference(calls, self._step(calls, message), effect, copied, is_order)
                 return
 
-    def _message(self, call: Call) -> Hashable:
+    def _message(self, call: MethodCall) -> Hashable:
         if call.event != RECEIVE:
             return None
         return (
@@ -130,7 +130,9 @@ class _LiveRun:
             else self._sent.get(call.message)
         )
 
-    def _reads_order(self, call: Call, memories: Mapping[int, Memory], message: Hashable) -> bool:
+    def _reads_order(
+        self, call: MethodCall, memories: Mapping[int, Memory], message: Hashable
+    ) -> bool:
         """Return whether a call has another effect on copies with all sets reversed."""
         caller = self._caller
 
@@ -145,7 +147,7 @@ class _LiveRun:
         first, backwards, again = effect(None), effect(Shuffle(all_sets=True)), effect(None)
         return first == again != backwards
 
-    def _step(self, calls: Sequence[Call], message: Hashable) -> str:
+    def _step(self, calls: Sequence[MethodCall], message: Hashable) -> str:
         """Say when the last of ``calls`` is made, as in "when voter 0 starts"."""
 
         def name(process: int) -> str:
@@ -162,7 +164,7 @@ class _LiveRun:
         return f"{step}when {name(call.process)} {shorten(doing, 2 * _WIDTH, placeholder=' ...')}"
 
 
-class Repetition(FreshProcess[Sequence[Sequence[Call]], Difference | None]):
+class Repetition(FreshProcess[Sequence[Sequence[MethodCall]], Difference | None]):
     """A context for a check, at whose end its runs can be repeated once."""
 
     def __init__(self, caller: Caller, reachable: Callable[[], Reachable]) -> None:
@@ -170,7 +172,7 @@ class Repetition(FreshProcess[Sequence[Sequence[Call]], Difference | None]):
         super().__init__(self._first_difference)
         self.caller, self._reachable, self._before = caller, reachable, reachable().contents
 
-    def _first_difference(self, runs: Sequence[Sequence[Call]]) -> Difference | None:
+    def _first_difference(self, runs: Sequence[Sequence[MethodCall]]) -> Difference | None:
         found = list[Difference]()
         with method_timeout():
             for calls in runs:
@@ -182,7 +184,7 @@ class Repetition(FreshProcess[Sequence[Sequence[Call]], Difference | None]):
     def confirmed(
         self,
         found: Findings,
-        draw: Callable[[int], Sequence[Sequence[Call]]],
+        draw: Callable[[int], Sequence[Sequence[MethodCall]]],
     ) -> Findings:
         """Return ``found`` without the verdicts whose runs go otherwise on live objects.
 
@@ -191,7 +193,7 @@ class Repetition(FreshProcess[Sequence[Sequence[Call]], Difference | None]):
         scripts = {
             it.name: it.run.calls for it in found.results if isinstance(it.run, RepeatableRun)
         }
-        jobs: list[Sequence[Sequence[Call]]] = [[calls] for calls in scripts.values()]
+        jobs: list[Sequence[Sequence[MethodCall]]] = [[calls] for calls in scripts.values()]
         changed = list[Variable]()
         if any(map(_rests_on_all_runs, found.results)) or (found.complete and not found.results):
             # If the whole check has left all variables as they were, one process stays fresh.
@@ -223,7 +225,7 @@ class Repetition(FreshProcess[Sequence[Sequence[Call]], Difference | None]):
             )
         return replace(found, results=tuple(results), notes=tuple(notes))
 
-    def _note(self, difference: Difference, runs: Iterable[Sequence[Call]]) -> str:
+    def _note(self, difference: Difference, runs: Iterable[Sequence[MethodCall]]) -> str:
         if difference.is_order:
             return (
                 f"a result depends on the order of a set, and the search has tried only one: in a "
@@ -238,7 +240,7 @@ class Repetition(FreshProcess[Sequence[Sequence[Call]], Difference | None]):
         )
         return f"in a run without copies, {difference}; {cause}"
 
-    def _changed_by(self, runs: Iterable[Sequence[Call]]) -> list[Variable]:
+    def _changed_by(self, runs: Iterable[Sequence[MethodCall]]) -> list[Variable]:
         """Return the variables that the check has changed, or that a run does for a while."""
         now, changed = self._reachable().contents, list[Variable]()
         in_the_end = changed_variables(self._before, now)

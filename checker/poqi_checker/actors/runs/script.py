@@ -30,10 +30,10 @@ from poqi_checker.actors.runs.calls import (
     NOTHING,
     RECEIVE,
     STUCK,
-    Call,
     Called,
     Caller,
     Effect,
+    MethodCall,
     PickingTurn,
     label_of,
     pickled,
@@ -61,14 +61,14 @@ def calls_of(
     first: Sequence[ProcessState],
     steps: Steps,
     never: str | None,
-) -> list[Call]:
+) -> list[MethodCall]:
     """Return the calls in the ``steps`` of a search, after which the property ``never`` is true."""
     is_fifo = system.network.kind.name == "fifo"
     caller = Caller(system.prototypes, {}, is_fifo=is_fifo, records=system.records)
     states = dict(zip(system.processes, first, strict=True))
-    calls, sources = list[Call](), dict[tuple[int, str], int]()
+    calls, sources = list[MethodCall](), dict[tuple[int, str], int]()
 
-    def add(call: Call, before: Memory, message: Hashable, outcome: ProcessOutcome) -> None:
+    def add(call: MethodCall, before: Memory, message: Hashable, outcome: ProcessOutcome) -> None:
         after, sent = outcome.state.memory, outcome.sends
         recorded = () if outcome.shown is None else outcome.shown.recorded
         effect = caller.effect(after, *(((), ()) if call.cut else (sent, recorded)))
@@ -79,14 +79,14 @@ def calls_of(
         calls.append(call)
 
     for process, state in states.items():
-        add(Call(process, START), (), None, Outcome(state, state.unsent, None))
+        add(MethodCall(process, START), (), None, Outcome(state, state.unsent, None))
     for process, (timer, packet, _, lie, lost, cut), outcome in steps:
         before, states[process] = states[process], outcome.state
         if lost or before.crashed or (timer == START and not cut):
             continue
         if has_failed(outcome.state.memory) and NEVER_RETURNS in str(outcome.state.memory[0][1]):
             return calls  # Each repetition would take seconds.
-        call = Call(process, NOTHING if timer == START else timer)
+        call = MethodCall(process, NOTHING if timer == START else timer)
         if cut:
             call = call._replace(cut=(CRASH if outcome.state.crashed else RESTART, 0))
             # What gets out of a start is known from its first call.
@@ -98,12 +98,14 @@ def calls_of(
                 return calls
             call = call._replace(sender=packet.sender, message=message)
         add(call, before.memory, packet and packet.message, outcome)
-    return calls + ([] if never is None else [Call(0, LOOK, effects=({label_of(never): "True"},))])
+    return calls + (
+        [] if never is None else [MethodCall(0, LOOK, effects=({label_of(never): "True"},))]
+    )
 
 
 def _fitting(
-    caller: Caller, call: Call, before: Memory, message: Hashable, sends: set[str]
-) -> tuple[Call, set[str]]:
+    caller: Caller, call: MethodCall, before: Memory, message: Hashable, sends: set[str]
+) -> tuple[MethodCall, set[str]]:
     """Return ``call`` with the choices and the moment of a crash that lead to its effect.
 
     It must send the messages with the texts ``sends``.  The texts of all its messages are returned.
@@ -137,7 +139,7 @@ class _Made(Generic[Result]):
             self.effects.append(effect)
 
 
-_Script: TypeAlias = list[tuple[Call, list[Effect]]]
+_Script: TypeAlias = list[tuple[MethodCall, list[Effect]]]
 
 
 class RandomScripts:
@@ -161,7 +163,9 @@ class RandomScripts:
         self.steps: dict[Hashable, _Made[Called]] = {}
         self.looks: dict[Hashable, _Made[Effect]] = {}
 
-    def runs(self, choices: Sequence[Faults], work: float, work_of_a_run: int) -> list[list[Call]]:
+    def runs(
+        self, choices: Sequence[Faults], work: float, work_of_a_run: int
+    ) -> list[list[MethodCall]]:
         """Draw runs for these choices of faulty processes, with about so much ``work`` at most."""
         runs, fruitless = list[_Script](), 0
         while self.work < work and fruitless < _FRUITLESS_RUNS:
@@ -201,7 +205,7 @@ class _RandomScript:
     def drawn(self, work: float) -> _Script:
         """Take steps until the run has ended, or all runs together have taken so much ``work``."""
         for process in self._memories:
-            self._make(Call(process, START))
+            self._make(MethodCall(process, START))
         haste, idle = self._random.choice((0.1, 0.5, 2)), 0
         for _ in range(_MOST_STEPS):
             if self._has_failed:
@@ -214,10 +218,10 @@ class _RandomScript:
             idle = 0 if self._make(*step) or self._transit else idle + 1
         # One process may have changed another, through an object that both hold.
         for process in () if self._has_failed else self._memories:
-            self._make(Call(process, NOTHING))
+            self._make(MethodCall(process, NOTHING))
         return self._calls
 
-    def _next_step(self, haste: float) -> tuple[Call, Hashable] | None:
+    def _next_step(self, haste: float) -> tuple[MethodCall, Hashable] | None:
         """Draw a step; ``haste`` is the weight of timers and lies beside messages in transit."""
         random, stopped, faults = self._random, self._stopped, self._faults
         active = [one for one in self._memories if one not in stopped]
@@ -238,22 +242,22 @@ class _RandomScript:
         if sort == "lie":
             return self._lie(random.choice(active), drawn)
         if not isinstance(drawn, MessageCopy):
-            return Call(*cast("tuple[int, str]", drawn)), None
+            return MethodCall(*cast("tuple[int, str]", drawn)), None
         if sort == "message":
             self._transit = self._network.after_arrival(self._transit, drawn, lost=True)
             self._arrived.append(drawn)
         number, packet = self._sent[drawn.message]
         message = number, self._caller.text(packet.message)
-        return Call(drawn.recipient, RECEIVE, drawn.sender, message), packet.message
+        return MethodCall(drawn.recipient, RECEIVE, drawn.sender, message), packet.message
 
-    def _lie(self, process: int, lie: Hashable) -> tuple[Call, Hashable]:
+    def _lie(self, process: int, lie: Hashable) -> tuple[MethodCall, Hashable]:
         lying = self._faults.lying
         is_signed = self._public.issuperset(map(Strict, publications(lie, lying)))
         if not is_signed or (message := pickled(lie)) is None:
-            return Call(process, NOTHING), None
-        return Call(process, RECEIVE, self._random.choice(lying), message), lie
+            return MethodCall(process, NOTHING), None
+        return MethodCall(process, RECEIVE, self._random.choice(lying), message), lie
 
-    def _make(self, call: Call, message: Hashable = None) -> bool:
+    def _make(self, call: MethodCall, message: Hashable = None) -> bool:
         """Make a call on a copy, and return whether it is new or has changed its process."""
         caller, steps, process = self._caller, self._scripts.steps, call.process
         before = self._memories[process]
@@ -315,4 +319,4 @@ class _RandomScript:
             looks[key] = _Made(partial(self._caller.look, dict(self._memories)), dict)
         made = looks[key]
         self._scripts.work += len(made.result) * (_WORK_OF_A_CALL + sum(self._sizes.values())) // 2
-        self._calls.append((Call(0, LOOK), made.effects))
+        self._calls.append((MethodCall(0, LOOK), made.effects))
