@@ -114,10 +114,11 @@ def agree(
     honest model gave the agreed answer.
 
     Args:
-        answers: one array, tensor, list or table per model, in a list or in a dict keyed by model
-            name; a single table with all models; or the path of a file or folder.  Answers are
-            votes (strings or numbers, with None for a missing answer), class scores (probabilities
-            or logits of shape (samples, classes)), or the results of ``transformers`` pipelines.
+        answers: one array, tensor, list, table or file per model, in a list or in a dict keyed by
+            model name; a single table with all models; or the path of a file or folder.  Answers
+            are votes (strings or numbers, with None for a missing answer), class scores
+            (probabilities or logits of shape (samples, classes)), or the results of
+            ``transformers`` pipelines.
         faulty: the models that lie, by zero-based index or by name.
         faults: f, the maximum number of liars to tolerate.  The default is the largest f that
             satisfies N >= 3f+1, where N is the number of models.  In a crowd, which is a mostly
@@ -188,7 +189,7 @@ def agree(
         match=match,
         text_type=text_type,
     )
-    paths = paths_in(answers)
+    paths = paths_in(answers, request.kind)
     if paths and not request.schemas and (beside := root_of(paths) / SCHEMA_FILE).is_file():
         request = request._replace(schemas=schemas_of(beside))
     said = request.parts[0]

@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import partial
 from os import PathLike
 from pathlib import Path
-from typing import TypeAlias, cast
+from typing import TypeAlias
 
 from numpy.typing import ArrayLike
 
@@ -34,28 +34,30 @@ from poqi_runner.models.result import AskedModels
 from poqi_runner.models.tables import described, files_of
 from poqi_runner.reading.containers import ALL_MODELS, by_model, table_of_all, tables_of_models
 from poqi_runner.reading.fields import select
+from poqi_runner.reading.file_names import files_named, warnings_about_names
 from poqi_runner.reading.files import GivenFiles, files_in, options_for, root_of
 from poqi_runner.reading.paths import with_counted_models
 from poqi_runner.reading.request import ReadProgress, ReadRequest, column_of_models, unwatched
 from poqi_runner.reading.schema import SCHEMA_FILE, GivenSchema, Schema, schemas_of
 
 Networks: TypeAlias = (
-    Iterable[ArrayLike | None] | Mapping[str, ArrayLike] | str | PathLike[str] | AskedModels
+    Iterable[ArrayLike | PathLike[str] | None]
+    | Mapping[str, ArrayLike | PathLike[str]]
+    | str
+    | PathLike[str]
+    | AskedModels
 )
-"""Answers of all models: a list or dict with those of each model, a single array or table for all
-models, the path of a file or folder, or the result of ``poqi.ask``."""
+"""Answers of all models: a list or dict with those of each model or its file, a single array or
+table for all models, the path of a file or folder, or the result of ``poqi.ask``."""
 
 
-def paths_in(source: object) -> tuple[Path, ...]:
+def paths_in(source: object, kind: str | None = None) -> tuple[Path, ...]:
     """Return the files or the folder that ``source`` names; none if it has the answers itself."""
     if isinstance(source, str | PathLike):
         return (Path(source),)
     if isinstance(source, AskedModels):
         return tuple(source.files.values())
-    is_list = isinstance(source, list | tuple) and all(
-        isinstance(path, PathLike) for path in source
-    )
-    return tuple(map(Path, cast("Sequence[Path]", source))) if is_list else ()
+    return files_named(source, are_masks=kind == "masks")
 
 
 _NUMBERS = Schema(sample=("sample",), model=("model",), number=("number",))
@@ -91,17 +93,19 @@ def read(
     """Read the answers of all models.
 
     Args:
-        source: a file or folder, a list of paths, a table, or a list or dict with the answers of
-            each model.
+        source: a file or folder, a table, or a list or dict with the answers or the file of each
+            model.
         request: what the user has said about them.
         progress: called with ``(files read, total files)``.
 
     Raises:
         DataError: the answers cannot be read.  If only the user can know how, the message lists the
-            fields, and has a schema to fill in.
+            fields, and offers schemas.
     """
     request = request or ReadRequest()
-    paths = paths_in(source)
+    paths = paths_in(source, request.kind)
+    if paths and isinstance(source, Mapping):
+        request = request._replace(file_names=dict(zip(paths, map(str, source), strict=True)))
     if isinstance(source, AskedModels):
         request = request._replace(classes=request.classes or source.classes)
     elif paths and not request.schemas and (beside := root_of(paths) / SCHEMA_FILE).is_file():
@@ -161,6 +165,7 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
         models, options, has_batches=request.kind not in ("masks", "numbers")
     )
     files = GivenFiles(models={name: [table] for name, table in tables.items()}, failed=failed)
+    files.warnings += warnings_about_names(source)
     if not are_named:
         reading = _read_tables(files, request)
         return replace(reading, answers=reading.answers._replace(nodes=()))

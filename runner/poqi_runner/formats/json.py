@@ -3,6 +3,7 @@
 import json
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import accumulate
 from pathlib import Path
 from typing import TextIO, TypeAlias
 
@@ -23,6 +24,10 @@ Beyond it the table has no columns, and only a schema with paths can read the do
 _Record: TypeAlias = Mapping[object, object]
 
 _Columns: TypeAlias = Mapping[str, Sequence[object]]
+
+
+class _Index(list[object]):
+    """Names of the rows, which become a column although the document has no such field."""
 
 
 def document_in(path: Path, text: TextIO) -> object:
@@ -59,7 +64,7 @@ def table_of_document(path: Path, content: object, options: TableOptions) -> Tab
     Raises:
         ValueError: the document is a single value.
     """
-    fields = {cleaned(name): cells for name, cells in _columns(content).items()}
+    fields = {cleaned(name): cells for name, cells in _columns(content, options).items()}
     nested = [cells for cells in fields.values() if cells and isinstance(cells[0], list)]
     lengths = Counter(map(len, nested or fields.values()))
     usual = max(lengths, key=lengths.__getitem__, default=0)
@@ -70,7 +75,8 @@ def table_of_document(path: Path, content: object, options: TableOptions) -> Tab
         elif options.needs(name):
             columns.append(column_with_lists(column_of_objects(name, cells), options))
     skipped = tuple(name for name in fields if not options.needs(name))
-    return Table(path, tuple(columns), other_arrays, skipped=skipped, document=lambda: content)
+    table = Table(path, tuple(columns), other_arrays, skipped=skipped, document=lambda: content)
+    return table._replace(has_index=bool(columns) and isinstance(fields[columns[0].name], _Index))
 
 
 def excess_of(content: object) -> str:
@@ -86,7 +92,7 @@ def excess_of(content: object) -> str:
     )
 
 
-def _columns(content: object) -> _Columns:
+def _columns(content: object, options: TableOptions) -> _Columns:
     """Return the cells of each column by name.
 
     ``content`` can be a list of rows, a dict of columns, COCO-style annotations, or any other form
@@ -94,7 +100,7 @@ def _columns(content: object) -> _Columns:
     """
     if isinstance(content, list):
         if _are_dicts(content):
-            return flattened(_fields(content))
+            return _flattened(_fields(content), options)
         if _are_records(content):
             cells = zip(*content, strict=True)
             return {name_by_index(index): [*column] for index, column in enumerate(cells)}
@@ -107,20 +113,33 @@ def _columns(content: object) -> _Columns:
     if isinstance(content.get("data"), list):  # DataFrame.to_json with orient="table" or "split"
         names = content.get("columns")
         if not isinstance(names, list):
-            return _columns(content["data"])
+            return _columns(content["data"], options)
         named = dict(zip(map(str, names), zip(*content["data"], strict=True), strict=True))
-        return {**_index(content.get("index")), **named}
+        return _with_index(content.get("index"), named)
     if all(isinstance(column, dict) for column in content.values()):  # DataFrame.to_json()
-        if all(_is_row([*row.values()]) for row in content.values()):  # orient="index"
-            return {**_index([*content]), **flattened(_fields([*content.values()]))}
+        if _has_rows(content, options):  # orient="index"
+            return _with_index([*content], _flattened(_fields([*content.values()]), options))
         index = [*dict.fromkeys(row for column in content.values() for row in column)]
         if len(index) * len(content) > _MOST_CELLS:
             return {}
         columns = {str(name): [*map(column.get, index)] for name, column in content.items()}
-        return {**_index(index), **flattened(columns)}
+        return _with_index(index, _flattened(columns, options))
     if all(map(is_scalar, content.values())):  # {"a.png": "cat", "b.png": "dog"}
         return {"index": [*content], "value": [*content.values()]}
     return {str(name): cells for name, cells in content.items() if isinstance(cells, list)}
+
+
+def _has_rows(content: Mapping[object, _Record], options: TableOptions) -> bool:
+    """Return whether the dicts in a dict are the rows of a table, and not its columns.
+
+    A row has cells of several types.  But if a schema's paths match the outer keys, and it mentions
+    no inner one, the outer keys are meant.
+    """
+    rows = [*content.values()]
+    are_mixed = all(_is_row([*row.values()]) for row in rows)
+    if not are_mixed or options.mentions is None or not any(map(options.needs, map(str, content))):
+        return are_mixed
+    return any(map(options.mentions, [*_fields(rows), *_flattened(_fields(rows), options)]))
 
 
 def _are_dicts(cells: Sequence[object]) -> bool:
@@ -138,16 +157,22 @@ def _fields(records: Sequence[object]) -> dict[str, Sequence[object]]:
     return {str(key): [record.get(key) for record in dicts] for key in keys}
 
 
-def flattened(columns: _Columns) -> _Columns:
+def _flattened(columns: _Columns, options: TableOptions) -> _Columns:
     """Replace each column of dicts by a column for each key, unless the dicts are scores.
 
-    Such a column is called by its key, or by its path, such as ``gpt/answer``, if the key recurs.
+    Such a column is called by its key.  If the key recurs, or a schema leads to it from above, the
+    column is called by its path, such as ``gpt/answer``.
     """
     paths = dict(_leaves(columns))
     last = Counter(path[-1] for path in paths)
-    return {
-        path[-1] if last[path[-1]] == 1 else "/".join(path): cells for path, cells in paths.items()
-    }
+    mentions = options.mentions
+
+    def name_of(path: tuple[str, ...]) -> str:
+        ways = accumulate(path, "{}/{}".format)
+        is_led_to = mentions is not None and not mentions(path[-1]) and any(map(mentions, ways))
+        return "/".join(path) if is_led_to or last[path[-1]] > 1 else path[-1]
+
+    return {name_of(path): cells for path, cells in paths.items()}
 
 
 def _leaves(columns: _Columns) -> Iterator[tuple[tuple[str, ...], Sequence[object]]]:
@@ -165,14 +190,11 @@ def only_element(cell: object) -> object:
     return cell[0] if isinstance(cell, list) and len(cell) == 1 else cell
 
 
-def _index(names: object) -> dict[str, Sequence[object]]:
-    """Return the row names as a column called ``index``.
-
-    The result is empty if the rows have no names, or if the names are only 0, 1, 2 and so on.
-    """
+def _with_index(names: object, columns: _Columns) -> _Columns:
+    """Put the names of the rows first, as ``index``, unless they are only 0, 1, 2 and so on."""
     if not isinstance(names, list) or [*map(str, names)] == [*map(str, range(len(names)))]:
-        return {}
-    return {"index": names}
+        return columns
+    return columns if "index" in columns else {"index": _Index(names), **columns}
 
 
 def _is_row(cells: Sequence[object]) -> bool:

@@ -114,6 +114,7 @@ class Table(NamedTuple):
         place: the path from the folder of the data, with which a schema's ``files`` is compared.
         given_names: for an object in Python, the text of each column's name -> that name itself,
             which can be a number; None for a file.
+        has_index: True if the first column has the names of the rows, and is not a field.
         index_levels: the names of the levels of a data frame's index, if it has several.
         literal: the markers of a missing value, such as ``None``, that are answers in this table;
             None if all are, as in a file that PoQI has written.
@@ -130,6 +131,7 @@ class Table(NamedTuple):
     document: Callable[[], object] | None = None
     place: str = ""
     given_names: Mapping[str, Hashable] | None = None
+    has_index: bool = False
     index_levels: tuple[str, ...] = ()
     literal: frozenset[str] | None = frozenset()
 
@@ -159,6 +161,8 @@ class TableOptions(NamedTuple):
         nrows: the number of leading samples that the user needs; None for all.
         use_of: tells by its name whether a column is needed as ``numbers``, as ``texts``, or not at
             all (""); None if the meaning of the columns is not known yet.
+        mentions: tells whether a schema has a name or path of nested data, as it stands or by a
+            pattern with a slash; None without a schema.
         names: column names that are known to occur, and so mark the header.
         keeps_texts: True if the cells are replies of language models, and so are not converted if
             they look like a dict or like ``[[1]]``.
@@ -173,6 +177,7 @@ class TableOptions(NamedTuple):
     quotes: bool = True
     nrows: int | None = None
     use_of: Callable[[str], str] | None = None
+    mentions: Callable[[str], bool] | None = None
     names: tuple[str, ...] = ()
     keeps_texts: bool = False
     literal: frozenset[str] = frozenset()

@@ -1,6 +1,7 @@
 """Bring the selected answers of all models together: choose and align them for their kind."""
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -27,7 +28,7 @@ from poqi_runner.reading.align import SampleAxis, align, column_beside
 from poqi_runner.reading.answers import Complaints, ModelAnswers, most
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.models import choose_nodes
-from poqi_runner.reading.paths import path_of
+from poqi_runner.reading.paths import captured, is_ignored, path_of
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import KIND_OF_ROLE, Schema
 from poqi_runner.votes import check_table
@@ -69,6 +70,8 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     Raises:
         DataError: half of the models are unusable, or the true labels do not fit.
     """
+    if request.file_names:
+        selected = selected._replace(models=[*_renamed(selected.models, request.file_names)])
     files, schema = selected.files, next(iter(selected.schemas), request.parts[0])
     classes = request.classes or schema.classes
     chosen = _chosen(selected, request)
@@ -107,6 +110,18 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     reading = _with_origin(reading, selected, chosen, schema)
     complaints.warn(*_warnings_about_fields(selected, models, schema))
     return _with_findings(reading, selected, models, search, complaints)
+
+
+def _renamed(models: Sequence[ModelAnswers], names: Mapping[Path, str]) -> Iterator[ModelAnswers]:
+    """Call models as the user calls their files; several in one file keep their own names too."""
+    paths = (model.path or Path() for model in models)
+    given = [names.get(path, names.get(path.parent)) for path in paths]
+    counts = Counter(given)
+    for model, name in zip(models, given, strict=True):
+        if name is None:
+            yield model
+        else:
+            yield replace(model, name=name if counts[name] == 1 else f"{name} {model.name}")
 
 
 def _axis(
@@ -190,6 +205,15 @@ def _warnings_about_fields(
     silent = [name for name, key in selected.used.items() if not key]
     if is_unseen and is_wide and silent:
         yield no_vote_for(silent)
+    if not selected.is_guess and schema.role in ("answer", "number"):
+        yield from (
+            f"{name} in {table.path} has no vote, as it has {len(cells):,} cells, and the others "
+            f"{table.rows:,}; if it is not a model, add {setting('ignore', name)}"
+            for table in selected.files.tables
+            for name, cells in table.other_arrays.items()
+            if cells.ndim == 1 and name not in selected.used and not is_ignored(schema, name)
+            if any(captured(path, name) is not None for path in schema.values)
+        )
     for model in models:
         if model.doubtful:
             yield (

@@ -51,6 +51,7 @@ def table_of_all(given: object, schema: Schema, options: TableOptions) -> Table 
             has_models = is_records and (
                 has_models
                 or len(schema.values) > 1
+                or any("/*/" in path for path in schema.answer)
                 or (
                     all(
                         one.keys() == given[0].keys() and all(map(is_scalar, one.values()))

@@ -42,7 +42,7 @@ from poqi_runner.reading.paths import (
     fields_at,
     names_beside,
     path_of,
-    unfolded,
+    table_for,
 )
 from poqi_runner.reading.replies import Extracted, extracted, part_of
 from poqi_runner.reading.schema import Schema
@@ -207,10 +207,7 @@ class _Reader:
         Raises:
             DataError: a path of the schema matches nothing.
         """
-        paths = (*schema.values, *schema.keys)
-        self._table = table
-        if table.document and not all(fields_at(table, path, schema) for path in paths):
-            self._table = unfolded(table, schema)
+        self._table = table_for(schema, table)
         if schema.role == "answer" and schema.answer[0].endswith("/{model}"):
             lists = schema.answer[0].removesuffix("/{model}")
             if not fields_at(self._table, schema.answer[0], schema) and fields_at(

@@ -24,7 +24,7 @@ from poqi_runner.formats.registry import (
 from poqi_runner.formats.table import Table, TableOptions
 from poqi_runner.reading.fields import default_names
 from poqi_runner.reading.names import TRUE_ROLES, role_by_name, words_of
-from poqi_runner.reading.paths import captured_in_place, is_pattern, use_of
+from poqi_runner.reading.paths import captured_in_place, is_mentioned, is_pattern, use_of
 from poqi_runner.reading.request import ReadProgress, ReadRequest
 from poqi_runner.reading.schema import Schema
 from poqi_runner.reading.spelling import series_of
@@ -148,9 +148,12 @@ def options_for(schemas: Sequence[Schema]) -> TableOptions:
     def use(name: str) -> str:
         return min(filter(None, (use_of(one, name) for one in schemas)), default="")
 
+    def mentions(name: str) -> bool:
+        return any(is_mentioned(one, name) for one in schemas)
+
     paths = (*schemas[0].values, *schemas[0].sample, *schemas[0].model)
     names = tuple(path for path in paths if not is_pattern(path) and not path.isdecimal())
-    return options._replace(use_of=use, names=names)
+    return options._replace(use_of=use, mentions=mentions, names=names)
 
 
 def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress) -> GivenFiles:

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache, reduce
+from itertools import accumulate
 from typing import NamedTuple, TypeAlias
 
 import numpy as np
@@ -25,6 +26,9 @@ ROW = "{row}"
 """Name of the column in which an unfolded table has the number of each record."""
 
 _WILD = re.compile(r"(\{(?:model|sample|class)\}|\*\*/|\*)")
+
+_COLUMNS = re.compile(r"\{model\}|\{class\}")
+"""Pattern for the placeholders that can tell columns apart."""
 
 _CONDITION = re.compile(r"\*\[([^=!\]]+)(!?)=(.*)\]")
 """Pattern for a step such as ``*[type=choices]``: the elements whose field has this value."""
@@ -101,12 +105,21 @@ def _spellings(name: str) -> tuple[str, ...]:
 
 
 def is_ignored(schema: Schema, name: str) -> bool:
-    """Return whether the patterns of a schema must skip the column or path ``name``."""
-    return path_of(name) in schema.ignore or any(
+    """Return whether a schema's patterns must skip the column or path ``name``, or one above it."""
+    above = accumulate(path_of(name).split("/"), "{}/{}".format)
+    return any(path in schema.ignore for path in above) or any(
         captured(pattern, path) is not None
         for pattern in schema.ignore
         if is_pattern(pattern) or pattern.isdecimal()
         for path in _spellings(name)
+    )
+
+
+def is_mentioned(schema: Schema, name: str) -> bool:
+    """Return whether a schema has the path ``name``, or a pattern with a slash that matches it."""
+    return any(
+        path == name or ("/" in path and captured(path, name) is not None)
+        for path in (*schema.values, *schema.keys, *schema.ignore)
     )
 
 
@@ -146,7 +159,7 @@ def fields_at(
     found = found or [*_inside_arrays(table, path)]
     if not is_pattern(path):
         return found
-    if table.given_names and table.columns[0].name not in table.given_names:
+    if table.has_index or (table.given_names and table.columns[0].name not in table.given_names):
         taken = {*taken, table.columns[0].name}  # The index of a data frame has no answers.
     return [
         one for one in found if one.column.name not in taken and not is_ignored(schema, one[0].name)
@@ -267,7 +280,48 @@ def _fulfils(node: object, field: str, negation: str, wanted: str) -> bool:
     return (text == wanted) != bool(negation)
 
 
-def unfolded(table: Table, schema: Schema) -> Table:
+def table_for(schema: Schema, table: Table) -> Table:
+    """Return the table in which the paths of a schema are looked up.
+
+    The columns of a table are only one view of nested data.  Where this view would give a path
+    another meaning, the path is followed in the data itself.
+
+    Raises:
+        DataError: the data does not fit the schema.
+    """
+    if table.document is None:
+        return table
+    is_flat = all(fields_at(table, path, schema) for path in (*schema.values, *schema.keys))
+    # The records of a data frame are built on demand, which is slow.
+    if is_flat and (table.given_names or not _is_misleading(table.document(), schema)):
+        return table
+    return _unfolded(table, schema)
+
+
+def _is_misleading(document: object, schema: Schema) -> bool:
+    """Return whether the table made from a dict has its keys as rows, while the paths mean them."""
+    if not isinstance(document, Mapping):
+        return False
+    if all(map(is_scalar, document.values())):
+        return any(map(is_pattern, schema.values))
+    are_dicts = all(isinstance(one, Mapping) for one in document.values())
+    goes_inside = any("/" in path for path in schema.values)
+    return are_dicts and goes_inside and not _is_frame(document, schema)
+
+
+def _is_frame(document: Mapping[object, Mapping[object, object]], schema: Schema) -> bool:
+    """Return whether a dict has columns, each a dict by row, as ``DataFrame.to_json`` writes them.
+
+    It has if the schema takes one for a key, or if one with plain cells numbers its rows from 0.
+    """
+    if not {"index", *document}.isdisjoint(schema.keys):
+        return True
+    rows = {(*map(str, one),) for one in document.values()}
+    is_numbered = rows == {(*map(str, range(len(min(rows)))),)}
+    return is_numbered and any(is_scalar(_child(one, "0")) for one in document.values())
+
+
+def _unfolded(table: Table, schema: Schema) -> Table:
     """Make a table with a row for each value that the schema's paths reach in nested data.
 
     Its columns are called by those paths, and by :func:`column_of` for the placeholders.
@@ -280,7 +334,7 @@ def unfolded(table: Table, schema: Schema) -> Table:
     if len(schema.values) > 1 and not table.columns and (excess := excess_of(document)):
         raise DataError(f"{table.path} {excess}")
     if isinstance(document, Mapping) and (lists := _lists_as_columns(document, table, schema)):
-        return table._replace(columns=lists, document=None)
+        return table._replace(columns=lists, document=None, has_index=False)
     steps = max(schema.values, key=is_pattern).split("/")
     rows = [*_matches(document, steps, schema)]
     columns = _columns_of_matches([match for _, match in rows], steps, schema)
@@ -290,7 +344,7 @@ def unfolded(table: Table, schema: Schema) -> Table:
     if isinstance(document, list):
         columns.append(Column(ROW, np.array([number for number, _ in rows])))
         skipped = _unreached(table, schema)
-    return table._replace(columns=tuple(columns), skipped=skipped, document=None)
+    return table._replace(columns=tuple(columns), skipped=skipped, document=None, has_index=False)
 
 
 def with_counted_models(schema: Schema, table: Table) -> Schema:
@@ -315,22 +369,24 @@ def with_counted_models(schema: Schema, table: Table) -> Schema:
 def _lists_as_columns(
     document: Mapping[object, object], table: Table, schema: Schema
 ) -> tuple[Column, ...]:
-    """Return columns if each model has one list in the document, with a cell for each sample.
+    """Return columns if each model or class has one list, with a cell for each sample.
 
     Raises:
         DataError: a list of the samples' names does not fit those of the answers.
     """
     paths = (*schema.values, *schema.keys)
-    if schema.kind == "masks" or any(is_pattern(one.replace("{model}", "")) for one in paths):
+    if schema.kind == "masks" or any(is_pattern(_COLUMNS.sub("", one)) for one in paths):
         return ()
     found: dict[str, list[object]] = {}
     for path in paths:
         steps = path.split("/")
         for match in _walk(_Match((document,), {}), steps, "", schema):
-            name = path.replace("{model}", str(match.captured.get("model")))
+            name = path
+            for key, text in match.captured.items():
+                name = name.replace(f"{{{key}}}", str(text))
             cells = match.nodes[-1]
             if isinstance(cells, list | tuple | np.ndarray) and len(cells):
-                if path in schema.values and not _is_cell(cells[0], schema):
+                if path in schema.values and not _is_cell(cells[0], path, schema):
                     return ()
                 found[name] = [*cells]
             elif path in schema.values:
@@ -345,9 +401,9 @@ def _lists_as_columns(
     return (*(column_of_objects(name, cells) for name, cells in found.items()), *beside)
 
 
-def _is_cell(node: object, schema: Schema) -> bool:
-    """Return whether something is one sample's answer: a list for scores and tags, else a value."""
-    return is_scalar(node) != (schema.role in ("scores", "tags"))
+def _is_cell(node: object, path: str, schema: Schema) -> bool:
+    """Return whether something is one sample's answer: a list for all classes, else a value."""
+    return is_scalar(node) != (schema.role in ("scores", "tags") and "{class}" not in path)
 
 
 def _matches(

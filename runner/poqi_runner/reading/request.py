@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from pathlib import Path
+from types import MappingProxyType
 from typing import NamedTuple, TypeAlias
 
 from poqi_runner.reading.schema import FORMS, KIND_OF_ROLE, Schema
@@ -52,6 +53,7 @@ class ReadRequest(NamedTuple):
             liars.  These may not be taken for something else.
         needs_table: True if the caller needs a place for every vote, whose number is limited.
         hashes: gives the hash of each input by its name, if the user gives the inputs.
+        file_names: a file or folder -> the name of its model, if the user gives them in a dict.
     """
 
     schemas: tuple[Schema, ...] = ()
@@ -72,6 +74,7 @@ class ReadRequest(NamedTuple):
     voters: tuple[object, ...] = ()
     needs_table: bool = False
     hashes: Callable[[], Mapping[str, bytes]] | None = None
+    file_names: Mapping[Path, str] = MappingProxyType({})
 
     @property
     def parts(self) -> tuple[Schema, ...]:

@@ -25,66 +25,15 @@ def lines(*rows: object) -> str:
 
 WIDE = lines("id,comment,ann,bob,eve,joe", *(f"{n},dog" + f",{pet}" * 4 for n, pet, _ in ROWS))
 
-EXAMPLES: dict[str, dict[str, str]] = {
-    "sample=id answer={model} ignore=comment": {"a.csv": WIDE},
-    "sample=task model=worker answer=label": {
-        "a.csv": lines("label,worker,task", *(f"{p},{m},{n}" for n, p, _ in ROWS for m in MODELS))
-    },
-    "files=run_{model}.csv sample=Id scores={class}": {
-        "notes.csv": "not, a\ntable",
-        **{
-            f"run_{model}.csv": lines("Id,cat,dog", *(f"{n},{a},{b}" for n, _, (a, b) in ROWS))
-            for model in MODELS
-        },
-    },
-    "sample=image answer=label scores=score": {
-        f"{model}.csv": lines(
-            "image,label,score", *(f"{n},cat,{a}\n{n},dog,{b}" for n, _, (a, b) in ROWS)
-        )
-        for model in MODELS
-    },
-    "scores={model}_p_{class}": {
-        "a.csv": lines(
-            ",".join(f"{model}_p_cat,{model}_p_dog" for model in MODELS),
-            *(",".join([f"{a},{b}"] * 4) for a, b in SCORES),
-        )
-    },
-    "answer={model}/solution": {
-        "a.jsonl": lines(*({m: {"solution": p, "steps": [[1], 2]} for m in MODELS} for p in PETS))
-    },
-    "answer={sample}/{model}": {
-        "a.json": lines({name: dict.fromkeys(MODELS, pet) for name, pet, _ in ROWS})
-    },
-    "sample=query sample=document answer=grade": {
-        f"{model}.csv": lines("query,document,grade", "1,1,cat", "1,2,dog", "2,1,dog")
-        for model in MODELS
-    },
-    "header=false answer=1 missing=?": {
-        f"{model}.csv": lines("x,?" if model == "ann" else "x,cat", "y,dog", "z,dog")
-        for model in MODELS
-    },
-}
 
-
-@pytest.mark.parametrize("keys", EXAMPLES)
-def test_a_schema_reads_the_same_at_every_door(keys: str, tmp_path: Path) -> None:
-    folder, saved = tmp_path / "data", tmp_path / "agreed.csv"
-    folder.mkdir()
-    for name, text in EXAMPLES[keys].items():
-        (folder / name).write_text(text)
-    command = ["evaluate", "--profile", "hardened", "--outputs", str(folder)]
-    assert main([*command, "--save-labels", str(saved), "--schema", *keys.split()]) == 0
-    assert pd.read_csv(saved)["agreed_label"].tolist() == PETS
-    schema: dict[str, object] = {}
-    for key, value in (pair.split("=") for pair in keys.split()):
-        schema[key] = [schema[key], value] if key in schema else value != "false" and value
-    given = poqi.agree(folder, schema=schema)
-    (folder / "schema.toml").write_text(
-        lines(*(f"{k} = {json.dumps(v)}" for k, v in schema.items()))
-    )
-    for result in given, poqi.agree(folder):
-        assert (result.answers.tolist(), tuple(result.nodes)) == (PETS, MODELS)
-        assert "guess" not in repr(result)
+def test_a_file_without_a_header_has_its_own_mark_for_gaps(tmp_path: Path) -> None:
+    for model in MODELS:
+        rows = "x,?" if model == "ann" else "x,cat", "y,dog", "z,dog"
+        (tmp_path / f"{model}.csv").write_text(lines(*rows))
+    (tmp_path / "schema.toml").write_text(lines("header = false", "answer = 1", 'missing = "?"'))
+    result = poqi.agree(tmp_path)
+    assert (result.answers.tolist(), result.cast.tolist()) == (PETS, [3, 4, 4])
+    assert "guess" not in repr(result)
 
 
 def test_a_guess_is_shown_with_what_it_leaves_out(

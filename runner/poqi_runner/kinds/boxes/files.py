@@ -37,7 +37,8 @@ def boxes_in_files(
     whole = request._replace(settings=settings, schemas=(*schemas,), first=None)
     files = files_in(paths, whole, progress)
     models: dict[str, Sequence[Table] | DataError] = {}
-    for name, tables in files.models.items():
+    for stem, tables in files.models.items():
+        name = request.file_names.get(tables[0].path, stem)
         if error := files.failed.get(tables[0].place):
             models[name] = () if _is_empty(tables[0].path) else error
         elif reason := reason_to_skip(tables[0]):

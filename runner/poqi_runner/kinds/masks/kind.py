@@ -50,7 +50,8 @@ def read(given: GivenPictures) -> LoadedAnswers:
     true: Mapping[str, Path] | None = None
     models: Mapping[str, object]
     if paths:
-        files, samples, are_named = mask_files(paths), cast("Sequence[Hashable]", ()), True
+        files = mask_files(paths, request.file_names)
+        samples, are_named = cast("Sequence[Hashable]", ()), True
         for name in true_columns([*files]):
             true = files.pop(name)
         if isinstance(request.truth, Path):

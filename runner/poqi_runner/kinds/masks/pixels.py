@@ -55,12 +55,13 @@ class MaskAnswers(NamedTuple):
     shapes: tuple[Shape, ...]
 
 
-def mask_files(paths: Sequence[Path]) -> dict[str, dict[str, Path]]:
+def mask_files(paths: Sequence[Path], names: Mapping[Path, str]) -> dict[str, dict[str, Path]]:
     """Find the pictures of each model, without opening them.
 
     Args:
         paths: one picture or folder of pictures per model; or a single folder with one subfolder
             per model.
+        names: the user's name for the model at a path, if there is one.
 
     Returns:
         Model name -> what :func:`pictures_in` returns for it.  Empty if there are no pictures.
@@ -77,7 +78,10 @@ def mask_files(paths: Sequence[Path]) -> dict[str, dict[str, Path]]:
             )
         paths = sorted(paths[0].iterdir(), key=lambda path: in_natural_order(path.name))
     found = {path: held for path in paths if (held := pictures_in(path))}
-    models = {path.name if path.is_dir() else path.stem: held for path, held in found.items()}
+    models = {
+        names.get(path, path.name if path.is_dir() else path.stem): held
+        for path, held in found.items()
+    }
     if len(models) < len(found):
         raise DataError("several models have the same name; name each image after its model")
     return models
