@@ -1,6 +1,6 @@
 """Show what was understood of the user's data: the schema, three samples, and what is left out."""
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 
 import numpy as np
 
@@ -35,6 +35,14 @@ def how_to_give() -> str:
     if IN_COMMAND.get():
         return f"save its lines as {SCHEMA_FILE} beside the data, or in a file for --schema"
     return "pass it as an argument"
+
+
+def to_choose_from(offers: Mapping[str, Sequence[Schema]]) -> list[str]:
+    """Write the lines that offer schemas, each below its caption."""
+    lines = [f"Choose a schema, and {how_to_give()}:"]
+    for caption, schemas in offers.items():
+        lines += ["", f"# {' '.join(caption.split())}", *written(schemas)]
+    return lines
 
 
 def understood(reading: LoadedAnswers) -> str:

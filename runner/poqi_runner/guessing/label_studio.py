@@ -8,7 +8,6 @@ columns alike.
 
 import json
 import re
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -21,7 +20,7 @@ from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.registry import read_tables, stem_of
 from poqi_runner.formats.table import Table
-from poqi_runner.guessing.guess import how_to_give, written
+from poqi_runner.guessing.guess import to_choose_from
 from poqi_runner.guessing.parts import pattern_of, with_ignored
 from poqi_runner.guessing.proposal import ProposedSchemas
 from poqi_runner.reading.answers import most
@@ -60,8 +59,11 @@ _OBJECTS = "objects of an unknown kind"
 _FILE = re.compile(r"\S*/[^/]+\.\w+")
 """Pattern for the path or the address of a file."""
 
+_WITHOUT_UPLOAD = r"(?s)^(?:\S*upload/(?:\d+/)?[0-9a-f]{8}-|/data/upload/\d+/)?(.*)"
+"""Pattern for a text without the folder and the prefix that each uploaded file gets."""
+
 _FILE_NAME = r"(?:^|/)(?:[0-9a-f]{8}-)?([^/]*)$"
-"""Pattern for the name of a file, without the folder and the prefix that each upload gets."""
+"""Pattern for the name of a file, without any folder and the prefix of an upload."""
 
 _Record = Mapping[str, object]
 
@@ -123,7 +125,7 @@ def proposed_for_exports(given: GivenFiles, request: ReadRequest) -> ProposedSch
     """Return the schema for exports of Label Studio; None if the tables are something else.
 
     Raises:
-        DataError: PoQI cannot vote on the annotations, or the user must choose a control.
+        DataError: PoQI cannot vote on the annotations, or the user must choose a control or a key.
     """
     exports = [*filter(is_export, given.tables)]
     others = [table for table in given.tables if all(table is not one for one in exports)]
@@ -141,18 +143,29 @@ def proposed_for_exports(given: GivenFiles, request: ReadRequest) -> ProposedSch
     form = _FullExport(tables) if is_full else _FlatExport(tables)
     if not form.annotations:
         raise DataError(f"{title} without annotations")
-    sample = _sample_keys(form.annotations)
-    base = _voter_keys(form, sample, files).over(sample)
-    control = _chosen(form.controls(sample), base, request, files, title)
-    schema = _joined(control, base)
+    sample, likely = _sample_keys(form, title)
+    # Without two votes on any task, the data may differ only in how each annotator has stored it.
+    is_split = not _has_two_votes(form, sample) and _has_two_votes(form, likely)
+    paired = likely if is_split else sample
+    labels = files.truth and files.place_of(files.truth.path)
+    base = _voter_keys(form, paired, files)._replace(labels=labels, classes=files.classes)
+    control = _chosen(form.controls(paired), base.over(paired), request, files, title)
+    schema = _for_request(_joined(control, base.over(paired)), request)
+    if is_split and not request.parts[0].sample:
+        doubt = f"{title}, but no task has the same data in two exports, so none has two votes."
+        offer = to_choose_from({f"if {likely.sample[0]} alone names the tasks": [schema]})
+        raise DataError("\n".join([doubt, *offer]))
+    return ProposedSchemas((schema,), files, (LAYOUT,))
+
+
+def _for_request(schema: Schema, request: ReadRequest) -> Schema:
+    """Add what the user has said."""
     if request.kind == "numbers" and schema.answer:
         regexes = tuple((key.replace("answer", "number"), one) for key, one in schema.extract)
         schema = schema._replace(answer=(), number=schema.answer, extract=regexes)
     if request.parts[0].sample:
         schema = schema._replace(extract=tuple(one for one in schema.extract if one[0] != "sample"))
-    labels = files.truth and files.place_of(files.truth.path)
-    schema = request.parts[0].over(Schema(labels=labels, classes=files.classes).over(schema))
-    return ProposedSchemas((schema,), files, (LAYOUT,))
+    return request.parts[0].over(schema)
 
 
 def _only(
@@ -217,11 +230,7 @@ class _FullExport:
                 place,
                 text_of(task.get("id")),
                 text_of(user[inner] if isinstance(user := work.get(who), dict) else user),
-                {
-                    f"data/{key}": cell
-                    for data in _records([task["data"]])
-                    for key, cell in data.items()
-                },
+                dict(_leaves("data", task["data"])),
                 _results_in(work),
             )
             for place, task, work in works
@@ -231,6 +240,10 @@ class _FullExport:
         self.annotator = f"{self._list}/{who}" + f"/{inner}" * bool(users) if are_named else None
         if not are_named and len(tables) == 1:
             self._list = f"{name}/{{model}}"
+
+    def data(self, sample: Schema) -> set[str]:
+        """Return the fields that have the tasks' data."""
+        return {path for one in self.annotations for path in one.fields}
 
     def controls(self, sample: Schema) -> list[_Control]:
         """Return the controls that have a result."""
@@ -250,6 +263,14 @@ class _FullExport:
                 keys = keys._replace(classes=_classes(_entries(kind, answers)))
             controls.append(_Control(name, kind, keys if path else None))
         return controls
+
+
+def _leaves(path: str, node: object) -> Iterator[tuple[str, object]]:
+    if not isinstance(node, dict | list):
+        yield path, node
+        return
+    for key, child in node.items() if isinstance(node, dict) else enumerate(node):
+        yield from _leaves(f"{path}/{key}", child)
 
 
 def _results_in(work: _Record) -> dict[str, tuple[str, list[_Record]]]:
@@ -311,6 +332,21 @@ class _FlatExport:
             for row in _rows_of(table)
             if text_of(row.get("annotation_id"))
         ]
+
+    def data(self, sample: Schema) -> set[str]:
+        """Return the columns that are always filled, and alike in all annotations of a task.
+
+        If each task has one annotation, the controls are told by the rows that ``sample`` pairs.
+        """
+        tasks = {(one.table, one.task) for one in self.annotations}
+        names = set()
+        for name in self.annotations[0].fields:
+            cells = {(a.table, a.task, text_of(a.fields.get(name))) for a in self.annotations}
+            if len(cells) == len(tasks) and all(text for *_, text in cells):
+                names.add(name)
+        controls = self.controls(sample) if len(tasks) == len(self.annotations) else []
+        answers = [one for one in controls if one.kind not in ("textarea", "free text")] or controls
+        return names - {one.name for one in answers}
 
     def controls(self, sample: Schema) -> list[_Control]:
         """Return the columns that can be controls, since they do not merely describe a task."""
@@ -376,41 +412,95 @@ def _sample_of(annotation: _Annotation, keys: Schema) -> str:
     """Return the name that the ``sample`` and ``extract`` of a schema give to a task."""
     if keys.sample in ((), ("id",)):
         return annotation.task or repr(annotation.fields)
-    text = text_of(annotation.fields.get(keys.sample[0]))
-    return match[1] if keys.extract and (match := re.search(_FILE_NAME, text)) else text
+    leaves = dict(leaf for field in annotation.fields.items() for leaf in _leaves(*field))
+    regex = dict(keys.extract).get("sample", "(?s)(.*)")
+    return ", ".join(_part(regex, leaves.get(path)) for path in keys.sample)
 
 
-def _sample_keys(annotations: Sequence[_Annotation]) -> Schema:
-    """Name the samples by ``id``, unless the exports number the same tasks differently.
+def _part(regex: str, cell: object) -> str:
+    return match[1] if (match := re.search(regex, text_of(cell))) else ""
 
-    They do if each annotator has a project of her own.  The tasks' data then names them.
+
+def _has_two_votes(form: _FullExport | _FlatExport, keys: Schema) -> bool:
+    return len({_sample_of(one, keys) for one in form.annotations}) < len(form.annotations)
+
+
+def _sample_keys(form: _FullExport | _FlatExport, title: str) -> tuple[Schema, Schema]:
+    """Name the samples so that two tasks are one only if all their data agree.
+
+    The ``id`` does so, unless the exports are of projects that number their tasks differently.
+
+    Returns:
+        These keys, and the single field by which the exports have most tasks in common.
+
+    Raises:
+        DataError: no field tells the tasks apart.
     """
-    by_id = Schema(sample=("id",) * all(one.task for one in annotations))
-    tasks = [*{(one.table, _sample_of(one, by_id)): one for one in annotations}.values()]
+    by_id = Schema(sample=("id",) * all(one.task for one in form.annotations))
+    tasks = [*{(one.table, _sample_of(one, by_id)): one for one in form.annotations}.values()]
     if len({one.table for one in tasks}) < 2:
-        return by_id
-    rivals = []
-    for keys in _data_keys(tasks):
+        return by_id, by_id
+    likely = _likeliest_key(tasks, by_id)
+    names = form.data(likely)
+    data = [
+        {
+            path: text
+            for name in one.fields
+            if name in names
+            for path, cell in _leaves(name, one.fields[name])
+            if (text := _part(_WITHOUT_UPLOAD, cell))
+        }
+        for one in tasks
+    ]
+    if by_id.sample and _ids_follow_data(tasks, data):
+        return by_id, likely
+    if not (paths := _telling_paths(tasks, data)):
+        raise DataError(f"{title}, but the exports have different fields of data; give a schema")
+    return Schema(sample=paths, extract=(("sample", _WITHOUT_UPLOAD),)), likely
+
+
+def _likeliest_key(tasks: Sequence[_Annotation], by_id: Schema) -> Schema:
+    counts = {}
+    for name, cell in tasks[0].fields.items():
+        is_file = _FILE.fullmatch(text_of(cell)) is not None
+        keys = Schema(sample=(name,), extract=(("sample", _FILE_NAME),) * is_file)
         names = [(one.table, _sample_of(one, keys)) for one in tasks]
         if all(name for _, name in names) and 10 * len({*names}) > 9 * len(names):
-            rivals.append((len({name for _, name in names}), keys))
-    if not rivals:
-        return by_id
-    _, best = min(rivals, key=lambda rival: rival[0])  # It has the most samples in common.
-    pairs = {(_sample_of(one, by_id), _sample_of(one, best)) for one in tasks}
-    numbers, names_of_data = (len({pair[side] for pair in pairs}) for side in (0, 1))
-    # A text that is imported twice has two numbers, in every export.
-    in_one = max(Counter(one.table for one in tasks).values())
-    is_same = len(pairs) == numbers and numbers in (names_of_data, in_one)
-    return by_id if is_same and by_id.sample else best
+            counts[keys] = len({name for _, name in names})
+    best = min(counts, key=counts.__getitem__, default=by_id)
+    return best if counts.get(best, 0) < len(tasks) else by_id
 
 
-def _data_keys(tasks: Sequence[_Annotation]) -> Iterator[Schema]:
-    for name, cell in tasks[0].fields.items():
-        if not isinstance(_parsed(cell), list | dict):
-            yield Schema(sample=(name,))
-            if all(_FILE.fullmatch(text_of(one.fields.get(name))) for one in tasks):
-                yield Schema(sample=(name,), extract=(("sample", _FILE_NAME),))
+def _ids_follow_data(tasks: Sequence[_Annotation], data: Sequence[Mapping[str, str]]) -> bool:
+    """Return whether each id has the same data everywhere, and equal data has a common id.
+
+    A text that is imported twice has two ids, in every export.
+    """
+    ids: dict[frozenset[tuple[str, str]], dict[str, set[str]]] = {}
+    for task, own in zip(tasks, data, strict=True):
+        ids.setdefault(frozenset(own.items()), {}).setdefault(task.table, set()).add(task.task)
+    counts = [len(set[str]().union(*by_table.values())) for by_table in ids.values()]
+    longest = [max(map(len, by_table.values())) for by_table in ids.values()]
+    return counts == longest and sum(counts) == len({task.task for task in tasks})
+
+
+def _telling_paths(
+    tasks: Sequence[_Annotation], data: Sequence[Mapping[str, str]]
+) -> tuple[str, ...]:
+    """Return a few paths that all exports have, and that tell apart tasks with different data."""
+    users = {(task.table, path) for task, own in zip(tasks, data, strict=True) for path in own}
+    tables = {task.table for task in tasks}
+    paths = [*dict.fromkeys(path for own in data for path in own)]
+    paths = [path for path in paths if all((table, path) in users for table in tables)]
+
+    def count(chosen: Sequence[str]) -> int:
+        return len({tuple(map(own.get, chosen)) for own in data} - {(None,) * len(chosen)})
+
+    chosen: list[str] = []
+    for path in sorted(paths, key=lambda path: -count([path])):
+        if count([*chosen, path]) > count(chosen):
+            chosen.append(path)
+    return (*chosen,) if count(chosen) == len({frozenset(own.items()) for own in data}) else ()
 
 
 def _voter_keys(form: _FullExport | _FlatExport, sample: Schema, files: GivenFiles) -> Schema:
@@ -478,13 +568,9 @@ def _chosen(
             f"{', '.join(_VOTES)} for a whole task"
         )
     if len(usable) > 1:
-        lines = [
-            f"{title}, with several questions: {listed(usable)}.",
-            f"Choose a schema, and {how_to_give()}:",
-        ]
-        for one in usable[:10]:
-            lines += ["", f"# for {one.name}", *written([_joined(one, base)])]
-        raise DataError("\n".join(lines))
+        offers = {f"for {one.name}": [_joined(one, base)] for one in usable[:10]}
+        doubt = f"{title}, with several questions: {listed(usable)}."
+        raise DataError("\n".join([doubt, *to_choose_from(offers)]))
     if rest := [one for one in wanted if one is not usable[0]]:
         files.warnings.append(f"the vote is on {usable[0].name}, and not on {listed(rest)}")
     return usable[0]

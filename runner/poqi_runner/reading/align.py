@@ -122,9 +122,11 @@ def _numbered(models: Sequence[ModelAnswers]) -> tuple[Sequence[Hashable], list[
     numbers: dict[str, int] = {}
     names: list[Hashable] = []
     lookups = {}
+    are_exact = all(one.has_exact_samples for one in models)
     for key in sorted(lists, key=lambda key: sets[key] != known):
         own = texts[key]
-        if 2 * len(sets[key] & known) < len(own) and (spelled := same_samples(own, [*known])):
+        is_other = not are_exact and 2 * len(sets[key] & known) < len(own)
+        if is_other and (spelled := same_samples(own, [*known])):
             own = [spelled[text] for text in own]
         for text, value in zip(own, lists[key], strict=True):
             if text not in numbers:

@@ -41,6 +41,7 @@ class ModelAnswers:
         samples: the name of each row's sample; None if the rows are only counted.
         has_sample_rows: True if the answers are from a table with one row for each sample, in which
             cells say who has answered.  ``samples.values`` then has all rows, in their order.
+        has_exact_samples: True if other spellings of the names are other samples.
         complete: False if only the best classes of each sample have scores.
         path: the file; None for an object in Python.
         alias: a second name by which options can select the model, such as its column.
@@ -65,6 +66,7 @@ class ModelAnswers:
     unread: int = 0
     doubtful: int = 0
     has_sample_rows: bool = False
+    has_exact_samples: bool = False
 
     @property
     def array(self) -> AnyArray:

@@ -2,7 +2,6 @@
 
 import csv
 import json
-from ast import literal_eval
 from collections.abc import Callable
 from pathlib import Path
 from random import Random
@@ -10,7 +9,7 @@ from typing import Any
 
 import pandas as pd
 import pytest
-from read_files import models_in, refusal_of, report_on, vote_and_warnings, vote_on
+from read_files import models_in, offered_for, refusal_of, report_on, vote_and_warnings, vote_on
 
 Task = dict[str, Any]
 
@@ -149,10 +148,8 @@ def test_the_user_chooses_among_several_questions(form: str, tmp_path: Path) -> 
         )
 
     path = exported(tasks_of(answer), tmp_path, form)
-    with pytest.raises(ValueError, match="several questions") as question:
-        vote_on(path)
-    offered = [line[7:] for line in str(question.value).splitlines() if line.startswith("schema=")]
-    found = [vote_on(path, schema=literal_eval(keys)).answers.tolist() for keys in offered]
+    offered = offered_for(path, "several questions")
+    found = [vote_on(path, schema=keys).answers.tolist() for keys in offered]
     assert sorted(found) == sorted([MAJORITY, ["SML"[number] for number in TRUE]])
     assert report_on(path, "--usecols", "size")["samples"] == len(TRUE)
 
@@ -189,6 +186,42 @@ def test_exports_of_different_tasks_are_parts(form: str, tmp_path: Path) -> None
     exported(tasks_of()[10:], tmp_path, form, "second")
     assert answers_in(tmp_path) == MAJORITY
     assert sorted(vote_on(tmp_path).nodes) == [*"123"]
+
+
+BATCHES: dict[str, Callable[[int, int], Task]] = {
+    "row": lambda batch, row: {"row": row, "text": f"report {batch} {row}"},
+    "folder": lambda batch, row: {"image": f"/data/local-files/?d=day{batch}/{row}.jpg"},
+    "address": lambda batch, row: {"image": f"s3://day{batch}/upload/{row}.jpg"},
+    "day": lambda batch, row: {"row": row, "day": f"day {batch}"},
+    "pair": lambda batch, row: {"query": f"q{row // 4}", "page": f"p{row % 4 + 4 * batch}"},
+    "nested": lambda batch, row: {"row": row, "chat": [{"text": f"hello {batch} {row}"}] * 2},
+    "upload": lambda batch, row: {"image": f"/data/upload/1/{row:08x}-{row}.png", "day": batch},
+}
+
+
+@FORMS
+@pytest.mark.parametrize("data", BATCHES)
+def test_tasks_are_one_only_if_all_their_data_agree(form: str, data: str, tmp_path: Path) -> None:
+    """Two teams label a batch each, and a third export has more votes on the first batch."""
+    for name, batch, team in ("a", 0, (1, 2)), ("b", 1, (4, 5, 6)), ("c", 0, (9,)):
+        tasks = tasks_of(lambda n, batch=batch: choice((n + batch) % 3), team)
+        for row, task in enumerate(tasks):
+            task["id"] += 100 * batch * (data in ("row", "folder")) + (name == "c")
+            task["data"] = BATCHES[data](batch, row)
+        exported(tasks, tmp_path, form, name)
+    assert answers_in(tmp_path) == MAJORITY + [CLASSES[(number + 1) % 3] for number in TRUE]
+    assert {*vote_on(tmp_path).cast} == {3}
+
+
+@FORMS
+def test_the_user_says_whether_files_in_other_folders_are_one(form: str, tmp_path: Path) -> None:
+    for user, name in enumerate(["ann", "bob", "eve"]):
+        tasks = tasks_of(users=(user,))
+        for row, task in enumerate(tasks):
+            task["data"] = {"image": f"/home/{name}/{row}.png"}
+        exported(tasks, tmp_path, form, name)
+    (together,) = offered_for(tmp_path, "no task has the same data in two exports")
+    assert vote_on(tmp_path, schema=together).answers.tolist() == MAJORITY
 
 
 def test_exports_in_python() -> None:

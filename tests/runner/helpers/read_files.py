@@ -2,10 +2,14 @@
 
 import io
 import json
+import re
 import warnings
+from ast import literal_eval
 from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
 from typing import Any
+
+import pytest
 
 import poqi
 from poqi.main import main
@@ -22,6 +26,13 @@ def vote_and_warnings(answers: object, **arguments: object) -> tuple[poqi.Agreem
 def vote_on(answers: object, **arguments: object) -> poqi.Agreement:
     """Call ``poqi.agree``, whatever it warns of."""
     return vote_and_warnings(answers, **arguments)[0]
+
+
+def offered_for(answers: object, doubt: str = "", **arguments: object) -> list[dict[str, Any]]:
+    """Return the schemas that ``poqi.agree`` offers in a question about ``doubt``."""
+    with pytest.raises(ValueError, match=doubt or None) as question:
+        vote_on(answers, **arguments)
+    return [*map(literal_eval, re.findall("^schema=(.*)", str(question.value), re.M))]
 
 
 def true_labels(answers: object, truth: Path | None = None, **arguments: object) -> list[int]:
