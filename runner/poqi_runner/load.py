@@ -22,7 +22,6 @@ from poqi_runner.formats.table import Table
 from poqi_runner.guessing.attempts import guessed
 from poqi_runner.guessing.entries import descriptions_among, table_of_entries, voters_called_true
 from poqi_runner.guessing.label_studio import are_tasks
-from poqi_runner.guessing.parts import pattern_of, with_ignored
 from poqi_runner.kinds.assembly import Found, assembled, no_vote_for
 from poqi_runner.kinds.boxes.tables import has_boxes
 from poqi_runner.kinds.checks import check_size_of_tables
@@ -35,9 +34,10 @@ from poqi_runner.models.tables import described, files_of
 from poqi_runner.reading.containers import ALL_MODELS, by_model, table_of_all, tables_of_models
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.file_names import files_named, warnings_about_names
+from poqi_runner.reading.file_patterns import pattern_of, with_ignored
 from poqi_runner.reading.files import GivenFiles, files_in, options_for, root_of
 from poqi_runner.reading.paths import with_counted_models
-from poqi_runner.reading.request import ReadProgress, ReadRequest, column_of_models, unwatched
+from poqi_runner.reading.request import ReadProgress, ReadRequest, unwatched
 from poqi_runner.reading.schema import SCHEMA_FILE, GivenSchema, Schema, schemas_of
 
 Networks: TypeAlias = (
@@ -208,8 +208,8 @@ def _read_tables(files: GivenFiles, request: ReadRequest, unread: int = 0) -> Lo
 
 def _with_files(schema: Schema, files: GivenFiles, request: ReadRequest) -> Schema:
     """Fill into a user's schema what she has left to the folder: the files, and the true labels."""
-    if not schema.model and (column := column_of_models(request.models_in)) is not None:
-        schema = schema._replace(model=(column,))
+    if not schema.model and request.model_col is not None:
+        schema = schema._replace(model=(request.model_col,))
     if len(files.tables) == 1:
         schema = with_counted_models(schema, files.tables[0])
     if files.truth is not None:

@@ -1,17 +1,20 @@
 """Read tables without a schema: propose one, check what it reads, and else ask the user."""
 
+from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 
-from poqi_runner.errors import AmbiguousKindError, DataError
-from poqi_runner.formats.coded import text_of
-from poqi_runner.guessing.evidence import checked, with_result_checked
+from poqi_common.words import counted
+from poqi_runner.errors import DataError
+from poqi_runner.formats.table import Table
+from poqi_runner.guessing.evidence import checked
 from poqi_runner.guessing.guess import understood
 from poqi_runner.guessing.label_studio import proposed_for_exports
-from poqi_runner.guessing.layout import Choice, Hints, LayoutError
+from poqi_runner.guessing.layout import LayoutError, Rival, TableLayout
 from poqi_runner.guessing.plain import plain_schemas
-from poqi_runner.guessing.proposal import ProposedSchemas, propose
-from poqi_runner.guessing.questions import asked, asked_for_kind, with_way_forward
-from poqi_runner.guessing.truth import find_truth
+from poqi_runner.guessing.proposal import propose
+from poqi_runner.guessing.questions import as_question, asked
+from poqi_runner.guessing.rivals import crowd_in, other_fields
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.answers import ModelAnswers
@@ -19,6 +22,10 @@ from poqi_runner.reading.containers import value_column
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.schema import Schema
+
+_MOST_OFFERS = 8
+"""Maximum number of readings that are tried for a question."""
 
 
 def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedAnswers:
@@ -28,51 +35,59 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
         DataError: no schema fits, or only the user can choose one.
     """
     if (export := proposed_for_exports(files, request)) is not None:
-        return _exported(export, request)
+        # The fields of a known tool are documented, so no check is needed.
+        return _with_guess(assembled(export, request))
+    found = None
     try:
-        return _without_asking(files, request, unread)
-    except LayoutError as question:
-        raise asked(str(question), question.table, files) from None
-    except AmbiguousKindError as question:
-        raise asked_for_kind(question, files) from None
+        found, is_open = _inferred(files, request)
+        found = found._replace(unread=unread if found.is_guess else 0)
+        reading = checked(found, request) if is_open else assembled(found, request)
     except DataError as error:
-        raise error if request.kind else with_way_forward(error, files) from None
+        question = as_question(error, files, request.kind)
+        if not isinstance(question, LayoutError):
+            raise question from None
+        rivals, guess = [*question.rivals], found.schemas if found else ()
+        if found and guess and not (rivals and question is error):
+            rivals += other_fields(found)
+        if not any(part.model for part in guess) and (crowd := crowd_in(question.table.scalars)):
+            rivals = [*rivals, *crowd.rivals(files)] if found else [*crowd.rivals(files), *rivals]
+        offers = _offers(rivals, files, request)
+        raise asked(str(question), question.table, files, offers) from None
+    return _with_guess(reading) if found.is_guess else reading
 
 
-def _exported(export: ProposedSchemas, request: ReadRequest) -> LoadedAnswers:
-    """Read what a known tool has exported.  Its fields are documented, so no check is needed."""
-    schemas, files, layouts = export
-    found = Found(*select(schemas, files.tables), files, schemas, layouts, find_truth)
-    reading = assembled(found, request)
-    if len(found.models) == 1:
-        path = files.tables[0].path
-        reading = reading.with_warning(f"{path} has only one annotator, so nothing is voted on")
+def _with_guess(reading: LoadedAnswers) -> LoadedAnswers:
     return replace(reading, answers=reading.answers._replace(guess=understood(reading)))
 
 
-def _without_asking(files: GivenFiles, request: ReadRequest, unread: int) -> LoadedAnswers:
-    """Read by the likeliest layout; in a data frame, that is a model in each column."""
-    try:
-        return _inferred(files, request, unread)
-    except LayoutError as question:
-        table, layouts = question.table, question.layouts
-        is_frame = not table.is_file and len(files.models) == 1
-        if not (is_frame and layouts and layouts[0].models_in == "columns"):
-            raise
-        # The order of the columns must not choose between two groups of voters.
-        if any(0 < len(layouts[0].voters) <= len(other.voters) for other in layouts[1:]):
-            raise
-    # By the convention of data frames each column is a variable, so the doubt is only a warning.
-    others = " or ".join(layout.description for layout in layouts[1:])
-    return _inferred(files, request, unread, Choice(table, layouts[0])).with_warning(
-        f"each column is a model, but the table could also have {others}; if so, give a schema"
-    )
+def _offers(
+    rivals: Sequence[Rival], files: GivenFiles, request: ReadRequest
+) -> dict[str, tuple[Schema, ...]]:
+    """Complete each reading to schemas, and return those that work by their captions."""
+    offers: dict[str, tuple[Schema, ...]] = {}
+    for rival in rivals[:_MOST_OFFERS]:
+        own = request._replace(
+            settings=rival.keys.over(request.settings),
+            models_in=rival.models_in or request.models_in,
+            usecols=rival.usecols or request.usecols,
+            first=None,
+        )
+        with suppress(DataError):
+            if schemas := tuple(one.over(own.parts[0]) for one in rival.schemas):
+                found = Found(*select(schemas, files.tables, files.failed), files, schemas)
+            else:
+                found, _ = _inferred(files, own, choice=rival.choice)
+            reading = assembled(found, own)
+            size = f"{counted(len(reading.sources), 'model')}, {counted(reading.samples, 'sample')}"
+            if reading.schemas and reading.schemas not in offers.values():
+                offers[f"{rival.caption}: {size}"] = reading.schemas
+    return offers
 
 
 def _inferred(
-    files: GivenFiles, request: ReadRequest, unread: int = 0, choice: Choice | None = None
-) -> LoadedAnswers:
-    """Read tables by the schemas that inference proposes.
+    files: GivenFiles, request: ReadRequest, choice: tuple[Table, TableLayout] | None = None
+) -> tuple[Found, bool]:
+    """Select the answers by inferred schemas; also return whether the guess needs a check.
 
     Raises:
         LayoutError: only the user can settle the layout.
@@ -96,35 +111,18 @@ def _inferred(
             place: [ModelAnswers(place, fault=str(error))] for place, error in files.failed.items()
         }
         models = [model for table in files.tables for model in own[table.place]]
-        return assembled(Found(models, {}, files), request)
-    hints = Hints(
-        next(iter(settings.sample), None),
-        settings.truth,
-        request.usecols,
-        request.models_in or next(iter(settings.model), None),
-        kind,
-        tuple(map(text_of, request.classes or settings.classes)),
-    )
+        return Found(models, {}, files), False
+    hints = request._replace(models_in=request.models_in or next(iter(settings.model), None))
     try:
-        proposal = propose(replace(files, models=rest), settings, hints, choice)
+        found = propose(replace(files, models=rest), hints, choice)
     except DataError as error:
         if len(own) <= len(rest):
             raise
         # The few tables among the lists of most models cannot stop the vote.
         return _inferred(replace(files, failed=dict.fromkeys(rest, error) | files.failed), request)
-    models, used = select(proposal.schemas, proposal.files.tables, proposal.files.failed)
     if own:
-        own |= {model.name: [model] for model in models}
+        own |= {model.name: [model] for model in found.models}
         for place in rest.keys() - own.keys():
             own[place] = [ModelAnswers(place, fault=f"{place} has several answers for each sample")]
-        models = [model for table in files.tables for model in own.get(table.place, ())]
-    found = Found(
-        models, used, proposal.files, proposal.schemas, proposal.layouts, find_truth, unread
-    )
-    if len(own) > len(rest):
-        reading = assembled(found, request)
-    elif request.usecols:
-        reading = with_result_checked(found, assembled(found, request), request)
-    else:
-        reading = checked(found, request)
-    return replace(reading, answers=reading.answers._replace(guess=understood(reading)))
+        found = found._replace(models=[m for one in files.tables for m in own.get(one.place, ())])
+    return found, len(own) <= len(rest)

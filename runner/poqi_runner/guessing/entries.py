@@ -14,9 +14,11 @@ from statistics import median_low
 import numpy as np
 
 from poqi_runner.errors import setting
-from poqi_runner.formats.coded import Coded, texts_of
-from poqi_runner.formats.table import Column, Table, thinned
-from poqi_runner.guessing.voters import key_pairs
+from poqi_runner.formats.coded import Coded
+from poqi_runner.formats.table import Column, Table
+from poqi_runner.guessing.rivals import crowd_in, has_key_pair
+from poqi_runner.guessing.voters import raw_columns
+from poqi_runner.guessing.votes import cells_of
 from poqi_runner.reading.containers import ALL_MODELS, value_column
 from poqi_runner.reading.names import (
     COSTS,
@@ -41,12 +43,12 @@ _LIKELIER = 3
 """Likelihood ratio from which the answers bear out a name that suggests true labels."""
 
 
-def _columns_of(models: Mapping[str, Table]) -> dict[str, Column]:
+def _columns_of(models: Mapping[str, Table], *, with_lists: bool = False) -> dict[str, Column]:
     """Return the entries as columns, if all are flat and have the same rows; else nothing."""
     columns = {}
     for name, table in models.items():
         column = value_column(table)
-        if column is None or len(column.shape) > 1 or column.is_nested:
+        if column is None or not (with_lists or column.name in table.scalars):
             return {}
         columns[name] = replace(column, name=name)
     first, *others = models.values()
@@ -63,15 +65,14 @@ def _have_same_rows(one: Table, other: Table) -> bool:
 
 def table_of_entries(models: Mapping[str, Table], request: ReadRequest) -> Table | None:
     """Return the entries as one table if some of them are evidently not models; else None."""
-    columns = _columns_of(models)
-    if not columns:
+    columns = _columns_of(models, with_lists=True)
+    flat = Table(Path(), (*columns.values(),)).scalars
+    is_said = not {*request.parts[0].keys}.isdisjoint(flat)
+    if not flat or (not is_said and _are_all_referred_to(columns, request)):
         return None
-    is_said = not {*request.parts[0].keys}.isdisjoint(columns)
-    if not is_said and _are_all_referred_to(columns, request):
-        return None
-    if not (
-        is_said or _has_truth(models, request) or _has_id_or_cost(columns) or _is_long(columns)
-    ):
+    has_others = flat == columns and (is_said or _has_truth(models, request))
+    has_others = has_others or (flat == columns and _has_id_or_cost(flat))
+    if not (has_others or _is_long(flat) or raw_columns(flat)):
         return None
     index = [one for one in next(iter(models.values())).columns[:-1] if one.name not in columns]
     given_names = {name: name for name in columns}
@@ -118,7 +119,7 @@ def _is_hardly_outvoted(name: str, models: Mapping[str, Table]) -> bool:
 
     So it is with the true labels, since two models seldom make the same mistake.
     """
-    cells = {key: _cells(column) for key, column in _columns_of(models).items()}
+    cells = {key: cells_of(column) for key, column in _columns_of(models).items()}
     rows = [row for row in zip(cells.pop(name), *cells.values(), strict=True) if all(row)]
     split = [row for row in rows if len({*row}) == 2]
     outvoted = sum(row.count(row[0]) == 1 for row in split)
@@ -141,8 +142,9 @@ def _is_long(columns: Mapping[str, Column]) -> bool:
     # Models with probabilities can well be called "model" and "text".
     keys = {name: one for name, one in columns.items() if not _has_floats(one)}
     if any(map(is_model, keys)) and any(map(names_samples, keys)):
-        return len(_foreign(columns)) > 1 or any(key_pairs(keys, collisions=1))
-    return any(key_pairs(keys))
+        return len(_foreign(columns)) > 1 or has_key_pair(keys, keys, least=1)
+    voters = [*keys.keys() - _foreign(keys)]
+    return has_key_pair(keys, keys) or crowd_in(keys, voters) is not None
 
 
 def _has_floats(column: Column) -> bool:
@@ -202,19 +204,8 @@ def _beside_scores(models: Mapping[str, Table]) -> list[str]:
     return [name for name in flat if called_true([name]) or names_samples(name)]
 
 
-def _cells(column: Column) -> list[str]:
-    """Return up to 1,000 cells of a column in lower case."""
-    held = column.held
-    cells = (
-        Coded(held.values, thinned(held.codes))
-        if isinstance(held, Coded)
-        else Coded.of(thinned(held))
-    )
-    return [text.casefold() for text in texts_of(cells)]
-
-
 def _values(columns: Mapping[str, Column]) -> dict[str, set[str]]:
-    return {name: {*_cells(column)} - {""} for name, column in columns.items()}
+    return {name: {*cells_of(column)} - {""} for name, column in columns.items()}
 
 
 def _foreign(columns: Mapping[str, Column]) -> set[str]:
@@ -231,7 +222,7 @@ def _foreign(columns: Mapping[str, Column]) -> set[str]:
 
 def _often_agrees(name: str, columns: Mapping[str, Column]) -> bool:
     """Return whether a column has another's answer in many rows, as even a wordy model does."""
-    others = [_cells(column) for other, column in columns.items() if other != name][:20]
-    cells = _cells(columns[name])
+    others = [cells_of(column) for other, column in columns.items() if other != name][:20]
+    cells = cells_of(columns[name])
     equal = sum(bool(cell) and cell in row for cell, *row in zip(cells, *others, strict=True))
     return 4 * equal >= len(cells)

@@ -1,39 +1,48 @@
-"""The one check that every guess passes.
+"""The one check that every guess passes, and the one rule for when PoQI asks.
 
-A reading needs two models or more, samples that they share, answers that vary, evidence that its
-numbers are scores, and no likelier field left out.  Last, its votes are tested, in
-:mod:`.result`.
+PoQI asks if an objection comes with a second reading, or if the guess leaves nothing to vote on.
+Any other objection is a suspicion: PoQI votes, and warns.
 """
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from functools import reduce
+from pathlib import Path
 from typing import cast
 
 import numpy as np
 
-from poqi_common.words import first_of
+from poqi_common.words import first_of, joined
 from poqi_runner.errors import AmbiguousKindError, DataError, setting
 from poqi_runner.formats.cells import are_integers, as_numbers, decimals
 from poqi_runner.formats.coded import Coded, Indices, objects_of, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Rows, Table, thinned
-from poqi_runner.guessing.layout import LayoutError, Objection
-from poqi_runner.guessing.result import doubts_about
-from poqi_runner.guessing.samples import split_samples
-from poqi_runner.guessing.statistics import compete, constant_sum, kind_of_cells
+from poqi_runner.guessing.layout import LayoutError, Objection, Rival
+from poqi_runner.guessing.rivals import crowd_in, has_key_pair, other_fields
+from poqi_runner.guessing.samples import other_keys
+from poqi_runner.guessing.statistics import (
+    compete,
+    constant_sum,
+    kappa,
+    kind_of_cells,
+    pooled_votes,
+    share_of_others,
+)
 from poqi_runner.guessing.voters import (
+    doubled_voters,
     follows,
     has_lists,
-    keys_as_voters,
+    kappa_of,
     several_voters_in_a_file,
     voters_left_out,
+    without,
 )
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.classes.scores import ONE_NUMBER, looked_at, sum_to
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.answers import ModelAnswers, most
-from poqi_runner.reading.field_list import values_by_path
 from poqi_runner.reading.names import (
     ANSWERS,
     COSTS,
@@ -44,6 +53,7 @@ from poqi_runner.reading.names import (
     words_of,
 )
 from poqi_runner.reading.request import ReadRequest
+from poqi_runner.reading.schema import Schema
 from poqi_runner.votes import SparseVotes
 
 _LONG_TEXT = 12
@@ -58,64 +68,108 @@ _COMPARED = 10_000
 _MOST_MODELS = 30
 """Maximum number of models among which one is looked for that is computed from the others."""
 
+_RARE = 0.1
+"""Share of the votes for other labels than the most frequent one, up to which votes hardly vary."""
+
 
 def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
     """Assemble the answers that inference has found, unless they are in doubt.
 
     Raises:
-        LayoutError: the reading is in doubt.
+        LayoutError: there is a second reading, or nothing to vote on.
         AmbiguousKindError: the answers may be of another kind, such as free texts.
     """
     table = next(table for table in found.files.tables if table.columns)
+
+    def weighed(objections: Iterable[Objection | None]) -> Iterator[str]:
+        for objection in filter(None, objections):
+            if objection.rivals or objection.is_fatal:
+                guess = [Rival("as guessed", found.schemas)] if objection.rivals else []
+                raise LayoutError(objection.reason, table, [*objection.rivals[:5], *guess])
+            yield objection.reason
+
+    is_open = not request.usecols
+    warnings = [*weighed(_about_fields(found, table, request) if is_open else ())]
+    reading = assembled(found, request)
+    warnings += weighed(_about_answers(found, reading, table, request) if is_open else ())
+    if not request.parts[0].sample:
+        warnings += weighed(other_keys(found, reading.samples))
+    return reduce(LoadedAnswers.with_warning, warnings, reading)
+
+
+def _about_fields(found: Found, table: Table, request: ReadRequest) -> Iterator[Objection | None]:
+    """Yield what speaks against the choice of the fields that vote."""
     models = [model for model in found.models if not model.fault]
     _check_texts(models, table, request.kind)
-    _ask(_one_model(found, table) or _likelier_field(found, models), table)
-    warnings = []
+    voters = [model for model in models if model.role == "answer"]
+    steady, (samples, labels) = _steady_voters(voters), pooled_votes(voters)
+    shown = first_of([name for name, key in found.used.items() if key == "answer"], 3)
+    share = share_of_others(labels) if len(labels) >= _FEWEST_SAMPLES else 1
+    # A status such as "rejected" can be more frequent, but then the voters do not agree on it.
+    is_noise = share <= 3 * _RARE and not kappa(samples, labels)
+    is_steady = bool(steady) or share <= _RARE or is_noise
     if not request.models_in:
-        warnings += _weighed(voters_left_out(found, table, request.parts[0].truth), table)
-        warnings += _weighed(several_voters_in_a_file(found), table)
-    if not (request.kind or request.models_in):
-        _ask(_votes_as_scores(found, table), table)
-    reading = assembled(found, request)
+        yield _crowd(found, table)
+    yield _one_model(found, table, request) or _likelier_field(found, models)
+    if is_steady and (rivals := [*other_fields(found, 2 * share_of_others(labels))]):
+        yield Objection(f"the votes in {shown} hardly vary, but another field does", rivals)
+    if not request.models_in:
+        yield voters_left_out(found, table, request.parts[0].truth, is_steady=is_steady)
+        yield several_voters_in_a_file(found)
+    yield doubled_voters(found, table)
+    if steady and (share or _unused(found, table)):
+        yield Objection(f"most voters never vary: {first_of(steady, 5)}; they may not be models")
+    elif is_noise and share <= _RARE and _unused(found, table):
+        yield Objection(f"the votes in {shown} hardly vary; they may not be the answers")
+
+
+def _about_answers(
+    found: Found, reading: LoadedAnswers, table: Table, request: ReadRequest
+) -> Iterator[Objection | None]:
+    """Yield what speaks against the answers that the fields have given."""
+    models = [model for model in found.models if not model.fault]
     if not (request.kind or request.classes or reading.truth):
         if doubt := _not_scores(found, models, table):
             raise AmbiguousKindError(doubt, ("probabilities", "logits", "numbers"))
-    _ask(_computed_model(models) or _no_vote(found, reading, table, request.kind), table)
-    if not request.models_in:
-        _ask(keys_as_voters(found, table), table)
+    yield _computed_model(found, models)
+    yield _no_vote(found, reading, table, request.kind)
     if len(found.models) == 1:
-        return reading.with_warning(f"{table.path} has only one model, so nothing is voted on")
-    if not request.parts[0].sample:
-        warnings += _weighed(split_samples(found, reading.samples), table)
-    return with_result_checked(
-        found, reduce(LoadedAnswers.with_warning, warnings, reading), request
-    )
+        yield Objection(f"{table.path} has only one model, so nothing is voted on")
 
 
-def with_result_checked(
-    found: Found, reading: LoadedAnswers, request: ReadRequest
-) -> LoadedAnswers:
-    """Test the votes that a guess has led to, and add the warnings about them.
+def _steady_voters(models: Sequence[ModelAnswers]) -> list[str]:
+    """Return the voters that never vary, if most do not.  Few answers show nothing."""
+    votes = {one.name: pooled_votes([one])[1] for one in sorted(models, key=lambda m: -m.rows)[:40]}
+    votes = {name: own for name, own in votes.items() if 2 * len(own) >= _FEWEST_SAMPLES}
+    steady = [name for name, own in votes.items() if not share_of_others(own)]
+    return steady if 2 * len(steady) > len(votes) > 1 else []
 
-    Raises:
-        LayoutError: the votes speak against the guess.
+
+def _crowd(found: Found, table: Table) -> Objection | None:
+    """Doubt models in columns, if other columns form a table of tasks by workers.
+
+    Patients by visits form one too.  But there the models in a row agree about as well as the rows
+    of a task do, and so this is only a suspicion.
     """
-    table = next(table for table in found.files.tables if table.columns)
-    for doubt in doubts_about(found, reading, request):
-        reading = reduce(LoadedAnswers.with_warning, _weighed(doubt, table), reading)
-    return reading
-
-
-def _ask(doubt: str, table: Table) -> None:
-    if doubt:
-        raise LayoutError(doubt, table)
-
-
-def _weighed(doubt: Objection | None, table: Table) -> list[str]:
-    """Ask about a doubt that is sure, and return the warning for another."""
-    if doubt and doubt.is_sure:
-        _ask(doubt.reason, table)
-    return [doubt.reason] if doubt else []
+    if any(part.model or part.role != "answer" for part in found.schemas):
+        return None
+    voters = [name for name, key in found.used.items() if key == "answer" and name in table.scalars]
+    if (crowd := crowd_in(table.scalars, voters)) is None:
+        # The numbers of tasks and workers can pass for votes.
+        is_lone = len(found.files.models) == 1 < len(voters)
+        if is_lone and has_key_pair(table.scalars, voters) and not kappa_of(table, voters):
+            return Objection(f"{table.path} may have a row for each answer", is_fatal=True)
+        return None
+    doubt = f"{table.path} may have a row for each {crowd.worker} and {joined(crowd.task)}"
+    # A column that never differs within a task has its true label, and is not a voter.
+    agreed = kappa_of(table, [name for name in voters if crowd.agreement.get(name, 0) < 1])
+    if len(found.files.models) > 1:
+        agreed = max(agreed, kappa(*pooled_votes(found.models)))
+    best = max((crowd.agreement[name] for name in crowd.answers if name in voters), default=0)
+    if 2 * agreed < best or not (agreed or best):
+        return Objection(doubt, [*crowd.rivals(found.files)])
+    advice = f"if these are workers, add {setting('model', crowd.worker)}"
+    return Objection(f"{doubt}; {advice}") if best else None
 
 
 def _says(words: re.Pattern[str], paths: Iterable[str]) -> bool:
@@ -152,52 +206,36 @@ def _check_texts(models: Sequence[ModelAnswers], table: Table, kind: str | None)
         )
 
 
-def _one_model(found: Found, table: Table) -> str:
+def _one_model(found: Found, table: Table, request: ReadRequest) -> Objection | None:
     """Doubt a single model, unless the data has no place for others."""
     if len(found.models) > 1:
-        return ""
+        return None
     (model,), unused = found.models, _unused(found, table)
+    doubt = f"{table.path} seems to have only one model"
     if model.role == "answer":
         has_place = bool(unused) or (not table.has_names and len(table.columns) > 1)
-        has_place = has_place or _has_lists_below(table)
+        has_place = has_place or any(other_fields(found))
     else:
         # Of two fields whose values repeat, one could name the models and one have their answers.
         columns = (table.scalars[name].coded for name in unused if name in table.scalars)
         has_place = sum(1 < len(column.values) < table.rows for column in columns) > 1
         has_place |= any(has_lists(column) for column in table.columns if column.name in unused)
-    return f"{table.path} seems to have only one model" if has_place else ""
+    is_said = request.kind or request.models_in or _says(SCORES, found.schemas[0].scores)
+    if model.role == "scores" and model.array.size and not is_said:
+        rows = looked_at(model.array.reshape(model.rows, -1))
+        if are_integers(rows) and not constant_sum(rows):
+            rival = Rival("if they are votes", keys=Schema(kind="votes"))
+            return Objection(f"{doubt}, but its whole numbers can be votes", [rival])
+    return Objection(doubt, is_fatal=True) if has_place else None
 
 
-def _has_lists_below(table: Table) -> bool:
-    """Return whether a document has a value for each row in nested fields that are not columns."""
-    if not (table.is_file and table.document and isinstance(table.document(), dict)):
-        return False
-    return any("/" in path and len([*cells]) >= table.rows for path, cells in values_by_path(table))
-
-
-def _votes_as_scores(found: Found, table: Table) -> str:
-    """Doubt a single model whose scores are whole numbers, as the votes of several would be."""
-    model, *others = found.models
-    if (
-        others
-        or model.role != "scores"
-        or not model.array.size
-        or _says(SCORES, found.schemas[0].scores)
-    ):
-        return ""
-    rows = looked_at(model.array.reshape(model.rows, -1))
-    if not are_integers(rows) or constant_sum(rows):
-        return ""
-    return f"{table.path} seems to have only one model, but its whole numbers can be votes"
-
-
-def _likelier_field(found: Found, models: Sequence[ModelAnswers]) -> str:
+def _likelier_field(found: Found, models: Sequence[ModelAnswers]) -> Objection | None:
     """Doubt a field if another is called like answers, and has other ones for each model."""
     paths = [path for schema in found.schemas for path in schema.values]
     paths += [path for schema in found.schemas if schema.scores for path in schema.answer]
     taken = [*paths, *(model.alias for model in models)]
     if len(models) < 2 or _says(ANSWERS, taken) or _says(SCORES, taken):
-        return ""
+        return None
     first, *others = sorted(models, key=lambda model: -model.rows)[:5]
     names = [name for name, key in found.used.items() if not key and _says(ANSWERS, [name])]
     # In a table with columns for each model, a single such field can be the true labels.
@@ -206,25 +244,15 @@ def _likelier_field(found: Found, models: Sequence[ModelAnswers]) -> str:
         cells = first.field(name)
         if cells is None or not 1 < len(cells.used) <= max(first.rows // 2, 2):
             continue
-        own = _by_sample(first, name)
-        differs = any(
-            own.get(sample, cell) != cell
-            for model in others
-            for sample, cell in _by_sample(model, name).items()
-        )
-        is_apart = not own.keys() & _by_sample(others[0], name)
-        if (differs or is_apart or (is_wide and first.role == "scores")) and not follows(
-            cells, first
-        ):
-            return f"the answers may be in {name}, and not in {', '.join(paths[:3])}"
-    return ""
-
-
-def _by_sample(model: ModelAnswers, name: str) -> dict[object, str]:
-    """Return the first cells of a field in a model's table, by their samples."""
-    cells = model.field(name)
-    samples = texts_of(model.samples, _COMPARED) if model.samples else range(model.rows)
-    return dict(zip(samples, texts_of(cells, _COMPARED) if cells else (), strict=False))
+        # A field that is the same for all models of each sample describes the sample.
+        own = [replace(one, values=one.field(name) or Coded.of([])) for one in (first, *others)]
+        differs = kappa(*pooled_votes(own)) < 1 or (is_wide and first.role == "scores")
+        if differs and not follows(cells, first):
+            columns = (*names,) if is_wide else (name,)
+            rival = Rival(f"if {name} has the votes", keys=Schema(kind="votes"), usecols=columns)
+            doubt = f"the answers may be in {name}, and not in {', '.join(paths[:3])}"
+            return Objection(doubt, [rival])
+    return None
 
 
 def _is_array(found: Found, table: Table) -> bool:
@@ -237,11 +265,8 @@ def _not_scores(found: Found, models: Sequence[ModelAnswers], table: Table) -> s
     scored = [model for model in models if model.role == "scores" and model.array.ndim == 2]
     paths = [path for schema in found.schemas for path in schema.scores]
     fields = [name for name, key in found.used.items() if key == "scores"]
-    if (
-        not scored
-        or _says(SCORES, fields)
-        or (_is_array(found, table) and not _says(COSTS, fields))
-    ):
+    is_array = _is_array(found, table) and not _says(COSTS, fields)
+    if not scored or is_array or _says(SCORES, fields):
         return ""
     true = [column for name, column in table.scalars.items() if called_true([name])]
     true += found.files.truth.scalars.values() if found.files.truth else ()
@@ -272,24 +297,35 @@ def _look_like_scores(model: ModelAnswers, fields: Sequence[str], *, is_long: bo
     return compete(rows, 0.7) if len(rows) >= _FEWEST_SAMPLES else bool(are_shares)
 
 
-def _computed_model(models: Sequence[ModelAnswers]) -> str:
-    """Doubt a model whose numbers are a mean of those of others, with any weights."""
+def _computed_model(found: Found, models: Sequence[ModelAnswers]) -> Objection | None:
+    """Doubt a model whose numbers are a mean of those of others, with any weights.
+
+    A model can well lie between two close ones, as in a search for a penalty.  Only a mean of three
+    or more that do not follow from each other makes a second reading.
+    """
     if not 2 < len(models) <= _MOST_MODELS or len({model.array.shape for model in models}) > 1:
-        return ""
+        return None
     numbers = np.stack([*map(_some_numbers, models)], axis=1)
     numbers = numbers[(abs(numbers) < 1e100).all(axis=1)]
     for index, model in enumerate(models if len(numbers) >= 4 * len(models) else ()):
         own, others = numbers[:, [index]], np.delete(numbers, index, axis=1)
         if are_integers(own):
             continue
-        weights = np.linalg.lstsq(others, own, rcond=None)[0]
+        weights = np.linalg.lstsq(others, own, rcond=None)[0].ravel()
         rounding = 1.5 * 10.0 ** -min(decimals(own), decimals(others) or 6, 6)
         # Where the others agree, any model looks like their mean.
         apart = (abs(others - own) > 3 * rounding).sum(axis=0).min()
-        is_mean = weights.min() > -0.01 and abs(others @ weights - own).max() <= rounding
-        if is_mean and apart >= 2 * len(models):
-            return f"{model.title} seems to be a mean of other models, and no model itself"
-    return ""
+        is_mean = weights.min() > -0.01 and abs(others @ weights - own.ravel()).max() <= rounding
+        if not is_mean or apart < 2 * len(models):
+            continue
+        doubt = f"{model.title} seems to be a mean of other models, and no model itself"
+        name = model.alias or found.files.place_of(model.path or Path(model.name))
+        parts = others[:, weights > 0.02]
+        least = np.linalg.svd(parts, compute_uv=False).min(initial=np.inf) / len(parts) ** 0.5
+        if parts.shape[1] < 3 or least < max(rounding, 0.02 * own.std()):
+            return Objection(doubt)
+        return Objection(doubt, [without(found, name)])
+    return None
 
 
 def _some_numbers(model: ModelAnswers) -> Rows:
@@ -310,38 +346,41 @@ def _compared_votes(reading: LoadedAnswers) -> tuple[Indices, Indices]:
     return sample, votes[model, sample * step].astype(np.int64)
 
 
-def _no_vote(found: Found, reading: LoadedAnswers, table: Table, kind: str | None) -> str:
-    """Doubt models that share no samples, never agree, never differ, or always answer the same.
+def _no_vote(
+    found: Found, reading: LoadedAnswers, table: Table, kind: str | None
+) -> Objection | None:
+    """Doubt models that share no samples, never agree, or never differ.
 
     Raises:
         AmbiguousKindError: the answers may be free texts.
     """
     if len(reading.sources) < 2 or not reading.has_classes:
-        return ""
+        return None
     sample, label = _compared_votes(reading)
     pairs, counts = np.unique(sample + _COMPARED * label, return_counts=True)
-    agreeing, shared = (
-        len(np.unique(pairs[counts > 1] % _COMPARED)),
-        (np.bincount(sample) > 1).sum(),
-    )
+    agreeing = len(np.unique(pairs[counts > 1] % _COMPARED))
+    shared = (np.bincount(sample) > 1).sum()
     are_many, are_votes = reading.samples >= _FEWEST_SAMPLES, found.models[0].role == "answer"
     values, unused = found.schemas[0].values, _unused(found, table)
     subject = f"the models found in {table.path if len(found.files.tables) < 2 else 'these files'}"
     if len(sample) and 100 * shared <= len(np.unique(sample)) and (are_many or unused):
-        return f"{subject} hardly ever answer the same sample"
+        return Objection(f"{subject} hardly ever answer the same sample", is_fatal=True)
     # Rows of scores are answers, even those of untrained networks.
-    if are_many and are_votes and kind is None and len(found.files.tables) == 1:
-        if 100 * agreeing <= shared and any(" " in str(name) for name in reading.answers.classes):
-            raise AmbiguousKindError(
-                f"{subject} hardly ever give the same answer, word for word", ("texts", "votes")
-            )
-        if 100 * agreeing <= shared:
-            return f"{subject} hardly ever give the same answer"
+    is_lone = are_many and are_votes and kind is None and len(found.files.tables) == 1
+    if is_lone and 100 * agreeing <= shared:
+        doubt = f"{subject} hardly ever give the same answer"
+        if any(" " in str(name) for name in reading.answers.classes):
+            raise AmbiguousKindError(f"{doubt}, word for word", ("texts", "votes"))
+        return Objection(doubt, is_fatal=True)
     is_described = _says(ANSWERS, values) or _says(SCORES, found.used)
-    if are_many and len(np.unique(label)) == 1 and kind is None and not is_described:
-        if unused or (reading.sources[0].kind == "logits" and not _is_array(found, table)):
-            return f"{subject} give one answer to all samples in {', '.join(values[:3])}"
+    if are_many and len(np.unique(label)) == 1 and not (kind or is_described or are_votes):
+        doubt = f"{subject} give one answer to all samples in {', '.join(values[:3])}"
+        if reading.sources[0].kind == "logits" and not _is_array(found, table):
+            raise AmbiguousKindError(doubt, ("logits", "numbers"))
+        if unused:
+            return Objection(doubt)
     is_own = len(found.files.models) > 1 or (bool(found.schemas[0].model) and not is_described)
     if are_votes and unused and is_own and len(pairs) == len(np.unique(sample)):
-        return f"all models have the same answers in {values[0]}, which may be the true labels"
-    return ""
+        doubt = f"all models have the same answers in {values[0]}, which may be the true labels"
+        return Objection(doubt, [*other_fields(found, takes_texts=True)])
+    return None

@@ -17,6 +17,7 @@ from poqi_runner.formats.table import Rows
 from poqi_runner.guessing.statistics import (
     agreement_of_models,
     agreements,
+    are_counts,
     common_variance,
     constant_sum,
 )
@@ -73,6 +74,11 @@ def groupings(
     groups = _with_common_sums(names, rows)
     if fractional:  # Next to fractional columns, all-integer groups are not outputs.
         groups = [group for group in groups if {*group} & {*fractional}]
+    elif is_alone:
+        adding_up = groups
+        groups = [group for group in groups if _are_classes(group, adding_up, names, rows)]
+        if adding_up == [names] and not groups:
+            return
     if groups:
         is_all = sum(map(len, groups)) == len(names)
         yield Grouping(tuple(groups), frozenset({ALL_USED} if is_all else ()))
@@ -109,6 +115,15 @@ def groupings(
         hints = all(MEASURES.search(words_of(name)) for name in others)
         facts = _facts_if_computed(fractional, rows, odd) | _facts_if_opposite(rows[:, ~odd])
         yield Grouping((kept_names,), facts, hints)
+
+
+def _are_classes(group: Names, groups: Sequence[Names], names: Names, rows: Rows) -> bool:
+    """Return whether whole numbers that add up are a model's scores, and not votes."""
+    own = rows[:, _are_in(names, group)]
+    totals = {*own.sum(axis=1).tolist()}
+    if len(group) == len(names):
+        return totals == {1} or are_counts(own)
+    return (len(groups) > 1 and len(totals) == 1) or (len(group) > 2 and are_counts(own))
 
 
 def _without_summaries(names: tuple[str, ...], rows: Rows) -> tuple[str, ...]:

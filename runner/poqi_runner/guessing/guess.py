@@ -1,15 +1,14 @@
 """Show what was understood of the user's data: the schema, three samples, and what is left out."""
 
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 
 import numpy as np
 
-from poqi_common.errors import IN_COMMAND
 from poqi_common.terminal import printable, table
 from poqi_runner.formats.coded import text_of
 from poqi_runner.kinds.numbers.kind import LoadedNumbers
 from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.reading.schema import SCHEMA_FILE, Schema, as_keys, as_toml
+from poqi_runner.reading.schema import Schema, as_keys, how_to_give, written
 from poqi_runner.reading.spelling import without_common_parts
 from poqi_runner.votes import SparseVotes
 
@@ -21,28 +20,6 @@ _MODELS = 6
 
 _WIDTH = 18
 """Number of characters to which a name or an answer is cut."""
-
-
-def written(schemas: Sequence[Schema]) -> list[str]:
-    """Write schemas for the user to edit: as TOML in a command, and else as an argument."""
-    if IN_COMMAND.get():
-        return as_toml(schemas)
-    return [f"schema={as_keys(schemas)!r}"]
-
-
-def how_to_give() -> str:
-    """Say how the user gives a schema that :func:`written` has shown."""
-    if IN_COMMAND.get():
-        return f"save its lines as {SCHEMA_FILE} beside the data, or in a file for --schema"
-    return "pass it as an argument"
-
-
-def to_choose_from(offers: Mapping[str, Sequence[Schema]]) -> list[str]:
-    """Write the lines that offer schemas, each below its caption."""
-    lines = [f"Choose a schema, and {how_to_give()}:"]
-    for caption, schemas in offers.items():
-        lines += ["", f"# {' '.join(caption.split())}", *written(schemas)]
-    return lines
 
 
 def understood(reading: LoadedAnswers) -> str:

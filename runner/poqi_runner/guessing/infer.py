@@ -7,7 +7,6 @@ from typing import NamedTuple
 
 import numpy as np
 
-from poqi_common.words import first_of
 from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import as_numbers, as_text
 from poqi_runner.formats.header import is_unnamed
@@ -16,6 +15,7 @@ from poqi_runner.formats.table import Column, Table, some_rows, thinned
 from poqi_runner.guessing.groups import ALL_USED
 from poqi_runner.guessing.layout import (
     LayoutError,
+    Rival,
     SharedColumns,
     TableLayout,
     paths_of,
@@ -92,20 +92,38 @@ def chosen_layout(shared: SharedColumns) -> TableLayout:
         one for one in candidates if not any(one.facts < other.facts for other in candidates)
     ]
     outcomes: dict[object, TableLayout] = {}
-    for one in sorted(candidates, key=lambda one: (-one.hints, one.width, one.is_partial)):
+    for one in sorted(candidates, key=lambda one: (-one.hints, one.width)):
         outcomes.setdefault(one.outcome, one)
     if not outcomes:
         raise _no_layout_error(first, shared)
     best = next(iter(outcomes.values()))
     tied = [one for one in outcomes.values() if one.hints == best.hints]
-    if len(tied) > 1 and (called := _only_one_called_voters(tied)):
-        return called
-    if len(tied) > 1:
-        layouts = sorted(
-            outcomes.values(), key=lambda one: (-one.hints, one.models_in != "columns")
+    if len(tied) == 1:
+        return best
+    return _only_one_called_voters(tied) or _columns_or_question([*outcomes.values()], shared)
+
+
+def _columns_or_question(layouts: list[TableLayout], shared: SharedColumns) -> TableLayout:
+    """Take a column for each model, with a warning, if the layouts that tie with it are unlikely.
+
+    Raises:
+        LayoutError: another layout is as likely.
+    """
+    layouts.sort(key=lambda one: (-one.hints, one.models_in != "columns"))
+    (best, *others), table = layouts, shared.group[0]
+    is_likeliest = all(one.is_unlikely or one.hints < best.hints for one in others)
+    # By the convention of data frames each column is a variable.  But the order of the columns must
+    # not choose between two groups of voters.
+    if not table.is_file and not any(0 < len(best.voters) <= len(one.voters) for one in others):
+        is_likeliest = True
+    if is_likeliest and best.models_in == "columns" and shared.tables == 1:
+        also = " or ".join(one.caption for one in others[:3])
+        return best._replace(
+            warning=f"each column is a model, but the table could also have {also}; if so, give a "
+            "schema"
         )
-        raise LayoutError(_several_ways(first, layouts), first, layouts[:4])
-    return best
+    rivals = [Rival(f"if it has {one.caption}", choice=(table, one)) for one in layouts]
+    raise LayoutError(f"{table.path} can be read in several ways", table, rivals[:4])
 
 
 def _only_one_called_voters(layouts: Sequence[TableLayout]) -> TableLayout | None:
@@ -115,16 +133,6 @@ def _only_one_called_voters(layouts: Sequence[TableLayout]) -> TableLayout | Non
         return None
     called = {name for name in names if are_called_voters([name])}
     return next((one for one in layouts if {*one.voters} == called), None)
-
-
-def _several_ways(table: Table, layouts: Sequence[TableLayout]) -> str:
-    """Say that layouts are equally likely; if they differ only in their voters, say in which."""
-    doubt = f"{table.path} can be read in several ways"
-    if not all(one.voters for one in layouts):
-        return doubt
-    counts = Counter(name for one in layouts for name in one.voters)
-    disputed = [name for name, count in counts.items() if count < len(layouts)]
-    return f"{doubt}, with or without a vote for {first_of(disputed, 8)}"
 
 
 def _typical(tables: Sequence[Table]) -> Sequence[Table]:
@@ -159,7 +167,7 @@ def _layouts(table: Table, shared: SharedColumns) -> Iterator[TableLayout]:
         yield from layouts_of_labels(table, columns, shared)
         return
     keys = [name for name, cell_kind in shared.cell_kinds.items() if cell_kind != "fraction"][:50]
-    if lists := [one for one in lists if one.cells.dtype.kind not in "UO"]:
+    if lists := [one for one in lists if one.cells.dtype.kind not in "UO" and not _is_choice(one)]:
         yield from layouts_of_arrays(
             table, lists, {name: columns[name].cells for name in keys}, shared
         )
@@ -167,9 +175,11 @@ def _layouts(table: Table, shared: SharedColumns) -> Iterator[TableLayout]:
     others = {name: columns[name].cells for name in keys if shared.fractional or shared.groupings}
     yield from layouts_with_column_for_each_sample(table, shared)
     for grouping in shared.groupings:
-        if not (table.is_file or shared.fractional or grouping.facts or shared.tables > 1):
+        may_be_votes = shared.tables == 1 and not (shared.fractional or grouping.facts)
+        if may_be_votes and not table.is_file:
             continue  # By the convention of data frames, columns of whole numbers are votes.
-        yield from layouts_with_row_for_each_sample(table, grouping, others, shared)
+        for one in layouts_with_row_for_each_sample(table, grouping, others, shared):
+            yield one._replace(is_unlikely=may_be_votes and not one.facts)
     if 1 <= len(shared.fractional) < 4:
         yield from layouts_with_row_for_each_class(table, keys, shared)
     if len(shared.fractional) == 1:
@@ -182,21 +192,34 @@ def _layouts(table: Table, shared: SharedColumns) -> Iterator[TableLayout]:
         yield from layouts_of_labels(table, keys if counts else columns, shared)
 
 
+def _is_choice(column: Column) -> bool:
+    """Return whether each cell of a named column lists a single class number, such as ``[2]``."""
+    is_single = column.shape[1:] == (1,) and column.cells.dtype.kind in "iu"
+    return bool(column.name and is_single and column.cells.max() > 1)
+
+
 def _refuse_counts(table: Table, names: Sequence[str]) -> None:
     """Check that a lone table does not have the counts of anonymous votes.
 
     Raises:
-        LayoutError: it seems to have them.
+        LayoutError: every row adds up as they do; or most do, which leaves two readings.
     """
-    rows = rows_of(table.scalars[name] for name in names)
-    if 1 < (total := constant_sum(rows) or 0) <= _FEW_VOTERS and not any(
-        map(is_model, table.scalars)
-    ):
+    columns = table.scalars
+    rows = rows_of(columns[name] for name in names)
+    if not 1 < (total := constant_sum(rows) or 0) <= _FEW_VOTERS or any(map(is_model, columns)):
+        return
+    if (np.sum([as_numbers(columns[name].cells) for name in names], axis=0) == total).all():
         raise LayoutError(
             f"{table.path} seems to have counts of how often each class was chosen, {total:g} in a "
             "row; counts do not say who gave which vote, and a vote needs each voter's answers",
             table,
         )
+    rivals = [
+        Rival("if it has counts, which are one model's scores", usecols=(*names,)),
+        Rival("if it has a column for each model", keys=Schema(kind="votes"), usecols=(*names,)),
+    ]
+    doubt = f"most rows of {table.path} add up to {total:g}, so it may have counts and not votes"
+    raise LayoutError(doubt, table, rivals)
 
 
 def _layouts_of_votes_in_lists(
@@ -322,9 +345,7 @@ def _with_numbers_of_each_model(table: Table, columns: _ValueColumns) -> Iterato
         counter = columns.counters[0]
         # Row numbers that no model comes near are not answers.
         hints = not _is_near_others(table, counter, others)
-        yield layout(f"a column for each model but {counter}", others, hints)._replace(
-            is_partial=True
-        )
+        yield layout(f"a column for each model but {counter}", others, hints)
 
 
 def _with_numbers_in_one_column(

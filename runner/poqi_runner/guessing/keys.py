@@ -11,7 +11,7 @@ from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import Coded, are_distinct, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Table
-from poqi_runner.guessing.layout import Hints, LayoutError, TableLayout, paths_of
+from poqi_runner.guessing.layout import LayoutError, Rival, TableLayout, paths_of
 from poqi_runner.guessing.statistics import agreement_of_models, kind_of_cells, scores_of
 from poqi_runner.kinds.checks import SIGNIFICANT
 from poqi_runner.reading.answers import ModelAnswers, most
@@ -25,6 +25,7 @@ from poqi_runner.reading.names import (
     role_by_name,
 )
 from poqi_runner.reading.paths import path_of
+from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
 from poqi_runner.reading.spelling import are_consecutive, are_consecutive_in_any_order, file_stem
 
@@ -55,7 +56,7 @@ def key_columns(table: Table, used: Mapping[str, str]) -> list[str]:
 
 
 def with_model_column(
-    layout: TableLayout, table: Table, hints: Hints, *, is_alone: bool
+    layout: TableLayout, table: Table, hints: ReadRequest, *, is_alone: bool
 ) -> TableLayout:
     """Add to a layout the column that says which model each row is from, if there is one.
 
@@ -156,6 +157,10 @@ def _unmarked_model_column(
         f"{table.path} has several rows for one sample, one for each {best}; if these are not "
         "models, keep only the rows that you need",
         table,
+        [
+            Rival(f"if {best} names the models", models_in=best),
+            Rival("if each row is a sample", models_in="files"),
+        ],
     )
 
 

@@ -8,6 +8,7 @@ columns alike.
 
 import json
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -20,14 +21,15 @@ from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.registry import read_tables, stem_of
 from poqi_runner.formats.table import Table
-from poqi_runner.guessing.guess import to_choose_from
-from poqi_runner.guessing.parts import pattern_of, with_ignored
-from poqi_runner.guessing.proposal import ProposedSchemas
+from poqi_runner.guessing.truth import find_truth
+from poqi_runner.kinds.assembly import Found
 from poqi_runner.reading.answers import most
+from poqi_runner.reading.fields import select
+from poqi_runner.reading.file_patterns import pattern_of, with_ignored
 from poqi_runner.reading.files import GivenFiles, has_agreed_labels
 from poqi_runner.reading.names import has_answers
 from poqi_runner.reading.request import ReadRequest
-from poqi_runner.reading.schema import Schema
+from poqi_runner.reading.schema import Schema, to_choose_from
 
 LAYOUT = "an export of Label Studio"
 
@@ -121,8 +123,8 @@ def is_export(table: Table) -> bool:
     return _MARKS.issubset(one.name for one in table.columns) or _is_full(table)
 
 
-def proposed_for_exports(given: GivenFiles, request: ReadRequest) -> ProposedSchemas | None:
-    """Return the schema for exports of Label Studio; None if the tables are something else.
+def proposed_for_exports(given: GivenFiles, request: ReadRequest) -> Found | None:
+    """Select the answers in exports of Label Studio; None if the tables are something else.
 
     Raises:
         DataError: PoQI cannot vote on the annotations, or the user must choose a control or a key.
@@ -155,7 +157,10 @@ def proposed_for_exports(given: GivenFiles, request: ReadRequest) -> ProposedSch
         doubt = f"{title}, but no task has the same data in two exports, so none has two votes."
         offer = to_choose_from({f"if {likely.sample[0]} alone names the tasks": [schema]})
         raise DataError("\n".join([doubt, *offer]))
-    return ProposedSchemas((schema,), files, (LAYOUT,))
+    models, used = select([schema], files.tables)
+    if len(models) == 1:
+        files.warnings.append(f"{tables[0].path} has only one annotator, so nothing is voted on")
+    return Found(models, used, files, (schema,), (LAYOUT,), find_truth)
 
 
 def _for_request(schema: Schema, request: ReadRequest) -> Schema:
@@ -185,13 +190,7 @@ def _only(
         name: [kept[id(one)] for one in own if id(one) in kept]
         for name, own in given.models.items()
     }
-    files = replace(
-        given,
-        models={name: own for name, own in models.items() if own},
-        failed={},
-        left_out=[*given.left_out],
-        warnings=[*given.warnings],
-    )
+    files = replace(given.copy(), models={k: own for k, own in models.items() if own}, failed={})
     for table in others:
         files.leave_out(table.path, str(given.failed.get(table.place, f"it is not {LAYOUT}")))
     return files
@@ -211,14 +210,8 @@ class _FullExport:
             for table in tables
             for task in _records(table.document and table.document())
         ]
-        name = next(
-            (
-                n
-                for n in _LISTS
-                if any(w.get("result") for _, t in tasks for w in _records(t.get(n)))
-            ),
-            _LISTS[0],
-        )
+        lists = ((key, work) for key in _LISTS for _, t in tasks for work in _records(t.get(key)))
+        name = next((name for name, work in lists if work.get("result")), _LISTS[0])
         works = [(place, task, work) for place, task in tasks for work in _records(task.get(name))]
         is_cancelled = any(work.get("was_cancelled") and work.get("result") for *_, work in works)
         self._list = f"{name}/*[was_cancelled!=true]" if is_cancelled else f"{name}/*"
@@ -487,20 +480,15 @@ def _ids_follow_data(tasks: Sequence[_Annotation], data: Sequence[Mapping[str, s
 def _telling_paths(
     tasks: Sequence[_Annotation], data: Sequence[Mapping[str, str]]
 ) -> tuple[str, ...]:
-    """Return a few paths that all exports have, and that tell apart tasks with different data."""
+    """Return one path that all exports have, or all such, to tell apart different data."""
     users = {(task.table, path) for task, own in zip(tasks, data, strict=True) for path in own}
-    tables = {task.table for task in tasks}
-    paths = [*dict.fromkeys(path for own in data for path in own)]
-    paths = [path for path in paths if all((table, path) in users for table in tables)]
-
-    def count(chosen: Sequence[str]) -> int:
-        return len({tuple(map(own.get, chosen)) for own in data} - {(None,) * len(chosen)})
-
-    chosen: list[str] = []
-    for path in sorted(paths, key=lambda path: -count([path])):
-        if count([*chosen, path]) > count(chosen):
-            chosen.append(path)
-    return (*chosen,) if count(chosen) == len({frozenset(own.items()) for own in data}) else ()
+    counts, tables = Counter(path for _, path in users), len({task.table for task in tasks})
+    paths = [path for path in sorted(counts) if counts[path] == tables]
+    distinct = len({frozenset(own.items()) for own in data})
+    for chosen in (*([path] for path in paths), paths):
+        if len({tuple(map(own.get, chosen)) for own in data} - {(None,), ()}) == distinct:
+            return (*chosen,)
+    return ()
 
 
 def _voter_keys(form: _FullExport | _FlatExport, sample: Schema, files: GivenFiles) -> Schema:
@@ -556,15 +544,12 @@ def _chosen(
     # A text area beside other controls is for comments.
     texts = [one for one in usable if one.kind == "textarea"]
     if len(texts) < len(wanted):
-        usable = (
-            texts
-            if texts and request.kind == "texts"
-            else [one for one in usable if one not in texts]
-        )
+        others = [one for one in usable if one not in texts]
+        usable = texts if texts and request.kind == "texts" else others
     if not usable:
-        others = listed([one for one in wanted if not one.keys])
+        refused = listed([one for one in wanted if not one.keys])
         raise DataError(
-            f"{title}, with annotations that PoQI cannot vote on: {others}; it votes on "
+            f"{title}, with annotations that PoQI cannot vote on: {refused}; it votes on "
             f"{', '.join(_VOTES)} for a whole task"
         )
     if len(usable) > 1:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 from typing import NamedTuple
 
+from poqi_common.words import first_of
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
 from poqi_runner.formats.cells import as_text, is_missing
@@ -18,7 +19,7 @@ from poqi_runner.formats.table import Rows, Table, thinned
 from poqi_runner.guessing.groups import Grouping
 from poqi_runner.guessing.statistics import argmax_of, constant_sum
 from poqi_runner.reading.paths import captured, is_pattern, path_of
-from poqi_runner.reading.request import column_of_models
+from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Paths, Schema
 from poqi_runner.reading.spelling import classes_of_labels
 
@@ -27,33 +28,6 @@ ROWS_SUM_UP = "rows sum up"
 
 _MOST_LISTED = 8
 """Number of columns up to which a proposed schema lists them, and does not use a pattern."""
-
-
-class Hints(NamedTuple):
-    """What the user has said about tables, short of where the answers are.
-
-    Attributes:
-        index_col: the column with the sample names.
-        label_col: the column with the true labels.
-        usecols: the columns with outputs.
-        models_in: how the models are told apart.  ``files``, ``columns`` or ``rows`` means that
-            each model has its own files, columns or rows.  ``folder`` means that all files belong
-            to one model.  Any other value is the name of a column that contains the models' names.
-        kind: the kind of the answers, such as ``votes``.
-        labels: the possible labels.
-    """
-
-    index_col: str | None = None
-    label_col: str | None = None
-    usecols: tuple[str, ...] = ()
-    models_in: str | None = None
-    kind: str | None = None
-    labels: tuple[str, ...] = ()
-
-    @property
-    def model_col(self) -> str | None:
-        """The column with the models' names."""
-        return column_of_models(self.models_in)
 
 
 class TableLayout(NamedTuple):
@@ -69,7 +43,8 @@ class TableLayout(NamedTuple):
             row, or else empty.
         width: the number of scores that a model has for a sample.
         is_one_sample: True if the whole table is about one sample, with a row for each class.
-        is_partial: True if it is another layout without some of its columns, and so comes second.
+        is_unlikely: True if it is only a suspicion beside a layout with a column for each model.
+        warning: what the user is told if this layout is chosen.
     """
 
     description: str
@@ -80,7 +55,8 @@ class TableLayout(NamedTuple):
     models_in: str = ""
     width: int = 0
     is_one_sample: bool = False
-    is_partial: bool = False
+    is_unlikely: bool = False
+    warning: str = ""
 
     @classmethod
     def of_scores(
@@ -101,37 +77,42 @@ class TableLayout(NamedTuple):
         return self.outcome if isinstance(self.outcome, tuple) else ()
 
     @property
+    def caption(self) -> str:
+        """A phrase that tells this layout from others of the same table."""
+        return f"the voters {first_of(self.voters, 5)}" if self.voters else self.description
+
+    @property
     def key(self) -> tuple[str, tuple[Schema, ...]]:
         """Key that identifies this layout across tables."""
         return self.description, self.schemas
 
 
-class Choice(NamedTuple):
-    """Answer to a :class:`LayoutError`: the layout of its table, and of those like it."""
+class Rival(NamedTuple):
+    """Another reading of the tables: its ``schemas``, or else what inference needs to find them."""
 
-    table: Table
-    layout: TableLayout
+    caption: str
+    schemas: tuple[Schema, ...] = ()
+    keys: Schema = Schema()
+    models_in: str | None = None
+    usecols: tuple[str, ...] = ()
+    choice: tuple[Table, TableLayout] | None = None
 
 
 class LayoutError(DataError):
-    """Error for tables whose layout only the user can settle.
+    """Error for tables of which ``table`` is one, and whose layout only the user can settle."""
 
-    Attributes:
-        table: one of the tables.
-        layouts: the layouts that fit equally well, if that is the doubt.
-    """
-
-    def __init__(self, message: str, table: Table, layouts: Sequence[TableLayout] = ()) -> None:
+    def __init__(self, message: str, table: Table, rivals: Sequence[Rival] = ()) -> None:
         super().__init__(message)
         self.table = table
-        self.layouts = layouts
+        self.rivals = rivals
 
 
 class Objection(NamedTuple):
-    """Reason to doubt a reading.  PoQI asks if it ``is_sure``, and otherwise warns."""
+    """Reason to doubt a guess; ``is_fatal`` if the guess leaves nothing to vote on."""
 
     reason: str
-    is_sure: bool = True
+    rivals: Sequence[Rival] = ()
+    is_fatal: bool = False
 
 
 @dataclass(frozen=True, eq=False)
@@ -151,7 +132,7 @@ class SharedColumns:
         groupings: the candidate ways to group the columns by model.
     """
 
-    options: Hints
+    options: ReadRequest
     group: Sequence[Table] = ()
     tables: int = 1
     labels: tuple[str, ...] = ()
@@ -168,7 +149,7 @@ class SharedColumns:
             columns = (one for table in self.group for one in table.columns if one.name == name)
             texts = {str(text) for one in columns for text in one.texts.values}
             self._texts[name] = frozenset(
-                text for text in texts if not is_missing(text) or text in self.options.labels
+                text for text in texts if not is_missing(text) or text in self.options.named_answers
             )
         return self._texts[name]
 

@@ -1,26 +1,19 @@
-"""Decide what each file is: a model, a part of one, or something else such as their mean.
-
-The result is said by patterns of files, such as ``{model}_part*.csv``.
-"""
+"""Decide what each file is: a model, a part of one, or something else such as their mean."""
 
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 
 import numpy as np
 
 from poqi_runner.formats.cells import as_text, to_numbers
 from poqi_runner.formats.coded import texts_of
-from poqi_runner.formats.registry import stem_of
 from poqi_runner.formats.table import Table, some_rows, thinned
-from poqi_runner.guessing.keys import possible_samples
+from poqi_runner.guessing.keys import key_columns, possible_samples
 from poqi_runner.guessing.statistics import agreement_of_models, constant_sum, scores_of
 from poqi_runner.kinds.checks import SIGNIFICANT
 from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.files import HAS_AGREED_LABELS, GivenFiles, has_agreed_labels
-from poqi_runner.reading.paths import captured_in_place, is_pattern
-from poqi_runner.reading.schema import Paths
 from poqi_runner.reading.spelling import are_consecutive
 
 _PART = re.compile(
@@ -94,10 +87,8 @@ def are_classes(models: Sequence[ModelAnswers]) -> bool:
 
 def sample_names(model: ModelAnswers, table: Table) -> list[str]:
     """Return the likely names of a model's samples; none if it only has row numbers."""
-    columns = (
-        [model.samples] if model.samples else possible_samples(model, [*table.scalars]).values()
-    )
-    texts = (texts_of(one) for one in columns if not isinstance(one.values[0], float))
+    columns = possible_samples(model, key_columns(table, {})).values()
+    texts = map(texts_of, [model.samples] if model.samples else columns)
     return next((one for one in texts if "." not in one[0][:2] and not are_consecutive(one)), [])
 
 
@@ -118,45 +109,3 @@ def shards(models: Mapping[str, tuple[ModelAnswers, Table]]) -> dict[str, str]:
         if are_apart and not answer_same_samples(parts):
             found |= dict.fromkeys(names, whole)
     return found
-
-
-def pattern_of(table: Table, name: str, files: GivenFiles, inner: str = "*") -> str:
-    """Return the pattern that matches a file, and captures ``name`` as its model.
-
-    The pattern has no ``{model}`` if the file's place does not contain the name.  ``inner`` stands
-    for the stem of a file in a model's folder.
-    """
-    path = Path(table.place)
-    stem = stem_of(path)
-    ending = path.name.removeprefix(stem)
-    if table.place in files.folders:
-        return f"{{model}}{path.parent.name.removeprefix(stem_of(path.parent))}/{inner}{ending}"
-    if inner != "*" or not name or name not in stem:
-        return inner + ending
-    before, _, after = stem.partition(name)
-    return "{model}".join(re.sub(r"\d+", "*", part) for part in (before, after)) + ending
-
-
-def with_ignored(patterns: Paths, own: Sequence[Table], files: GivenFiles) -> tuple[Paths, Paths]:
-    """Return ``(files, ignore)`` by which a schema selects the tables ``own``, and no others."""
-    places = {table.place: table for table in own}
-    known = [*(table.place for table in files.tables), *files.left_out, *files.others]
-    ignore = [
-        p
-        for p in dict.fromkeys(known)
-        if p not in places and captured_in_place(patterns, p) is not None
-    ]
-    is_plain = all(one.startswith("{model}.") and "/" not in one for one in patterns)
-    if (
-        is_plain
-        and len(places) <= len(ignore)
-        and not any(map(is_pattern, places))
-        and len(files.models) > 1
-    ):
-        patterns, ignore = tuple(places), []
-    sheets = [
-        t.sheet
-        for t in files.tables
-        if t.place in places and t.sheet and all(t is not one for one in own)
-    ]
-    return patterns, tuple(dict.fromkeys([*ignore, *sheets]))

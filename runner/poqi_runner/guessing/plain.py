@@ -5,16 +5,15 @@ from collections.abc import Sequence
 import numpy as np
 
 from poqi_runner.errors import DataError, setting
+from poqi_runner.formats.cells import are_integers
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.table import Column, Table
+from poqi_runner.guessing.statistics import are_counts, constant_sum
 from poqi_runner.kinds.classes.scores import are_mostly_tied, axes_of_probabilities, sum_to
 from poqi_runner.reading.answers import most, usual
 from poqi_runner.reading.containers import FIRST_ROWS, is_whole
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.schema import Schema
-
-_FEWEST_COUNTED = 12
-"""Number of samples from which equal totals of whole numbers are not chance."""
 
 
 def plain_schemas(tables: Sequence[Table], kind: str | None) -> list[Schema]:
@@ -70,12 +69,10 @@ def _check_axes(tables: Sequence[Table]) -> None:
                 "sample; give an array (samples, classes) for each model, or use "
                 f"{setting('kind', 'votes')}"
             )
-    rows = np.sort(np.stack([one[:FIRST_ROWS] for one in flat], axis=1), axis=1)
-    # Permuted votes such as (0, 1, 2) and (2, 0, 1) also have equal totals, but are not counts.
-    is_varied = len(flat) > 2 and len(rows) >= _FEWEST_COUNTED and (rows != rows[0]).any()
-    if is_varied and is_whole(rows) and np.ptp(rows.sum(axis=1)) == 0:
+    rows = np.stack([one[:FIRST_ROWS] for one in flat], axis=1).astype(np.float64)
+    if len(flat) > 2 and are_integers(rows) and (constant_sum(rows) or 0) > 1 and are_counts(rows):
         raise DataError(
-            "the numbers of each sample add up to the same total, so they may be counts of how "
+            "the numbers of most samples add up to the same total, so they may be counts of how "
             f"often each class was chosen; use {setting('kind', 'votes')} if each list has the "
             "votes of a model"
         )

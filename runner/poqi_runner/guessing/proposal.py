@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import NamedTuple, cast
+from typing import cast
 
 import numpy as np
 
@@ -19,45 +19,36 @@ from poqi_runner.guessing.keys import (
     sample_columns,
     with_model_column,
 )
-from poqi_runner.guessing.layout import Choice, Hints, LayoutError, SharedColumns, TableLayout
+from poqi_runner.guessing.layout import LayoutError, Rival, SharedColumns, TableLayout
 from poqi_runner.guessing.parts import (
     answer_same_samples,
     are_classes,
-    pattern_of,
     reason_to_leave_out,
     sample_names,
     shards,
     unlike_the_others,
-    with_ignored,
 )
 from poqi_runner.guessing.statistics import argmax_of
+from poqi_runner.guessing.truth import find_truth
+from poqi_runner.kinds.assembly import Found
 from poqi_runner.kinds.boxes.tables import has_boxes, not_for_boxes
 from poqi_runner.kinds.checks import SAME_LABELS
 from poqi_runner.kinds.classes.numbering import is_sentence
 from poqi_runner.kinds.texts.statements import is_refusal
 from poqi_runner.reading.answers import ModelAnswers, most, usual
 from poqi_runner.reading.fields import select
+from poqi_runner.reading.file_patterns import pattern_of, with_ignored
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.names import names_samples, true_columns, words_of
 from poqi_runner.reading.paths import fields_at
+from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
 from poqi_runner.reading.spelling import series_of
 
+_Choice = tuple[Table, TableLayout]
+
 _MANY_FILES = 10
 """Number of files with one sample each from which they are the samples of one model."""
-
-
-class ProposedSchemas(NamedTuple):
-    """Inferred schemas, and what was found on the way.
-
-    Attributes:
-        files: the files, of which some are now left out or known to have the true labels.
-        layouts: how the tables are arranged, such as ``a column for each model``.
-    """
-
-    schemas: tuple[Schema, ...]
-    files: GivenFiles
-    layouts: tuple[str, ...] = ()
 
 
 @dataclass(eq=False)
@@ -78,21 +69,16 @@ class _Group:
         )
 
 
-def propose(
-    given: GivenFiles, settings: Schema, hints: Hints, choice: Choice | None = None
-) -> ProposedSchemas:
-    """Infer where models, samples and answers are; the keys in ``settings`` stay as they are.
+def propose(given: GivenFiles, hints: ReadRequest, choice: _Choice | None = None) -> Found:
+    """Infer where models, samples and answers are; the keys that the user has given stay.
 
-    ``choice`` answers an earlier question.
+    ``choice`` settles the layout of some tables, to complete one of the readings in a question.
 
     Raises:
         LayoutError: only the user can settle the layout.
         DataError: no layout fits.
     """
-    lists = {name: [*getattr(given, name)] for name in ("left_out", "warnings")}
-    files = replace(
-        given, failed={**given.failed}, left_out=lists["left_out"], warnings=lists["warnings"]
-    )
+    files, settings = given.copy(), hints.parts[0]
     for table in files.tables:
         if not table.rows and not table.is_file:
             files.failed.setdefault(table.place, DataError(f"{table.path} has no answers"))
@@ -108,7 +94,8 @@ def propose(
             tables = [one for one in tables if one is not table]
     if not tables:
         raise DataError(f"{files.warnings[-1]}; save the outputs of models")
-    groups = _groups(tables, files, settings, hints, choice)
+    groups = _groups(tables, files, hints, choice)
+    files.warnings += filter(None, (group.layout.warning for group in groups))
     if tables[0].is_file:
         _sort_out_files(groups, files)
     _fail_those_with_several(groups, files)
@@ -118,9 +105,8 @@ def propose(
     schemas = [(group, _with_settings(settings, schema, files)) for group, schema in schemas]
     found = _with_samples(schemas, files, hints, is_decided=choice is not None)
     layouts = tuple(dict.fromkeys(group.layout.description for group in groups))
-    return ProposedSchemas(
-        tuple(_with_missing(one, group, files, hints) for group, one in found), files, layouts
-    )
+    parts = tuple(_with_missing(one, group, files, hints) for group, one in found)
+    return Found(*select(parts, files.tables, files.failed), files, parts, layouts, find_truth)
 
 
 def _with_settings(settings: Schema, schema: Schema, files: GivenFiles) -> Schema:
@@ -131,7 +117,7 @@ def _with_settings(settings: Schema, schema: Schema, files: GivenFiles) -> Schem
     return known.over(Schema(labels=labels, classes=files.classes))
 
 
-def _check_named_columns(tables: Sequence[Table], hints: Hints) -> None:
+def _check_named_columns(tables: Sequence[Table], hints: ReadRequest) -> None:
     """Check that every column that the user names exists.
 
     Raises:
@@ -152,11 +138,7 @@ def _check_named_columns(tables: Sequence[Table], hints: Hints) -> None:
 
 
 def _groups(
-    tables: Sequence[Table],
-    files: GivenFiles,
-    settings: Schema,
-    hints: Hints,
-    choice: Choice | None,
+    tables: Sequence[Table], files: GivenFiles, hints: ReadRequest, choice: _Choice | None
 ) -> list[_Group]:
     """Find the layout of each table.  One without any is left out, or becomes a failed model.
 
@@ -167,7 +149,7 @@ def _groups(
     groups, failed = [], []
     for own in _with_same_columns(tables):
         try:
-            groups.append(_Group(own, _layout_of(replace(shared, group=own), settings, choice)))
+            groups.append(_Group(own, _layout_of(replace(shared, group=own), choice)))
         except DataError as error:
             failed += [(table, error) for table in own]
     for group in _legends(groups):
@@ -187,13 +169,13 @@ def _with_same_columns(tables: Sequence[Table]) -> Iterable[list[Table]]:
     return alike.values()
 
 
-def _layout_of(shared: SharedColumns, settings: Schema, choice: Choice | None) -> TableLayout:
+def _layout_of(shared: SharedColumns, choice: _Choice | None) -> TableLayout:
     """Return the layout of the tables ``shared.group``, with the column that names the models."""
-    if choice is not None and any(choice.table is table for table in shared.group):
-        layout = choice.layout
+    if choice is not None and any(choice[0] is table for table in shared.group):
+        layout = choice[1]
     else:
         layout = chosen_layout(shared)
-    if settings.model or layout.schemas[0].model:
+    if shared.options.parts[0].model or layout.schemas[0].model:
         return layout
     return _with_model_column(layout, shared.group, shared.options, is_alone=shared.tables < 2)
 
@@ -233,7 +215,7 @@ def _sort_out_failed(
 
 
 def _with_model_column(
-    layout: TableLayout, tables: Sequence[Table], hints: Hints, *, is_alone: bool
+    layout: TableLayout, tables: Sequence[Table], hints: ReadRequest, *, is_alone: bool
 ) -> TableLayout:
     """Add the column that names the models, if most of the first tables have one."""
     found: list[TableLayout | DataError] = []
@@ -394,7 +376,7 @@ def _add_failed(groups: Sequence[_Group], files: GivenFiles) -> None:
 
 
 def _with_files(
-    groups: Sequence[_Group], files: GivenFiles, hints: Hints
+    groups: Sequence[_Group], files: GivenFiles, hints: ReadRequest
 ) -> Iterator[tuple[_Group, Schema]]:
     """Yield the schemas of each group, with the patterns of its files and sheets.
 
@@ -424,7 +406,7 @@ def _with_places_of_objects(
 
 
 def _roles_of_files(
-    groups: Sequence[_Group], files: GivenFiles, hints: Hints
+    groups: Sequence[_Group], files: GivenFiles, hints: ReadRequest
 ) -> tuple[str, dict[int, str]]:
     """Decide whether files are models, or parts of one.
 
@@ -444,7 +426,7 @@ def _roles_of_files(
 
 
 def _keys_of_files(
-    group: _Group, files: GivenFiles, hints: Hints, inner: str, model_of: Mapping[int, str]
+    group: _Group, files: GivenFiles, hints: ReadRequest, inner: str, model_of: Mapping[int, str]
 ) -> Schema:
     """Return the keys that select a group's files; see :func:`_roles_of_files` for the last two."""
     tables, keys = group.tables, Schema()
@@ -463,7 +445,7 @@ def _keys_of_files(
     return keys._replace(files=paths, ignore=ignore)
 
 
-def _are_samples(tables: Sequence[Table], files: GivenFiles, hints: Hints) -> bool:
+def _are_samples(tables: Sequence[Table], files: GivenFiles, hints: ReadRequest) -> bool:
     """Return whether files with a row for each class are the samples of a model, and not models.
 
     Raises:
@@ -479,10 +461,14 @@ def _are_samples(tables: Sequence[Table], files: GivenFiles, hints: Hints) -> bo
         f"{tables[0].path} and the other files have a row for each class, but no samples; if each "
         f"file is one sample, add {setting('models_in', 'folder')}",
         tables[0],
+        [
+            Rival("if each file is a sample", models_in="folder"),
+            Rival("if each file is a model", models_in="files"),
+        ],
     )
 
 
-def _check_names_in_files(group: _Group, hints: Hints) -> None:
+def _check_names_in_files(group: _Group, hints: ReadRequest) -> None:
     """Check that files with several models each do not all have the same.
 
     Raises:
@@ -517,6 +503,12 @@ def _several_in_each(group: _Group) -> LayoutError:
         f"{table.path} has several answers for each sample, called {', '.join(names[:5])}, and so "
         "have the other files",
         table,
+        [
+            Rival("if they are tags", keys=Schema(kind="multilabel")),
+            Rival("if the files are parts of one table", models_in="columns"),
+            Rival("if each column of each file is a model", usecols=(*names,)),
+            *(Rival(f"if {name} has the votes", usecols=(name,)) for name in names[:3]),
+        ],
     )
 
 
@@ -559,7 +551,11 @@ def _sheets(group: _Group, groups: Sequence[_Group]) -> tuple[str, ...]:
 
 
 def _with_samples(
-    schemas: Sequence[tuple[_Group, Schema]], files: GivenFiles, hints: Hints, *, is_decided: bool
+    schemas: Sequence[tuple[_Group, Schema]],
+    files: GivenFiles,
+    hints: ReadRequest,
+    *,
+    is_decided: bool,
 ) -> list[tuple[_Group, Schema]]:
     """Add to each schema the columns that name the samples."""
     tried: dict[_Group, tuple[list[ModelAnswers], list[str]]] = {}
@@ -595,9 +591,9 @@ def _with_samples(
     ]
 
 
-def _with_missing(schema: Schema, group: _Group, files: GivenFiles, hints: Hints) -> Schema:
+def _with_missing(schema: Schema, group: _Group, files: GivenFiles, hints: ReadRequest) -> Schema:
     """Add the texts with which language models refuse to answer, and warn of doubtful blanks."""
-    if schema.role != "answer" or hints.labels or hints.kind == "texts":
+    if schema.role != "answer" or hints.named_answers or hints.kind == "texts":
         return schema
     said: set[str] = set()
     true = {

@@ -1,7 +1,6 @@
-"""Ask the user where the evidence is thin: list the fields, and give a schema to fill in.
+"""Ask the user: list the fields, and offer the readings as schemas, or else one to fill in."""
 
-No complete schema is offered.  Where the guess is in doubt, its candidates are mostly wrong too.
-"""
+from collections.abc import Mapping, Sequence
 
 from poqi_common.terminal import table as text_table
 from poqi_common.words import first_of
@@ -9,15 +8,15 @@ from poqi_runner.arrays import TooLargeError
 from poqi_runner.errors import AmbiguousKindError, DataError, OneNumberError, setting
 from poqi_runner.formats.registry import stem_of
 from poqi_runner.formats.table import Table
-from poqi_runner.guessing.guess import how_to_give, shortened, written
-from poqi_runner.guessing.layout import LayoutError
-from poqi_runner.guessing.parts import pattern_of
+from poqi_runner.guessing.guess import shortened
+from poqi_runner.guessing.layout import LayoutError, Rival
 from poqi_runner.kinds.classes.scores import ONE_NUMBER
 from poqi_runner.reading.containers import value_column
 from poqi_runner.reading.field_list import values_by_path
+from poqi_runner.reading.file_patterns import pattern_of
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.paths import path_of
-from poqi_runner.reading.schema import Schema
+from poqi_runner.reading.schema import Schema, how_to_give, to_choose_from, written
 
 _MOST_FIELDS = 100
 """Maximum number of fields that a question lists."""
@@ -78,8 +77,17 @@ def _about_tags(table: Table) -> list[str]:
     ]
 
 
-def asked(doubt: str, table: Table, files: GivenFiles) -> DataError:
-    """Complete a doubt about a table with its fields, and with a schema to fill in."""
+def asked(
+    doubt: str, table: Table, files: GivenFiles, offers: Mapping[str, Sequence[Schema]]
+) -> DataError:
+    """Complete a doubt about a table with its fields, and with the schemas ``offers``."""
+    lines = [f"{doubt}.", *_about_tags(table), *_fields(table)]
+    lines += [*to_choose_from(offers), ""] if offers else []
+    lines += _template(table, files) if len(offers) < 2 else ["# If none fits, correct one."]
+    return LayoutError("\n".join(lines), table)
+
+
+def _template(table: Table, files: GivenFiles) -> list[str]:
     blank = Schema(sample=("?",), answer=("?",))
     if len(files.models) == 1:
         blank = blank._replace(model=("?",))
@@ -90,39 +98,32 @@ def asked(doubt: str, table: Table, files: GivenFiles) -> DataError:
         hints = [*_HINTS]
     if table.is_file:
         blank = blank._replace(files=(place,))
-    lines = [
-        f"{doubt}.",
-        *_about_tags(table),
-        *_fields(table),
-        f"Fill in this schema, and {how_to_give()}:",
-        "",
-        "# for a row for each answer",
-        *written([blank]),
-        *hints,
-    ]
-    return LayoutError("\n".join(lines), table)
+    title = f"Fill in this schema, and {how_to_give()}:"
+    return [title, "", "# for a row for each answer", *written([blank]), *hints]
 
 
-def asked_for_kind(doubt: AmbiguousKindError, files: GivenFiles) -> DataError:
-    """Ask what the answers are.  If there are several fields, the guess may have the wrong one."""
-    table = next(table for table in files.tables if table.columns)
-    if value_column(table) is None:
-        return asked(str(doubt), table, files)
-    kinds = (f"{setting('kind', kind)} if {_KINDS[kind]}" for kind in doubt.kinds)
-    return DataError(f"{doubt}; use {', or '.join(kinds)}")
-
-
-def with_way_forward(error: DataError, files: GivenFiles) -> DataError:
-    """Complete an error that arose because the guess took numbers for scores of classes."""
+def as_question(error: DataError, files: GivenFiles, kind: str | None) -> DataError:
+    """Give an error about the kind of the answers its ways forward; return others as they are."""
     tables = [table for table in files.tables if table.columns]
-    if isinstance(error, TooLargeError) or not tables:
+    if isinstance(error, LayoutError | TooLargeError) or not tables:
         return error
     first = tables[0]
-    if isinstance(error, OneNumberError):
-        if value_column(first) is None:
+    has_fields = value_column(first) is None
+    if isinstance(error, AmbiguousKindError):
+        if has_fields:
+            return LayoutError(str(error), first, _by_kind(error.kinds))
+        kinds = (f"{setting('kind', one)} if {_KINDS[one]}" for one in error.kinds)
+        return DataError(f"{error}; use {', or '.join(kinds)}")
+    if kind is None and isinstance(error, OneNumberError):
+        if has_fields:
             doubt = f"{first.path} {ONE_NUMBER}, but nothing shows that it scores a class"
-            return asked(doubt, first, files)
+            return LayoutError(doubt, first, _by_kind(["numbers", "logits"]))
         return DataError(f"{error}; if these are numbers, use {setting('kind', 'numbers')}")
-    if len(tables) > 1 and all(one.is_file and len(one.columns[-1].shape) > 2 for one in tables):
+    are_images = all(one.is_file and len(one.columns[-1].shape) > 2 for one in tables)
+    if kind is None and len(tables) > 1 and are_images:
         return DataError(f"{error}; if these are masks, use {setting('kind', 'masks')}")
     return error
+
+
+def _by_kind(kinds: Sequence[str]) -> list[Rival]:
+    return [Rival(f"if {_KINDS[kind]}", keys=Schema(kind=kind)) for kind in kinds]

@@ -10,15 +10,8 @@ from poqi_runner.formats.coded import Coded
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Column, Rows
 from poqi_runner.guessing.groups import Grouping, groupings
-from poqi_runner.guessing.layout import (
-    SharedColumns,
-)
-from poqi_runner.guessing.statistics import (
-    constant_sum,
-    is_descending,
-    kind_of_cells,
-    rows_of,
-)
+from poqi_runner.guessing.layout import SharedColumns
+from poqi_runner.guessing.statistics import constant_sum, is_descending, kind_of_cells, rows_of
 from poqi_runner.guessing.votes import have_votes
 from poqi_runner.reading.names import (
     COSTS,

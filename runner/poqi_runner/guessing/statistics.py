@@ -2,15 +2,16 @@
 
 from collections.abc import Iterable, Sequence
 from itertools import chain
-from math import lgamma
+from math import lgamma, log, pi
 
 import numpy as np
 from numpy.typing import NDArray
 
 from poqi_runner.arrays import AnyArray
 from poqi_runner.formats.cells import are_integers, as_numbers, to_numbers
-from poqi_runner.formats.coded import Coded, Indices, objects_of, texts_of
+from poqi_runner.formats.coded import Coded, Indices, objects_of, text_of, texts_of
 from poqi_runner.formats.table import Column, Rows, thinned
+from poqi_runner.kinds.checks import SIGNIFICANT
 from poqi_runner.kinds.classes.scores import sum_to
 from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.spelling import without_common_parts
@@ -23,6 +24,12 @@ _MOST_COLUMNS = 100
 
 _MOST_ROWS = 2000
 """Number of leading rows that are used to measure agreement, or to find a fraction quickly."""
+
+_POOLED = 20_000
+"""Number of leading rows of each model whose votes are pooled."""
+
+_LEAST_KAPPA = 0.05
+"""Kappa up to which votes do not count as agreeing, however many they are."""
 
 _MOST_TEXTS = 20_000
 """Number of distinct texts of a column that decide whether it has numbers."""
@@ -177,6 +184,64 @@ def compete(rows: Rows, share: float) -> bool:
     The classes of a sample do so.  Prices, and the scores of different samples, do not.
     """
     return bool(rows.sum(axis=1).var() < share * rows.var(axis=0).sum())
+
+
+def are_counts(rows: Rows) -> bool:
+    """Return whether whole numbers add up by design, and not because their columns hardly vary.
+
+    Votes such as (0, 1, 2) and (2, 0, 1), or those of a liar who negates another, add up too.
+    """
+    rows = _sound(rows)
+    if len(rows) < 2 or not compete(rows, 0.25):
+        return False
+    ordered = np.sort(rows, axis=1)
+    if (ordered == ordered[0]).all() and np.count_nonzero(ordered[0]) > 1:
+        return False
+    # Independent columns hit one total about once in sqrt(2 pi variance) rows.
+    return (len(rows) - 1) * log(2 * pi * rows.var(axis=0).sum()) > 2 * log(10_000)
+
+
+def cast_votes(samples: Indices, labels: Coded) -> tuple[Indices, Indices]:
+    """Return the numbers of the sample and of the label for each row that has a vote."""
+    has_vote = np.array([bool(text_of(label)) for label in labels.values], bool)[labels.codes]
+    return samples[has_vote], labels.codes[has_vote]
+
+
+def pooled_votes(models: Sequence[ModelAnswers]) -> tuple[Indices, Indices]:
+    """Return :func:`cast_votes` for the first votes, or best classes, of all models."""
+    counted, samples, labels = Coded(range(_POOLED), np.arange(_POOLED)), [], []
+    for model in models:
+        head, own = model.array[:_POOLED], model.values
+        if isinstance(own, Coded) and head.ndim == 1 and len(head):
+            labels.append(own.take(slice(_POOLED)))
+        elif model.role == "scores" and head.ndim == 2 and head.size:
+            names = (*model.classes, *map(str, range(len(model.classes), head.shape[1] + 1)))
+            labels.append(Coded(names, argmax_of(head)))
+        else:
+            continue
+        samples.append((model.samples or counted).take(slice(len(head))))
+    if not labels:
+        return np.zeros(0, np.int64), np.zeros(0, np.int64)
+    return cast_votes(Coded.joined(samples).codes, Coded.joined(labels))
+
+
+def share_of_others(labels: Indices) -> float:
+    """Return the share of the votes that are not for the most frequent label."""
+    return float(1 - np.bincount(labels).max() / len(labels)) if len(labels) else 0.0
+
+
+def kappa(samples: Indices, labels: Indices, deviations: float = SIGNIFICANT) -> float:
+    """Return Fleiss's kappa: 1 if the votes on each sample are equal, 0 if it may be chance."""
+    if not share_of_others(labels):
+        return 0.0
+    cast = np.bincount(samples)
+    same = np.unique(samples * (labels.max() + 1) + labels, return_counts=True)[1]
+    pairs, equal = (int((counts * (counts - 1)).sum()) // 2 for counts in (cast, same))
+    if equal == pairs:
+        return float(pairs > 0)
+    chance = float(((np.bincount(labels) / len(labels)) ** 2).sum())
+    found = (equal / pairs - chance) / (1 - chance)
+    return found if found > max(_LEAST_KAPPA, deviations / pairs**0.5) else 0.0
 
 
 def agreement_of_models(models: Sequence[AnyArray]) -> float:

@@ -7,21 +7,10 @@ from poqi_runner.errors import DataError
 from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.registry import table_in
 from poqi_runner.guessing.votes import are_shared
-from poqi_runner.kinds.truth import (
-    Known,
-    TrueLabels,
-    TruthSearch,
-    labels_in,
-    labels_in_column,
-)
+from poqi_runner.kinds.truth import Known, TrueLabels, TruthSearch, labels_in, labels_in_column
 from poqi_runner.reading.align import column_beside
 from poqi_runner.reading.files import has_agreed_labels, is_labels
-from poqi_runner.reading.names import (
-    TRUE_ROLES,
-    ColumnRole,
-    called_true,
-    role_by_name,
-)
+from poqi_runner.reading.names import TRUE_ROLES, ColumnRole, called_true, role_by_name
 
 
 def find_truth(search: TruthSearch, known: Known) -> TrueLabels | None:

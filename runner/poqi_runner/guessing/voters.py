@@ -1,22 +1,33 @@
-"""Check that a guess has found the voters: it leaves out few, and gives no file extra votes."""
+"""Check that a guess has found the voters: it leaves out few, and counts none twice."""
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import combinations
-from math import comb
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import combinations, islice
+
+import numpy as np
 
 from poqi_common.words import first_of
+from poqi_core.protocols.rules import most_faults
+from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
-from poqi_runner.formats.coded import Coded, are_distinct, text_of, texts_of
+from poqi_runner.formats.coded import Coded, texts_of
 from poqi_runner.formats.table import Column, Table
-from poqi_runner.guessing.layout import Objection
-from poqi_runner.guessing.statistics import agreement_of_models, argmax_of, kind_of_cells, one_hot
-from poqi_runner.guessing.votes import are_shared, columns_that_vote, votes_in
+from poqi_runner.guessing.layout import Objection, Rival, paths_of
+from poqi_runner.guessing.statistics import (
+    agreement_of_models,
+    argmax_of,
+    cast_votes,
+    kappa,
+    kind_of_cells,
+    one_hot,
+    pooled_votes,
+)
+from poqi_runner.guessing.votes import are_shared, cells_of, columns_that_vote, votes_in
 from poqi_runner.kinds.assembly import Found
 from poqi_runner.kinds.checks import SIGNIFICANT
 from poqi_runner.reading.answers import ModelAnswers, most
-from poqi_runner.reading.names import are_called_voters, called_true, marks_right_answers
+from poqi_runner.reading.names import are_called_voters, called_true, marks_right_answers, words_of
 from poqi_runner.reading.spelling import series_of
 
 _COMPARED_ROWS = 10_000
@@ -25,21 +36,29 @@ _COMPARED_ROWS = 10_000
 _COMPARED_COLUMNS = 200
 """Maximum number of unused columns that are examined."""
 
-_COLLISIONS = 12
-"""Number of equal pairs of cells that chance would give, from which their absence is by design."""
-
-_NARROW = 12
-"""Number of columns up to which a table is searched for two that name its rows."""
-
 _FEWEST_MODELS = 3
 """Number of models that are read, with a warning, beside more columns that could vote."""
+
+_CORRELATED = 0.25
+"""Kappa that features which merely correlate seldom reach."""
+
+_FEWEST_CASES = 5
+"""Number of samples, such as those with a longer text, that rules out an accident."""
+
+_PAIRED = 30
+"""Maximum number of voters of which all pairs are compared."""
+
+_MISREAD = 0.02
+"""Share of the raw texts that need not contain the answer which was parsed from them."""
 
 _FEW_LABELS = 20
 """Number of distinct words up to which cells such as ``a,b,a`` are votes, and not sentences."""
 
 
-def voters_left_out(found: Found, table: Table, truth: str | None) -> Objection | None:
-    """Doubt the models of a table if more of its columns could vote, and are left out.
+def voters_left_out(
+    found: Found, table: Table, truth: str | None, *, is_steady: bool
+) -> Objection | None:
+    """Doubt the models of a table if more columns could vote, or any while the votes hardly vary.
 
     A few liars can agree better than the honest models, so no score may settle this.  What liars
     cannot choose does: the true labels, whose column the user may name as ``truth``, and the names.
@@ -48,17 +67,12 @@ def voters_left_out(found: Found, table: Table, truth: str | None) -> Objection 
     if len(found.files.models) > 1 or not models or any(part.model for part in found.schemas):
         return None
     columns = _possible_voters(found, table, models)
-    if len(columns) <= len(models):
+    if len(columns) <= (1 if is_steady else len(models)):
         return None
-    # Flags such as "smoker" share their values too, but they do not agree.  In a table that is too
-    # short to show this, they must agree less than the models do.
-    least = SIGNIFICANT
-    votes = [model.values for model in models[:40] if isinstance(model.values, Coded)]
-    if len(votes) > 1:
-        least = min(least, agreement_of_models(one_hot(votes)))
     groups = columns_that_vote(
         {name: {*texts_of(own, 1000)} - {""} for name, own in columns.items()}
     )
+    votes = [model.values for model in models[:40] if isinstance(model.values, Coded)]
     true = _true_labels(found, table, truth)
     if any(_share_labels(true, {*texts_of(own, 1000)}) for own in votes):
         groups = [
@@ -69,13 +83,19 @@ def voters_left_out(found: Found, table: Table, truth: str | None) -> Objection 
     chosen = [name for name, key in found.used.items() if key in ("answer", "scores", "number")]
     if are_called_voters(chosen):
         groups = [group for group in groups if any(are_called_voters([name]) for name in group)]
-    left_out = [
-        name
+    # Flags such as "smoker" share their values too, but they do not agree.  In a table that is too
+    # short to show this, they must agree less than the models do.
+    least = SIGNIFICANT
+    if len(votes) > 1 and not is_steady:
+        least = min(least, agreement_of_models(one_hot(votes)))
+    groups = [
+        group
         for group in groups
         if agreement_of_models(one_hot([columns[name] for name in group[:40]])) >= least
-        for name in group
     ]
-    if len(left_out) <= len(models):
+    left_out = [name for group in groups for name in group]
+    lively = [group for group in groups if is_steady and kappa_of(table, group) > _CORRELATED]
+    if len(left_out) <= len(models) and not lively:
         return None
     doubt = (
         f"the models in {table.path} may be {first_of(left_out, 5)}, and not only "
@@ -83,9 +103,83 @@ def voters_left_out(found: Found, table: Table, truth: str | None) -> Objection 
     )
     # Three columns that vote alike, beside features with other names, are an ordinary test set.
     are_alike = {*map(series_of, chosen)} & {*map(series_of, left_out)}
-    if len(models) < _FEWEST_MODELS or are_alike or are_called_voters(left_out):
-        return Objection(doubt)
-    return Objection(f"{doubt}; if so, list all with {setting('answer')}", is_sure=False)
+    if lively or len(models) < _FEWEST_MODELS or are_alike or are_called_voters(left_out):
+        return Objection(doubt, [_with_voters(found, group) for group in lively or groups])
+    return Objection(f"{doubt}; if so, list all with {setting('answer')}")
+
+
+def kappa_of(table: Table, names: Sequence[str]) -> float:
+    """Return how well some columns agree within the first rows of a table."""
+    labels = [votes_in(table.scalars[name]).take(slice(_COMPARED_ROWS)) for name in names[:40]]
+    rows = np.tile(np.arange(min(table.rows, _COMPARED_ROWS)), len(labels))
+    return kappa(*cast_votes(rows, Coded.joined(labels))) if labels else 0.0
+
+
+def without(found: Found, path: str) -> Rival:
+    """Return the guess without one column or file."""
+    schemas = (
+        part.with_values(part.role, tuple(one for one in part.values if one != path))
+        for part in found.schemas
+    )
+    return Rival(f"without {path}", tuple(s._replace(ignore=(*s.ignore, path)) for s in schemas))
+
+
+def _with_voters(found: Found, names: Sequence[str]) -> Rival:
+    keys = found.schemas[0]._replace(answer=paths_of(*names), scores=(), number=(), ignore=())
+    return Rival(f"if the models are {first_of(names, 5)}", (keys,))
+
+
+def doubled_voters(found: Found, table: Table) -> Objection | None:
+    """Doubt columns of one table that may be one model, since one follows from the other.
+
+    Close models and colluding liars look the same, so copies are only a suspicion.  Raw texts
+    beside the answers that were parsed from them make a second reading.
+    """
+    voters = [name for name, key in found.used.items() if key in ("answer", "number")]
+    columns = {name: table.scalars[name] for name in voters if name in table.scalars}
+    if len(columns) < 3 or any(part.model or part.scores for part in found.schemas):
+        return None
+    if raw := raw_columns(columns):
+        doubt = f"one model may vote twice, since {first_of(raw, 5)} have other voters' raw answers"
+        return Objection(doubt, [_with_voters(found, [one for one in columns if one not in raw])])
+    cells = {name: np.array(cells_of(one), object) for name, one in [*columns.items()][:_PAIRED]}
+    twins = [
+        f"{one} and {other}"
+        for one, other in combinations(cells, 2)
+        if _are_twins(cells[one], cells[other], cells.values())
+    ]
+    doubt = f"one model may vote twice, since these never differ: {'; '.join(twins[:3])}"
+    return Objection(f"{doubt}; if so, list the models with {setting('answer')}") if twins else None
+
+
+def _are_twins(one: AnyArray, other: AnyArray, voters: Iterable[AnyArray]) -> bool:
+    """Return whether two voters vary and never differ, although a third often does."""
+    both = (one != "") & (other != "")
+    is_equal = not (one != other)[both].any() and len({*one[both]}) > 1
+    return (is_equal or is_raw_form([*one], [*other]) or is_raw_form([*other], [*one])) and any(
+        ((third != one) & (third != other) & (third != ""))[both].sum() >= _FEWEST_CASES
+        for third in voters
+    )
+
+
+def raw_columns(columns: Mapping[str, Column]) -> list[str]:
+    """Return the columns that each have the raw texts of one other, if more than may lie do."""
+    words = [one for one in [*columns.values()][:_PAIRED] if isinstance(one.held, Coded)]
+    cells = {one.name: cells_of(one)[:200] for one in words}
+    parsed = {name: [k for k in cells if is_raw_form(own, cells[k])] for name, own in cells.items()}
+    # Unanimous models can also differ only in their words, but then all have the same partner.
+    raw = {own[0]: name for name, own in parsed.items() if len(own) == 1 and not parsed[own[0]]}
+    return [*raw.values()] if len(raw) > max(most_faults(len(columns)), 1) else []
+
+
+def is_raw_form(raw: Sequence[str], parsed: Sequence[str]) -> bool:
+    """Return whether texts such as ``It is B.`` contain the answers beside them, such as ``B``."""
+    pairs = [(text, answer) for text, answer in zip(raw, parsed, strict=False) if answer]
+    longer = sum(len(text) > len(answer) for text, answer in pairs)
+    if longer < _FEWEST_CASES or len({answer for _, answer in pairs}) < 2:
+        return False
+    lacking = (f" {words_of(answer)} " not in f" {words_of(text)} " for text, answer in pairs)
+    return next(islice(filter(None, lacking), int(_MISREAD * len(pairs)), None), None) is None
 
 
 def _true_labels(found: Found, table: Table, truth: str | None) -> list[set[str]]:
@@ -109,7 +203,7 @@ def _possible_voters(
     scalars = table.scalars
     unused = [name for name, key in found.used.items() if not key and name in scalars]
     named = {*called_true(unused), *filter(marks_right_answers, unused)}
-    scored = [model for model in models[:40] if model.role == "scores"]
+    scored = [one for one in models[:40] if one.role == "scores" and one.rows == table.rows]
     columns = {
         name: votes_in(scalars[name])
         for name in unused[:_COMPARED_COLUMNS]
@@ -119,12 +213,8 @@ def _possible_voters(
     return {
         name: cells
         for name, cells in columns.items()
-        if len(cells.values) > 1 and not any(_is_best_class(cells, model) for model in scored)
+        if len(cells.values) > 1 and not any(follows(cells, model) for model in scored)
     }
-
-
-def _is_best_class(cells: Coded, model: ModelAnswers) -> bool:
-    return model.rows == len(cells.codes) and follows(cells, model)
 
 
 def follows(cells: Coded, model: ModelAnswers) -> bool:
@@ -140,63 +230,13 @@ def has_lists(column: Column) -> bool:
     """Return whether the cells can be lists of votes, such as ``[1, 0, 1]`` or ``yes,no,yes``."""
     if column.labels is not None or len(column.shape) > 2:
         return False
-    cells = map(
-        str, column.cells[:1000].tolist() if column.shape[1:] else column.coded.values[:1000]
-    )
-    lists = [re.findall(r"[^\s,;|\'\"()\[\]{}]+", cell) for cell in cells]
+    cells = column.cells[:1000].tolist() if column.shape[1:] else column.coded.values[:1000]
+    lists = [re.findall(r"[^\s,;|\'\"()\[\]{}]+", str(cell)) for cell in cells]
     labels = {label for own in lists for label in own}
     # Two voters at least must have given the same answer somewhere.
     has_repeats = any(len({*own}) < len(own) for own in lists)
     is_varied = len({*map(tuple, lists)}) > 1
     return len(labels) <= _FEW_LABELS and has_repeats and is_varied
-
-
-def keys_as_voters(found: Found, table: Table) -> str:
-    """Doubt voters of which one, with another column, names the rows, as a worker and a task do."""
-    if len(found.files.models) > 1 or any(part.model for part in found.schemas):
-        return ""
-    voters = [name for name, key in found.used.items() if key == "answer" and name in table.scalars]
-    if len(voters) < 2 or len(found.models) != len(voters):
-        return ""
-    pair = next((pair for pair in key_pairs(table.scalars) if {*pair} & {*voters}), None)
-    if pair is None:
-        return ""
-    if (
-        agreement_of_models(one_hot([votes_in(table.scalars[name]) for name in voters]))
-        > SIGNIFICANT
-    ):
-        return ""
-    return (
-        f"{pair[0]} and {pair[1]} together name each row of {table.path}, so it may have a row for "
-        "each answer"
-    )
-
-
-def key_pairs(
-    columns: Mapping[str, Column], collisions: int = _COLLISIONS
-) -> Iterator[tuple[str, str]]:
-    """Yield the pairs of columns whose values repeat, but never together, in a narrow table.
-
-    ``collisions`` is the least number of repetitions that chance would give.
-    """
-    if len(columns) > _NARROW:
-        return
-    heads = {name: _first_cells(column) for name, column in columns.items()}
-    counts = {name: len(own.used) for name, own in heads.items()}
-    repeating = [name for name, own in heads.items() if 1 < counts[name] <= len(own.codes) / 2]
-    for one, other in combinations(repeating, 2):
-        pairs = heads[one].codes * len(heads[other].values) + heads[other].codes
-        by_chance = comb(len(pairs), 2) / (counts[one] * counts[other])
-        if by_chance >= collisions and are_distinct(pairs):
-            yield one, other
-
-
-def _first_cells(column: Column) -> Coded:
-    """Encode only the first cells of a column, which can have millions."""
-    held = column.held
-    if isinstance(held, Coded):
-        return held.take(slice(_COMPARED_ROWS))
-    return Coded.of(held[:_COMPARED_ROWS])
 
 
 def several_voters_in_a_file(found: Found) -> Objection | None:
@@ -212,35 +252,12 @@ def several_voters_in_a_file(found: Found) -> Objection | None:
     ((path, count),) = counts.most_common(1)
     doubt = f"{path} would have {count} of the {len(found.models)} votes, and other files one each"
     models = [model for model in found.models if not model.fault]
-    inside = [_answers_by_sample(model) for model in models if model.path == path][:_NARROW]
-    outside = [_answers_by_sample(model) for model in models if model.path != path][:_NARROW]
-    are_own = all(one != other for one, other in combinations(inside, 2))
-    if are_own and all(any(_agree(one, other) for other in outside) for one in inside):
+    inside = [model for model in models if model.path == path][:12]
+    outside = [model for model in models if model.path != path][:12]
+    are_own = all(kappa(*pooled_votes(pair)) < 1 for pair in combinations(inside, 2))
+    if are_own and all(any(kappa(*pooled_votes([a, b]), 1) for b in outside) for a in inside):
         return Objection(
             f"{path} has {count} of the {len(found.models)} votes, and other files one each; the "
-            "guarantees count each as a model of its own",
-            is_sure=False,
+            "guarantees count each as a model of its own"
         )
-    return Objection(f"{doubt}; if it has so many models, give it a part of its own in the schema")
-
-
-def _answers_by_sample(model: ModelAnswers) -> dict[str, str]:
-    """Return a model's first votes, or its best classes, by the names of their samples."""
-    if isinstance(model.values, Coded):
-        answers = texts_of(model.values, _COMPARED_ROWS)
-    else:
-        head = model.array[:_COMPARED_ROWS]
-        best = argmax_of(head.reshape(len(head), -1)).tolist() if head.size else []
-        answers = [text_of(model.classes[n] if n < len(model.classes) else n) for n in best]
-    names = (
-        texts_of(model.samples, _COMPARED_ROWS) if model.samples else map(str, range(model.rows))
-    )
-    return dict(zip(names, answers, strict=False))
-
-
-def _agree(one: Mapping[str, str], other: Mapping[str, str]) -> bool:
-    """Return whether two models give the same answer more often than chance would have it."""
-    pairs = [(answer, other[name]) for name, answer in one.items() if answer and other.get(name)]
-    first, second = (Counter(pair[side] for pair in pairs) for side in (0, 1))
-    by_chance = sum(count * second[answer] for answer, count in first.items())
-    return len(pairs) * sum(ours == theirs for ours, theirs in pairs) > 1.2 * by_chance
+    return Objection(doubt, [without(found, found.files.place_of(path))])

@@ -7,17 +7,18 @@ values that no other column has, so it does not vote, whatever its name.
 import re
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from itertools import combinations
+from itertools import chain, combinations
 from string import ascii_lowercase
 
 import numpy as np
 
 from poqi_runner.formats.cells import is_missing
-from poqi_runner.formats.coded import Coded, are_distinct
+from poqi_runner.formats.coded import Coded, are_distinct, texts_of
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Column, Table, thinned
 from poqi_runner.guessing.layout import (
     LayoutError,
+    Rival,
     SharedColumns,
     TableLayout,
     paths_of,
@@ -41,6 +42,7 @@ from poqi_runner.reading.names import (
     without_letter_y,
     words_of,
 )
+from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.schema import Schema
 from poqi_runner.reading.spelling import (
     are_consecutive,
@@ -58,8 +60,11 @@ _MOST_MODELS = 100
 _MANY = 20
 """Number of rows above which labels must repeat, and of answers above which they vary widely."""
 
+_FEW_MODELS = 9
+"""Number of columns up to which they are rather models than samples, if the rows have no names."""
+
 _FEW_SAMPLES = 7
-"""Number of contested samples above which a column that is always the majority does not vote."""
+"""Number of contested samples above which a column that is always the majority is suspect."""
 
 _LONG_TABLE = 10_000
 """Number of rows above which the names of columns settle that each row has one answer."""
@@ -128,9 +133,10 @@ def columns_that_vote(
     return [sorted(group, key=order.__getitem__) for group in groups if len(group) > 1]
 
 
-def _cells(column: Column) -> list[str]:
+def cells_of(column: Column) -> list[str]:
     """Return up to 1,000 cells of a column in lower case, and "" for each missing one."""
-    texts = (str(column.texts.values[code]) for code in thinned(column.texts.codes).tolist())
+    rows = thinned(np.arange(column.shape[0]))
+    texts = texts_of(column.some(rows))
     return ["" if is_missing(text) else text.casefold() for text in texts]
 
 
@@ -143,7 +149,7 @@ def _agreement(rows: Sequence[Sequence[str]]) -> float:
 
 def have_votes(columns: Sequence[Column], least: int) -> bool:
     """Return whether at least ``least`` columns share their answers, and two often agree."""
-    cells = {one.name: _cells(one) for one in columns}
+    cells = {one.name: cells_of(one) for one in columns}
     for group in columns_that_vote({name: {*own} - {""} for name, own in cells.items()}):
         rows = [[*filter(None, row)] for row in zip(*map(cells.__getitem__, group), strict=True)]
         several = [row for row in rows if len(row) > 1]
@@ -170,7 +176,7 @@ def _compared_columns(name: str, shared: SharedColumns) -> tuple[str, ...]:
         return ()
     cells = {
         key: np.array(
-            [cell for table in shared.group for cell in _cells(table.scalars[key])], object
+            [cell for table in shared.group for cell in cells_of(table.scalars[key])], object
         )
         for key in shared.cell_kinds
     }
@@ -209,12 +215,18 @@ def layouts_of_labels(
         layout = _layout_of_group(table, group, true, shared)
         if layout is None:
             continue
-        yield from _with_alternatives(table, layout, shared)
+        yield layout
+        # A lone table must show by itself where the models are.
+        if layout.voters and shared.tables == 1 and options.models_in is None:
+            yield from _alternatives(table, layout.voters, layout, shared)
         # Either of two columns may be the true labels, so also try each on its own.
         if len(layout.voters) == 2 and table.is_file and not (true or layout.facts):
             may_be_one_column = True
-    if may_be_one_column:
-        yield from _in_one_column(table, whole or candidates, shared)
+    # In a lone table, only the name of another column outweighs two that share their answers.
+    if groups and shared.tables == 1:
+        whole = [name for name in whole if name in chain(*groups) or _is_called_answers(name)]
+    for layout in _in_one_column(table, whole or candidates, shared) if may_be_one_column else ():
+        yield layout._replace(is_unlikely=True)
 
 
 def _candidates(
@@ -284,7 +296,7 @@ def _layout_of_group(
     # Hundreds of full columns with hundreds of values are rather pixels than a crowd.
     is_large = min(len(models), len(labels)) > _MOST_MODELS
     if is_large and shared.options.kind is None and table.is_file:
-        if "" not in _cells(columns[models[0]]):
+        if "" not in cells_of(columns[models[0]]):
             return None
     look_like_votes = _are_words(labels, table) or _are_often_equal(table, models)
     are_called_models = all(is_model(re.sub(r"\d", "", name)) for name in models)
@@ -300,15 +312,6 @@ def _do_agree(columns: Sequence[Column]) -> bool:
     return agreement_of_models(one_hot([*map(votes_in, columns)])) > SIGNIFICANT
 
 
-def _with_alternatives(
-    table: Table, layout: TableLayout, shared: SharedColumns
-) -> Iterator[TableLayout]:
-    """Yield a layout, after its rivals if a lone table must show by itself where the models are."""
-    if layout.voters and shared.tables == 1 and shared.options.models_in is None:
-        yield from _alternatives(table, layout.voters, layout, shared)
-    yield layout
-
-
 def _has_row_for_each_answer(table: Table) -> bool:
     """Return whether two columns are called model and sample, and only together name the rows."""
     models = [one.texts for name, one in table.scalars.items() if is_model(name)]
@@ -322,7 +325,7 @@ def _has_row_for_each_answer(table: Table) -> bool:
 
 def _are_often_equal(table: Table, names: Sequence[str]) -> bool:
     """Return whether in many rows most columns have one number other than 0, as scores have not."""
-    rows = zip(*(_cells(table.scalars[name]) for name in names[:_MOST_COMPARED]), strict=True)
+    rows = zip(*(cells_of(table.scalars[name]) for name in names[:_MOST_COMPARED]), strict=True)
     leaders = [Counter(row).most_common(1)[0] for row in rows]
     least = max(3, 0.7 * len(names[:_MOST_COMPARED]))
     equal = [cell for cell, count in leaders if count >= least and cell not in ("", "0")]
@@ -339,16 +342,11 @@ def _in_columns(table: Table, models: Sequence[str]) -> TableLayout:
     if len(models) == 1:
         return TableLayout(ONLY_LABELS, (Schema(answer=paths_of(*models)),), models[0])
     # Nested answers, such as gpt/solution, are called by the part in which they differ.
-    paths, ignore = pattern_for(
-        models,
-        table,
-        "model",
-        is_cut=all("/" in name for name in models)
-        and len({name.rpartition("/")[2] for name in models}) == 1,
-    )
-    return TableLayout(
-        ONLY_LABELS, (Schema(answer=paths, ignore=ignore),), (*models,), models_in="columns"
-    )
+    ends = {name.rpartition("/")[2] for name in models}
+    is_cut = all("/" in name for name in models) and len(ends) == 1
+    paths, ignore = pattern_for(models, table, "model", is_cut=is_cut)
+    schema = Schema(answer=paths, ignore=ignore)
+    return TableLayout(ONLY_LABELS, (schema,), (*models,), models_in="columns")
 
 
 def _ask_for_true_labels(
@@ -365,6 +363,7 @@ def _ask_for_true_labels(
                 f"the column {name} says whether {pair[0]} and {pair[1]} are equal, so one of them "
                 "has the true labels",
                 table,
+                [Rival(f"if it is {one}", keys=Schema(truth=path_of(one))) for one in pair],
             )
 
 
@@ -380,7 +379,7 @@ def _models_in_columns(
     groups = [_without_ids(group, table) for group in columns_that_vote(texts)]
     if shared.tables > 1:
         return groups
-    if options.kind == "texts" or options.labels or not groups:
+    if options.kind == "texts" or options.named_answers or not groups:
         # Any two texts share some words, so it takes three to make a group.
         alike = columns_that_vote(texts, are_free=True)
         groups = [group for group in alike if len(group) > 2] or groups
@@ -403,19 +402,27 @@ def _further_voters(
 ) -> Iterator[str]:
     """Yield the candidates that vote like the columns ``group``, though with other answers."""
     columns, kinds = table.scalars, shared.cell_kinds
-    said = [{*row} - {""} for row in zip(*(_cells(columns[n]) for n in group[:_MANY]), strict=True)]
+    said = [
+        {*row} - {""} for row in zip(*(cells_of(columns[n]) for n in group[:_MANY]), strict=True)
+    ]
     # If the user says that the numbers in a data frame are votes, all of them are.
     takes_numbers = shared.options.kind == "votes" and not table.is_file
     takes_numbers = takes_numbers and kinds[group[0]] != "text"
+    # Beside voters that hardly vary, nobody agrees beyond chance.  To give their answer is enough,
+    # unless it is a number and there are features, which often have a 0 or a 1 too.
+    usual = {text for text, n in Counter(chain(*said)).items() if 4 * n > 3 * len(said)}
+    others = sum(kinds[name] != "text" for name in candidates if name not in group)
+    usual = usual if kinds[group[0]] == "text" or others == 1 else set()
     for name in candidates:
         if name in group:
             continue
-        cells = _cells(columns[name])
+        cells = cells_of(columns[name])
         counts_rows = are_consecutive(cells)
         is_said = takes_numbers and kinds[name] != "text" and not counts_rows
         # Three votes can count up by chance.
         agrees = _often_agrees(cells, said) and (len(said) <= 3 or not counts_rows)
-        if is_said or agrees:
+        is_alike = usual & {*cells} and len({*cells}) <= _MANY and not counts_rows
+        if is_said or agrees or is_alike:
             yield name
 
 
@@ -445,39 +452,39 @@ def _alternatives(
     table: Table, models: Sequence[str], layout: TableLayout, shared: SharedColumns
 ) -> Iterator[TableLayout]:
     """Yield layouts that are as likely as ``layout``, in which all columns ``models`` vote."""
-    for kept in _without_others(table, models):
-        left = ", ".join(name for name in models if name not in kept)
-        what = f"{ONLY_LABELS} in all columns but {left}"
-        yield _in_columns(table, kept)._replace(
-            description=what, facts=layout.facts, hints=layout.hints, is_partial=True
-        )
+    for kept, is_likely in _without_others(table, models):
+        part = _in_columns(table, kept)
+        yield part._replace(facts=layout.facts, hints=layout.hints, is_unlikely=not is_likely)
     others = [name for name in table.scalars if name not in models]
-    if (
-        layout.facts
-        or shared.options.index_col
-        or any(names_samples(n) and not is_name(n) for n in others)
-    ):
+    has_key = any(names_samples(name) and not is_name(name) for name in others)
+    if layout.facts or shared.options.index_col or has_key:
         return
-    columns = [_cells(table.scalars[name]) for name in models]
+    columns = [cells_of(table.scalars[name]) for name in models]
     rows = [*zip(*columns, strict=True)]
     # Rows that agree better than the columns do suggest a model in each row.
     if 1 < len(rows) < _MOST_MODELS and _agreement(columns) >= _agreement(rows):
         is_sure = agreement_of_models(one_hot([*map(Coded.of, rows)])) > SIGNIFICANT
         if is_sure or (len(rows) < len(models) and _agreement(rows) < 1):
             names = [n for n, kind in shared.cell_kinds.items() if n in models or kind == "nothing"]
-            yield _with_rows_of_models(table, names, shared)._replace(hints=layout.hints)
+            turned = _with_rows_of_models(table, names, shared)
+            # A few weak models on a few samples look like this too, but their rows have no names.
+            is_named = any(shared.cell_kinds[name] == "text" for name in turned.schemas[0].model)
+            is_likely = len(models) > _FEW_MODELS or (is_named and len(rows) < len(models))
+            yield turned._replace(hints=layout.hints, is_unlikely=not is_likely)
 
 
-def _without_others(table: Table, names: Sequence[str]) -> list[list[str]]:
-    """Return sets of columns that may be the only models, beside true labels or a majority vote.
+def _without_others(table: Table, names: Sequence[str]) -> list[tuple[list[str], bool]]:
+    """Return sets of columns that may be the only models, and whether each is likely to be.
 
-    Either of two signs suffices: the names of some columns form a series, such as ``m1`` and
-    ``m2``, which the others do not fit; or a column always agrees with the majority of the others.
-    The first column of a data frame may also be row numbers.
+    The names of some columns may form a series, such as ``m1`` and ``m2``, which the others do not
+    fit; or a column may always agree with the majority of the others.  But a liar can be called
+    anything, and the best model is always with the majority.  So a set is likely only beside a
+    column such as ``majority``, or beside as many columns that do not agree.  The first column of a
+    data frame may also be row numbers.
     """
-    first = _cells(table.scalars[names[0]])
+    first = cells_of(table.scalars[names[0]])
     if not table.is_file and len(first) > 2 and first[0] in ("0", "1") and are_consecutive(first):
-        return [[*names[1:]]]
+        return [([*names[1:]], False)]
     if len(names) < 3 or _is_series(names):
         return []
     stems: dict[str, list[str]] = {}
@@ -485,24 +492,24 @@ def _without_others(table: Table, names: Sequence[str]) -> list[list[str]]:
         stems.setdefault(series_of(name), []).append(name)
     series = [own for own in stems.values() if len(own) > 2 and _is_series(own)]
     if len(series) == 1:
-        rest = [name for name in names if name not in series[0]]
-        return [series[0], rest] if len(rest) > 1 else series
-    votes = (
-        one_hot([votes_in(table.scalars[name]) for name in names])
-        if len(names) <= _MOST_COMPARED
-        else []
-    )
+        parts = [series[0], [name for name in names if name not in series[0]]]
+        agreeing = [own for own in parts if _do_agree([table.scalars[name] for name in own[:40]])]
+        is_likely = len(agreeing) == 1 and 2 * len(agreeing[0]) <= len(names)
+        return [(own, is_likely) for own in parts if len(own) > 1]
+    columns = [votes_in(table.scalars[name]) for name in names[: _MOST_COMPARED + 1]]
+    votes = one_hot(columns) if len(names) <= _MOST_COMPARED else []
     majorities = []
     for name, own in zip(names, votes, strict=False):
         others, counts = [other for other in names if other != name], sum(votes) - own
         first, second = np.sort(counts, axis=1)[:, :-3:-1].T
         always_leads = (own.argmax(axis=1) == counts.argmax(axis=1))[first > second].all()
-        if _is_series(others) or (always_leads and COMPUTED.search(words_of(name))):
-            return [others]
+        is_computed = bool(always_leads and COMPUTED.search(words_of(name)))
+        if is_computed or _is_series(others):
+            return [(others, is_computed)]
         if always_leads and len(others) > 2:
             majorities.append((others, ((second > 0) & (first > second)).sum() > _FEW_SAMPLES))
     # Several columns that are always with the majority are good models.
-    return [others for others, is_sure in majorities if is_sure and len(majorities) == 1]
+    return [(others, False) for others, is_sure in majorities if is_sure and len(majorities) == 1]
 
 
 def _is_series(names: Sequence[str]) -> bool:
@@ -523,10 +530,9 @@ def _in_one_column(
     columns = table.scalars
     found = [name for name in names if can_be_answers(name, shared)]
     rest = [name for name in names if name not in shared.equal_columns and not is_model(name)]
-    if not found and (
-        shared.options.kind or not table.is_file or (len(rest) == 1 and shared.tables > 1)
-    ):
-        found = rest  # Every question may have a different answer.
+    is_only_one = len(rest) == 1 and (shared.tables > 1 or any(map(is_model, columns)))
+    if not found and (shared.options.kind or not table.is_file or is_only_one):
+        found = rest  # Every question may have a different answer, or all the same.
     if len(found) > 1:
         keys = {n: one.texts for n, one in columns.items() if shared.cell_kinds[n] != "fraction"}
         models = [keys[name] for name in keys if is_model(name) or name == shared.options.models_in]
@@ -541,10 +547,12 @@ def _in_one_column(
             n for n in found if _identify([one for key, one in keys.items() if key != n])
         ] or found
     for name in found:
-        is_called = role_by_name(name) in ALL_LABELS or has_answers(name)
-        yield _in_columns(table, [name])._replace(
-            hints=_are_words(shared.texts(name), table) + is_called
-        )
+        hints = _are_words(shared.texts(name), table) + _is_called_answers(name)
+        yield _in_columns(table, [name])._replace(hints=hints)
+
+
+def _is_called_answers(name: str) -> bool:
+    return role_by_name(name) in ALL_LABELS or has_answers(name)
 
 
 def _samples_in_columns(table: Table, shared: SharedColumns) -> list[str]:

@@ -15,6 +15,7 @@ from poqi_runner.guessing.groups import ALL_USED, Grouping
 from poqi_runner.guessing.layout import (
     ROWS_SUM_UP,
     LayoutError,
+    Rival,
     SharedColumns,
     TableLayout,
     facts_about,
@@ -155,6 +156,10 @@ def _check_own_answers(
                 f"example with {labels[row]} where {names[rows[row].argmax()]} has the highest "
                 "score",
                 table,
+                [
+                    Rival("if the scores count", usecols=(*names,)),
+                    Rival(f"if {name} counts", keys=Schema(kind="votes"), usecols=(name,)),
+                ],
             )
 
 

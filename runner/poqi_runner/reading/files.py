@@ -5,7 +5,7 @@ import re
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import islice
 from pathlib import Path
@@ -92,6 +92,12 @@ class GivenFiles:
                 table if table.literal is None else table._replace(literal=markers)
                 for table in tables
             ]
+
+    def copy(self) -> "GivenFiles":
+        """Return a copy in which files can fail or be left out, without a change to this one."""
+        return replace(
+            self, failed={**self.failed}, left_out=[*self.left_out], warnings=[*self.warnings]
+        )
 
     def place_of(self, path: Path) -> str:
         """Return the way from the root to a file."""

@@ -22,11 +22,6 @@ def unwatched(done: float, total: int) -> None:
     """Ignore a progress report."""
 
 
-def column_of_models(models_in: str | None) -> str | None:
-    """Return the column that ``--models-in`` names; None if it names another place."""
-    return None if models_in in ("files", "columns", "rows", "folder") else models_in
-
-
 class ReadRequest(NamedTuple):
     """How the answers of models are read.  Everything is optional.
 
@@ -35,7 +30,8 @@ class ReadRequest(NamedTuple):
             beside the data.  If no schema says where the answers are, that is inferred.
         settings: single keys, such as options of a command, which apply to every schema.
         usecols: the columns with outputs, as a hint for inference.
-        models_in: where the models are, as a hint for inference; see ``--models-in``.
+        models_in: a hint for inference that each model has its own ``files``, ``columns`` or
+            ``rows``, or that all files are one model's ``folder``; or the column of their names.
         wanted: names or patterns of the models that take part, in order; None for all.
         unwanted: names or patterns of models to leave out.  If both ``wanted`` and ``unwanted`` are
             None, files with ``crossval`` in their name are left out.
@@ -80,6 +76,21 @@ class ReadRequest(NamedTuple):
     def parts(self) -> tuple[Schema, ...]:
         """The schemas with the settings filled in; at least one."""
         return tuple(self.settings.over(one) for one in self.schemas) or (self.settings,)
+
+    @property
+    def index_col(self) -> str | None:
+        """The column with the names of the samples, if the user has said it."""
+        return next(iter(self.parts[0].sample), None)
+
+    @property
+    def label_col(self) -> str | None:
+        """The column with the true labels, if the user has said it."""
+        return self.parts[0].truth
+
+    @property
+    def model_col(self) -> str | None:
+        """The column that ``models_in`` names; None if it names another place."""
+        return None if self.models_in in ("files", "columns", "rows", "folder") else self.models_in
 
     @property
     def named_answers(self) -> set[str]:

@@ -166,7 +166,7 @@ def test_questions_that_are_asked_again_are_no_model(
     header = "question,gpt,claude,llama"
     votes.write_text("\n".join([header, *rows]), encoding="utf-8")
     assert main(["evaluate", "--outputs", str(votes), "--profile", "hardened"]) == 2
-    assert 'add kind = "texts"' in capsys.readouterr().err
+    assert 'kind = "texts"' in capsys.readouterr().err
     assert main(["evaluate", "--outputs", str(votes), "--kind", "texts"]) == 0
     assert "30 samples of 2 classes, 3 nodes" in capsys.readouterr().out
 
@@ -278,7 +278,7 @@ def test_options_settle_whether_a_column_has_row_numbers_or_answers(
     path.write_text("a,b,c,d\n1,1.1,1.2,9\n2,2.2,2.1,9\n3,2.9,3.3,9\n")
     command = ["evaluate", "--outputs", str(path), "--kind", "numbers"]
     assert main(command) == 2
-    assert "with or without a vote for a." in capsys.readouterr().err
+    assert "# if it has the voters b, c" in capsys.readouterr().err
     for option, nodes in (["--index-col", "a"], 3), (["--usecols", "a,b,c,d"], 4):
         assert main([*command, *option]) == 0
         assert f"{nodes} nodes agree on 3 of 3 numbers" in capsys.readouterr().out

@@ -1,4 +1,4 @@
-"""Every guess passes one check; otherwise PoQI lists the fields and asks."""
+"""Every guess passes one check; otherwise PoQI lists the fields, and offers schemas that work."""
 
 import json
 import re
@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from read_files import vote_and_warnings, vote_on
+from read_files import offered_for, vote_and_warnings, vote_on
 
 import poqi
 
@@ -34,13 +34,14 @@ def file_of(path: Path, **fields: object) -> Path:
     return path / "all.csv"
 
 
-def question_about(answers: object, doubt: str) -> str:
+def question_about(answers: object, doubt: str, least: int = 2) -> str:
     with pytest.raises(ValueError, match=doubt) as question:
         poqi.agree(answers)
     assert re.search(r"field +values +examples", str(question.value))
-    (schema,) = re.findall("^schema=.*", str(question.value), re.M)
-    assert "'answer': '?'" in schema, "no guess is offered"
-    assert "kind=" not in str(question.value)
+    offers = [one for one in offered_for(answers) if one.get("answer") != "?"]
+    assert len(offers) >= least
+    for schema in offers:
+        vote_on(answers, schema=schema)
     return str(question.value)
 
 
@@ -87,7 +88,7 @@ def test_a_mean_of_the_models_is_no_model(tmp_path: Path) -> None:
     question_about(file_of(tmp_path, blend=blend, **models), "blend in .* seems to be a mean")
 
 
-def test_true_labels_are_not_offered_as_answers_in_any_order_of_rows(tmp_path: Path) -> None:
+def test_true_labels_are_not_taken_for_answers_in_any_order_of_rows(tmp_path: Path) -> None:
     for number, name in enumerate(MODELS):
         records = (
             {
@@ -99,13 +100,13 @@ def test_true_labels_are_not_offered_as_answers_in_any_order_of_rows(tmp_path: P
         )
         (tmp_path / f"{name}.jsonl").write_text("\n".join(map(json.dumps, records)))
     question = question_about(tmp_path, "which may be the true labels")
-    assert "'answer': 'label'" not in question
+    assert offered_for(tmp_path)[0]["answer"] == "runs/0/said"
     assert re.search(r"runs/\*/said +3 ", question)
 
 
 def test_numbers_whose_order_never_changes_are_no_scores(tmp_path: Path) -> None:
     places = folder_of(tmp_path, lambda n: {"lat": 40 + SHARES[n], "lon": SHARES[n] - 70})
-    question_about(places, "give one answer to all samples in lat, lon")
+    question_about(places, "give one answer to all samples in lat, lon", least=1)
 
 
 @pytest.mark.filterwarnings("ignore:no vote for y")
@@ -206,6 +207,7 @@ def test_the_mean_of_votes_in_a_cell_is_no_model(write: Callable[[list[int]], ob
 def test_reaction_times_are_not_advised_as_logits(tmp_path: Path) -> None:
     trials = folder_of(tmp_path, lambda n: {"rt": 0.6 + SHARES[n], "response": PETS[VOTES[n]]})
     assert re.search(r"response +3 ", question_about(trials, "nothing shows that it scores"))
+    assert "response" in [schema.get("answer") for schema in offered_for(trials)]
 
 
 def test_one_model_is_asked_about_or_warned_of(tmp_path: Path) -> None:

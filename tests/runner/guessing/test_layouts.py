@@ -278,7 +278,7 @@ def an_odd_column_beside_the_models(folder: Path) -> None:
 def the_majority_beside_the_models(folder: Path) -> None:
     names = ["vgg", "resnet", "vit", "bert", "svm"]
     votes = pd.DataFrame(np.random.default_rng(4).choice(ANIMALS, (60, 5)), columns=names)
-    votes.assign(all=votes.mode(axis=1)[0]).to_csv(folder / "votes.csv")
+    votes.assign(majority=votes.mode(axis=1)[0]).to_csv(folder / "votes.csv")
 
 
 def votes_above_a_total(folder: Path) -> None:
@@ -312,9 +312,8 @@ def classes_on_the_second_axis(folder: Path) -> None:
 @pytest.mark.parametrize(
     ("write", "question"),
     [
-        (an_odd_column_beside_the_models, "without a vote for species"),
-        (the_majority_beside_the_models, "without a vote for all"),
-        (votes_by_question_and_judge, "(?s)several ways.*# For a row for each model"),
+        (the_majority_beside_the_models, "(?s)several ways.*: 6 models.*: 5 models"),
+        (votes_by_question_and_judge, "(?s)several ways.*# if it has a row for each model"),
         (thousands_of_trees, "use decimal=',' if"),
         (a_threshold_of_its_own, "the column predict contradicts the scores"),
         (models_below_each_other_without_names, "tables of 3 models: its row index restarts at 0"),
@@ -329,7 +328,7 @@ def classes_on_the_second_axis(folder: Path) -> None:
         ),
         (distances, "called dist, where lower is better"),
         (passes_of_dropout, "the second axis has several outputs for each sample"),
-        (two_samples, "(?s)several ways.*# For a column for each model"),
+        (two_samples, "(?s)several ways.*# if it has a column for each model"),
     ],
 )
 def test_what_can_be_read_in_several_ways_is_asked_about(
@@ -338,6 +337,11 @@ def test_what_can_be_read_in_several_ways_is_asked_about(
     write(tmp_path)
     with pytest.raises(ValueError, match=question):
         vote_on(tmp_path)
+
+
+def test_a_column_that_may_be_no_model_votes_with_a_warning(tmp_path: Path) -> None:
+    an_odd_column_beside_the_models(tmp_path)
+    assert "could also have the voters net0, net1, net2;" in report_on(tmp_path)["warnings"][0]
 
 
 def test_two_true_labels_show_that_margins_are_of_models(tmp_path: Path) -> None:

@@ -45,8 +45,10 @@ def test_scores_of_one_model_among_fields_that_repeat_are_asked_about() -> None:
 
 def test_columns_that_never_agree_are_asked_about() -> None:
     rows = [(name, 100 + n, n % 2) for n in range(10) for name in WORKERS]
-    with pytest.raises(ValueError, match="hardly ever give the same answer"):
+    with pytest.raises(ValueError, match="may have a row for each answer"):
         poqi.agree(pd.DataFrame(rows))
+    with pytest.raises(ValueError, match="hardly ever give the same answer"):
+        poqi.agree(pd.DataFrame(rows * 2))
     assert (
         poqi.agree(pd.DataFrame(rows), model=0, sample=1, answer=2).answers.tolist() == [0, 1] * 5
     )
@@ -61,7 +63,8 @@ def test_models_that_share_no_sample_are_asked_about() -> None:
 def test_records_with_the_same_labels_for_all_models_are_asked_about() -> None:
     records = {
         name: [
-            {"id": f"q{n}", "label": pet, "said": [{"text": name}]} for n, pet in enumerate(PETS)
+            {"id": f"q{n}", "label": pet, "said": [{"text": f"{name} sees {n}"}]}
+            for n, pet in enumerate(PETS)
         ]
         for name in WORKERS
     }

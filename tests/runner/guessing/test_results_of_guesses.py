@@ -7,7 +7,7 @@ from random import Random
 
 import pandas as pd
 import pytest
-from read_files import models_in, refusal_of, report_on, vote_and_warnings, vote_on
+from read_files import models_in, offered_for, refusal_of, report_on, vote_and_warnings, vote_on
 
 Columns = dict[str, list[object]]
 
@@ -44,13 +44,14 @@ def wrong(labels: list[object]) -> list[object]:
 
 
 @SEEDS
-def test_counters_do_not_outvote_the_models(seed: int, tmp_path: Path) -> None:
+def test_steady_voters_are_warned_of(seed: int, tmp_path: Path) -> None:
     random = Random(seed)
     votes, truth = drawn(random, random.randint(2, 4), 40)
-    counters = {word(random): [truth[0]] * 40 for _ in range(len(votes) + random.randint(1, 3))}
-    for given in saved(votes | counters, tmp_path / "a.csv"), pd.DataFrame(counters | votes):
-        with pytest.raises(ValueError, match=r"most voters never vary|several ways"):
-            vote_on(given)
+    steady = {word(random): [truth[0]] * 40 for _ in range(len(votes) + random.randint(1, 3))}
+    for given in saved(votes | steady, tmp_path / "a.csv"), pd.DataFrame(steady | votes):
+        result, warnings = vote_and_warnings(given)
+        assert {*result.nodes} == {*votes, *steady}
+        assert any("most voters never vary" in warning for warning in warnings)
 
 
 def test_counters_beside_a_list_of_annotations_do_not_vote(tmp_path: Path) -> None:
@@ -61,7 +62,9 @@ def test_counters_beside_a_list_of_annotations_do_not_vote(tmp_path: Path) -> No
         for row in range(30)
     ]
     (tmp_path / "a.json").write_text(json.dumps(tasks))
-    assert "most voters never vary" in refusal_of(tmp_path / "a.json")
+    inside, _ = offered_for(tmp_path / "a.json", "skips hardly vary")
+    result = vote_on(tmp_path / "a.json", schema=inside)
+    assert [*map(str, result.answers)] == [*map(str, vote_on(votes).answers)]
 
 
 TWINS: dict[str, Callable[[Random, object], object]] = {
@@ -74,7 +77,7 @@ TWINS: dict[str, Callable[[Random, object], object]] = {
 @SEEDS
 @pytest.mark.parametrize("twin", TWINS)
 @pytest.mark.parametrize("doubled", [1, 3])
-def test_a_model_does_not_vote_twice(seed: int, twin: str, doubled: int, tmp_path: Path) -> None:
+def test_no_model_votes_twice_unseen(seed: int, twin: str, doubled: int, tmp_path: Path) -> None:
     random = Random(seed)
     votes, _ = drawn(random, 3 if doubled > 1 else 4, 60 if doubled > 1 else 400)
     twins = {
@@ -84,9 +87,13 @@ def test_a_model_does_not_vote_twice(seed: int, twin: str, doubled: int, tmp_pat
     path = saved(
         dict(random.sample([*(votes | twins).items()], len(votes | twins))), tmp_path / "a.csv"
     )
-    with pytest.raises(ValueError, match="copies or functions of each other") as question:
-        vote_on(path)
-    assert all(name in str(question.value).partition("\n")[0] for name in twins)
+    if twin == "raw" and doubled > 1:
+        parsed, every = offered_for(path, "one model may vote twice")
+        assert ({*parsed["answer"]}, {*every["answer"]}) == ({*votes}, {*votes, *twins})
+    else:
+        result, warnings = vote_and_warnings(path)
+        (warning,) = (one for one in warnings if "one model may vote twice" in one)
+        assert all(name in warning and name in result.nodes for name in twins)
     assert vote_on(path, answer=[*votes, *twins]).nodes == (*votes, *twins)
 
 
@@ -96,22 +103,9 @@ def test_raw_texts_and_the_answers_parsed_from_them_are_one_model(tmp_path: Path
     for _ in range(3):
         parsed = ["ABCD"[row % 4] if random.random() < 0.7 else "A" for row in range(60)]
         columns |= {word(random): parsed, word(random): [f"The answer is {one}" for one in parsed]}
-    with pytest.raises(ValueError, match="copies or functions of each other"):
-        vote_on(saved(columns, tmp_path / "a.csv"), kind="texts")
-
-
-def test_twins_that_can_be_tolerated_liars_are_only_warned_of(tmp_path: Path) -> None:
-    votes, _ = drawn(Random(0), 6)
-    first, *others = votes
-    many = saved(votes | {"twin": votes[first]}, tmp_path / "many.csv")
-    few = saved(
-        {name: votes[name] for name in others[:4]} | {"twin": votes[others[0]]},
-        tmp_path / "few.csv",
-    )
-    for path, keys in (many, {}), (few, {"faulty": ["twin"]}):
-        result, warnings = vote_and_warnings(path, **keys)
-        assert "twin" in result.nodes
-        assert any("copies or functions" in warning for warning in warnings)
+    for given in saved(columns, tmp_path / "a.csv"), pd.DataFrame(columns), columns:
+        parsed, _ = offered_for(given, "one model may vote twice", kind="texts")
+        assert vote_on(given, schema=parsed).nodes == (*columns,)[::2]
 
 
 @SEEDS
@@ -134,7 +128,6 @@ def test_models_that_are_alike_for_good_reasons_pass(seed: int, tmp_path: Path) 
         path = saved(votes | changed, tmp_path / "a.csv")
         report = report_on(path, "--kind", "votes", "--models-in", "columns")
         assert models_in(report) == [*votes]
-        assert not any("copies" in warning for warning in report["warnings"])
 
 
 @SEEDS
@@ -149,8 +142,8 @@ def test_a_key_by_which_models_disagree_is_asked_about(
         clicks = random.sample(range(500, 800), 300) if number < shuffled else range(500, 800)
         table = pd.DataFrame({"id": clicks, key: [f"t{row}" for row in range(300)], "label": own})
         table.to_csv(tmp_path / f"{name}.csv", index=False)
-    with pytest.raises(ValueError, match=f"far better if {key} names the samples, and not id"):
-        vote_on(tmp_path)
+    offers = offered_for(tmp_path, f"far better if {key} names the samples, and not id")
+    assert [schema["sample"] for schema in offers] == [key, "id"]
     assert "far better" in refusal_of(tmp_path, "--usecols", "label")
     assert len(vote_on(tmp_path, sample="id").answers) == 300
 
