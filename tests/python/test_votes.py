@@ -275,7 +275,7 @@ def test_counts_of_votes_are_not_taken_for_votes() -> None:
 )
 def test_a_model_whose_answers_look_like_row_numbers_is_warned_about(others, kind) -> None:
     columns = {"a": [0, 1, 2], **others}
-    with pytest.warns(UserWarning, match="could also have .* but a;"):
+    with pytest.warns(UserWarning, match="could also have the voters b, c, d;"):
         poqi.agree(pd.DataFrame(columns), kind=kind)
     assert len(poqi.agree(columns, kind=kind).predictions) == 4
 

@@ -50,7 +50,7 @@ def other_fields(found: Found, least: float = 0, *, takes_texts: bool = False) -
 
     With ``takes_texts``, free texts count too, although they hardly agree word for word.
     """
-    for schema in _schemas_of_other_fields(found):
+    for schema in _schemas_of_other_fields(found, takes_texts):
         models = select([schema], found.files.tables).models
         samples, labels = pooled_votes(models)
         if len(models) < 2 or share_of_others(labels) <= least:
@@ -68,7 +68,7 @@ def _first_texts(model: ModelAnswers) -> list[str]:
     return texts_of(model.values, 200) if isinstance(model.values, Coded) else []
 
 
-def _schemas_of_other_fields(found: Found) -> Iterator[Schema]:
+def _schemas_of_other_fields(found: Found, takes_texts: bool) -> Iterator[Schema]:
     """Yield the guess with each unused field, or what is inside it, in place of its values."""
     base = found.schemas[0]._replace(answer=(), scores=(), tags=(), number=(), classes=())
     table = next(table for table in found.files.tables if table.columns)
@@ -83,8 +83,10 @@ def _schemas_of_other_fields(found: Found) -> Iterator[Schema]:
             is_list = table.document is not None and not has_tags
             yield base._replace(answer=(f"{path}/0",)) if is_list else base._replace(tags=(path,))
         elif column.shape[1:] == (1,) or column.name in table.scalars:
+            # Times and comments have too many values to agree, and are slow to read.
+            is_varied = len(column.some(slice(_ROWS)).used) > _ROWS / 10 and not takes_texts
             is_fraction = not column.shape[1:] and kind_of_cells([column]) == "fraction"
-            if not is_fraction and not marks_right_answers(path):
+            if not (is_varied or is_fraction or marks_right_answers(path)):
                 yield base._replace(answer=(path,))
     yield from (base._replace(answer=(path.replace("*", "0"),)) for path in _in_lists(table))
 

@@ -148,7 +148,10 @@ def select(
     parts: dict[str, list[_Rows]] = {}
     for one in _with_common_samples(by_table):
         parts.setdefault(one.name, []).append(one)
-    return Selected([_by_sample(_counted(_joined(own))) for own in parts.values()], columns)
+    models = map(_joined, parts.values())
+    if any(schema.has_replies for schema in schemas):
+        models = map(_counted, models)
+    return Selected([*map(_by_sample, models)], columns)
 
 
 def _named(found: _Rows, outer: str | None, default: str) -> _Rows:
