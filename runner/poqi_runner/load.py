@@ -19,9 +19,9 @@ from poqi_runner.formats.cells import markers_among
 from poqi_runner.formats.csv import lines_in
 from poqi_runner.formats.json import table_of_document
 from poqi_runner.formats.table import Table
-from poqi_runner.guessing.attempts import guessed
 from poqi_runner.guessing.entries import descriptions_among, table_of_entries, voters_called_true
 from poqi_runner.guessing.label_studio import are_tasks
+from poqi_runner.guessing.result import guessed
 from poqi_runner.kinds.assembly import Found, assembled, no_vote_for
 from poqi_runner.kinds.boxes.tables import has_boxes
 from poqi_runner.kinds.checks import check_size_of_tables

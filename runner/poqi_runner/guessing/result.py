@@ -1,4 +1,4 @@
-"""Read tables without a schema: propose one, check what it reads, and else ask the user."""
+"""The result of a guess: the answers by a proposed and checked schema, or else a question."""
 
 from collections.abc import Sequence
 from contextlib import suppress
