@@ -215,7 +215,7 @@ def _refuse_counts(table: Table, names: Sequence[str]) -> None:
             table,
         )
     rivals = [
-        Rival("if it has counts, which are one model's scores", usecols=(*names,)),
+        Rival("if it has counts, which are one model's scores", (Schema(scores=paths_of(*names)),)),
         Rival("if it has a column for each model", keys=Schema(kind="votes"), usecols=(*names,)),
     ]
     doubt = f"most rows of {table.path} add up to {total:g}, so it may have counts and not votes"
