@@ -25,6 +25,11 @@ def copy_with(folder: Path, file: str, *edits: tuple[str, str, str]) -> None:
     Each edit is ``(anchor, old, new)``: the first ``old`` after ``anchor`` is replaced by ``new``.
     """
     shutil.copytree(CORE, folder / CORE.name)  # Includes the byte code, for speed.
+    edit_file(folder, file, *edits)
+
+
+def edit_file(folder: Path, file: str, *edits: tuple[str, str, str]) -> None:
+    """Change some lines of a further ``file`` in the copy of ``poqi_core`` in ``folder``."""
     path = folder / CORE.name / file
     text = path.read_text(encoding="utf-8")
     for within, before, after in edits:
@@ -77,11 +82,11 @@ def test_votes_that_expire_and_come_again(tmp_path: Path) -> None:
 
 
 def test_a_changed_checker_tries_the_core_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    read, before = Path.read_bytes, cache._digest()
+    read, before = Path.read_bytes, cache._digest_of_checker()
     monkeypatch.setattr(
         Path, "read_bytes", lambda file: b"" if file.stem == "byzantine" else read(file)
     )
-    assert cache._digest() != before
+    assert cache._digest_of_checker() != before
 
 
 def test_a_reward_that_depends_on_the_path_through_a_view(tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from changed_cores import run_with
-from test_edited_rules import answered, copy_with
+from test_edited_rules import answered, copy_with, edit_file
 
 from poqi_checker import answer as answering
 from poqi_checker.budget import Limits, Resource
@@ -55,15 +55,15 @@ def test_the_step_is_named_and_a_counterexample_is_found(edit, question, tmp_pat
 
 @pytest.mark.slow
 def test_without_a_counterexample_the_answer_is_undetermined(tmp_path: Path) -> None:
-    """To relay to the author as well is harmless, but it is not a step of the proof."""
-    copy_with(tmp_path, "protocols/broadcast.py", ("def on_message", ", but=author", ""))
+    """A further round does no harm, but the proof has f+1 rounds."""
+    copy_with(tmp_path, "protocols/rules.py", ("def broadcast_rounds", "faults + 1", "faults + 2"))
     question = (
         "-n 3 -f 1 --profile synchronous --network rounds --property agreement --predictions ?AB"
     )
     ended = run_with(tmp_path, "poqi", "check", *question.split())
     text = " ".join(ended.out.split())
     assert ended.status == 3
-    assert "undetermined (the proof does not cover these rules)" in text
+    assert "(the proof does not cover these rules; no violation in 1,875 random runs)" in text
     assert "exhaustively" not in text
     assert "--engine reduced searches all runs" in text
     assert answered(tmp_path, f"{question} --engine reduced")["verdict"] == "holds"
@@ -90,13 +90,13 @@ def test_liars_speak_for_others_if_edited_rules_let_them(tmp_path: Path) -> None
 
 @pytest.mark.slow
 def test_validity_of_the_broadcast_is_evaluated(tmp_path: Path) -> None:
-    """The link does not read the properties, so only a search notices that this one is false."""
+    """The link does not read the properties, so only a run notices that this one is false."""
     wrong = "def _validity_of_broadcast", "!= label", "!= label or len(evidence) == 2"
     copy_with(tmp_path, "properties.py", wrong)
     found = answered(
         tmp_path, "-n 3 -f 1 --profile synchronous --network rounds --property validity"
     )
-    assert (found["verdict"], found["results"][0]["engine"]) == ("violated", "reduced")
+    assert found["verdict"] == "violated"
 
 
 def test_an_edit_does_not_get_the_cached_result_of_other_code(tmp_path: Path) -> None:
@@ -140,3 +140,74 @@ def test_random_runs_refute_a_holds_that_a_shortcut_got_wrong() -> None:
 def test_nothing_holds_without_its_random_runs() -> None:
     found = answering.answer(SPLIT, Limits(seconds=-60))
     assert (found.verdict, found.exhausted) == (Verdict.UNDETERMINED, Resource.SECONDS)
+
+
+HARDENED = "protocols/hardened.py"
+SAME_EVIDENCE = f"{BALLOTS} evidence-agreement"
+EXPIRES = (
+    "    log = log._replace(lock=None) if log.lock and ballot > log.lock.ballot + 3 else log\n"
+)
+LOCK_EXPIRES = "def _change_ballot", "    own = ", f"{EXPIRES}    own = "
+
+
+@pytest.mark.slow
+def test_what_a_run_finds_beyond_the_link_voids_the_proof(tmp_path: Path) -> None:
+    """No run violates integrity, but its ``holds`` would rest on the proof."""
+    copy_with(tmp_path, HARDENED, LOCK_EXPIRES)
+    found = answered(tmp_path, f"{SAME_EVIDENCE} --property unanimity")
+    assert [result["verdict"] for result in found["results"]] == ["violated", "undetermined"]
+    assert "violates evidence-agreement in a random run" in found["notes"][1]
+    assert "--ballots" not in " ".join(found["notes"])
+
+
+COUNTER = "class NodeState", "\n\nEMPTY_LOG", "    time_outs: int = 0\n\n\nEMPTY_LOG"
+CHANGES = "        _change_ballot(node, event.ballot + 1)"
+COUNTS = "        node.state = node.state._replace(time_outs=node.state.time_outs + 1)\n"
+SMALL = "--profile hardened -n 2 -f 0 --property agreement"
+
+
+def with_counter(folder: Path, *edits: tuple[str, str, str]) -> None:
+    copy_with(folder, HARDENED, ("def on_time_out", CHANGES, COUNTS + CHANGES), *edits)
+    edit_file(folder, "node/state.py", COUNTER)
+
+
+@pytest.mark.slow
+def test_a_further_field_output_and_repeat_still_hold(tmp_path: Path) -> None:
+    prepare = "    node.send(EvidencePrepare(state.node, state.sample, log.ballot, evidence))\n"
+    with_counter(
+        tmp_path,
+        ("def _prepare(", prepare, prepare * 2),
+        ("def _change_ballot", "node.send(own)", "node.send(own); node.emit('a line for a log')"),
+    )
+    found = answered(tmp_path, SMALL)
+    assert (found["verdict"], found["results"][0]["vacuous"]) == ("holds", False)
+    assert "`time_outs`" in found["scope"]
+
+
+@pytest.mark.slow
+def test_a_further_field_is_explored_also_as_the_last_sample_left_it(tmp_path: Path) -> None:
+    """Only a node that has timed out in an earlier sample has counted one in ballot 0."""
+    hasty = "node.config.quorum - (node.state.time_outs > 0 == log.ballot)"
+    with_counter(tmp_path, ("def _count_prepare", "node.config.quorum", hasty))
+    found = answered(tmp_path, f"{BALLOTS} agreement --max-seconds 20")
+    assert "misses the condition of commit" in found["notes"][1]
+
+
+def test_nothing_holds_because_nothing_happens(tmp_path: Path) -> None:
+    refuses = (
+        "def _on_proposal",
+        "    _prepare(node, message.evidence)\n    return None",
+        "    pass",
+    )
+    copy_with(tmp_path, HARDENED, refuses)
+    (result,) = answered(tmp_path, SMALL)["results"]
+    assert (result["vacuous"], result["reason"]) == (True, "a run without faults decides nothing")
+
+
+@pytest.mark.parametrize("command", ["check", pytest.param("simulate", marks=pytest.mark.slow)])
+def test_a_rule_that_is_not_deterministic_is_the_users_error(command: str, tmp_path: Path) -> None:
+    by_chance = "if __import__('random').random() < 0.2 or prepares.bit_count() <"
+    copy_with(tmp_path, HARDENED, ("def _count_prepare", "if prepares.bit_count() <", by_chance))
+    ended = run_with(tmp_path, "poqi", command, *SAME_EVIDENCE.split())
+    assert ended.status == 2
+    assert "a rule is not deterministic" in ended.err

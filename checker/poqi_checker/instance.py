@@ -12,7 +12,7 @@ from typing import TypeAlias
 
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence
-from poqi_core.messages.prediction import ABSTAINS, Label, LabelOrBatch
+from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.node.state import NodeState
 from poqi_core.runs.faults_and_networks import BYZANTINE, Fault, Partition
 from poqi_core.runs.run import Delivery, Run
@@ -192,7 +192,7 @@ class Instance:
         return more + max(label for row in self.predicted for label in row if label is not None)
 
     @cached_property
-    def answers(self) -> tuple[LabelOrBatch, ...]:
+    def answers(self) -> tuple[Label, ...]:
         """The labels that a faulty node can sign as its prediction; -1 stands for no prediction.
 
         If :attr:`adversary_labels` limits the labels of faulty nodes, -1 is left out.

@@ -196,7 +196,10 @@ def check(
         mebibytes=affordable_mebibytes(),
         shortest_work=work_for_shortest(nodes),
     )
-    found = answer(question, limits.since(started))
+    try:
+        found = answer(question, limits.since(started))
+    except QuestionError as error:
+        raise ValueError(_with_arguments(str(error))) from None
     if found.exhausted is Resource.CTRL_C:
         raise KeyboardInterrupt
     scope = scope_of(profile, question, found)

@@ -10,11 +10,11 @@ from typing import NamedTuple
 
 import poqi_traces
 from poqi.checking.options import question_of
-from poqi.checking.scope import proved_part, scope_of, searched
+from poqi.checking.scope import link_in_words, proved_part, scope_of, searched
 from poqi.checking.scope_table import scope_table
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.instance import parse_patterns
+from poqi_checker.instance import QuestionError, parse_patterns
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import Progress, SearchProgress
@@ -65,7 +65,10 @@ def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
 
     def column(profile: str, workers: int, report: Callable[[Progress], None] | None) -> _Column:
         question, own = questions[profile], replace(limits, workers=workers)
-        found = answer(question, own.since(started), report)
+        try:
+            found = answer(question, own.since(started), report)
+        except QuestionError as error:
+            raise CommandError(str(error)) from error
         found = _with_runs_of_commands(question, found, own.since(started), report)
         return _Column(profile, question, found)
 
@@ -185,11 +188,13 @@ def _command(column: _Column, result: PropertyResult) -> str | None:
 def _scope(columns: Mapping[str, _Column]) -> str:
     """Say briefly which runs were searched, and on what a ``holds`` rests."""
     question = columns["published"].question
-    bounds = f"{_SAMPLES} samples, {question.labels} labels, any predictions, liars and lies"
+    labels = f"{question.labels} labels for honest nodes and a third for liars"
+    bounds = f"{_SAMPLES} samples, {labels}, any predictions and lies"
     rows = [("bounds", bounds)]
     for heading, (_, asked, found) in columns.items():
         extent = searched(asked, found, "every run, up to each violation")
-        rows += [(heading, extent), ("proved", proved_part(asked, found))]
+        rows += [(heading, extent), ("proved", proved := proved_part(asked, found))]
+        rows.append(("tested", link_in_words(asked, found) if proved else ""))
     runs = counted(sum(column.answer.random_runs for column in columns.values()), "random run")
     rows.append(("trusted", f"symmetry and other reductions, tested on random events and {runs}"))
     return scope_table(rows)

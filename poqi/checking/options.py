@@ -91,7 +91,7 @@ def add_instance_options(parser: argparse.ArgumentParser, networks: Collection[s
     for name, what in (
         ("samples", f"number of samples (default: {Question.samples})"),
         ("views", "maximum number of views per sample (default: until a conflict)"),
-        ("ballots", "ballots per sample, with --profile hardened (default: F+1)"),
+        ("ballots", "ballots per sample, with --profile hardened (default: F+1 or more)"),
         ("adversary-labels", "number of labels that faulty nodes send"),
         ("adversary-evidence", "sets of predictions that faulty nodes propose (default: all)"),
     ):
@@ -189,7 +189,7 @@ def warnings_about(question: Question, *, named: bool) -> Iterator[str]:
 
     ``named`` is true if the user chose the properties.
     """
-    config, faulty = question.config, len(question.placements[0])
+    config, faulty = question.config, question.faulty_count
     if question.engine == "fast":
         yield (
             "--engine fast gives the same verdicts as the default, but is slower; it is meant "

@@ -90,7 +90,9 @@ def report_of_search(
         has_counts: False to leave the states and transitions out of the text.
     """
     effort = []
-    if search.instances > 1:
+    if isinstance(search, QuestionResult) and search.finished > 1 and search.is_at_once:
+        effort.append(f"all {search.instances:,} cases settled at once")
+    elif search.instances > 1:
         effort.append(f"{search.finished} of {search.instances} cases searched")
     if search.states and has_counts:
         effort += [counted(search.states, "state"), counted(search.transitions, "transition")]

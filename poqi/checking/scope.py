@@ -1,15 +1,18 @@
 """Which nodes, network and faults a search has covered: as a sentence, and as a table."""
 
+from dataclasses import replace
+
 from poqi.checking.scope_table import scope_table
 from poqi_checker.budget import STOP_REASONS
 from poqi_checker.instance import pattern_text
 from poqi_checker.poqi_protocol.conformance.explanation import bounds_in_words
 from poqi_checker.poqi_protocol.evidence.broadcast_search import searches_broadcast
 from poqi_checker.poqi_protocol.evidence.engine import proof_covers
+from poqi_checker.poqi_protocol.planner.directed import DIRECTED
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
-from poqi_common.words import counted
+from poqi_common.words import counted, joined
 from poqi_core.readings import PROFILES
 from poqi_traces.text.words import node_names
 
@@ -36,7 +39,7 @@ def table_of_scope(profile: str, question: Question, answer: QuestionResult) -> 
     rows = [
         ("searched", searched(question, answer)),
         ("proved", proved_part(question, answer)),
-        ("tested", _tested(answer)),
+        ("tested", tested(question, answer)),
         ("trusted", "; ".join(trusted)),
     ]
     return scope_table([*rows_of_subject(profile, question), *rows])
@@ -57,11 +60,10 @@ def searched(
     question: Question, answer: QuestionResult, extent: str = "every run within these bounds"
 ) -> str:
     """Say what was searched; "exhaustively" means that all nodes ran together, to ``extent``."""
+    if answer.forbidden_step is not None:
+        return "in part: only for a violation, at random"
     if answer.exhausted is not None:
         return f"in part: {_progress(answer)}"
-    if answer.forbidden_step is not None:
-        fewest = ", with few ballots first" if question.config.has_ballots else ""
-        return f"in part: only for a violation, at random{fewest}"
     if answer.rests_on_proof:
         if searches_broadcast(question):
             return "exhaustively: all nodes' broadcast, by sample and author; then every outcome"
@@ -69,30 +71,51 @@ def searched(
     alone = [result.name for result in answer.results if result.by_one_node]
     if len(alone) == len(answer.results):
         return "one node alone, which may receive any message"
-    return f"exhaustively: {extent}" + "".join(f"; {name} on one node alone" for name in alone)
+    swept = (
+        not (result.by_one_node or result.by_single_views or result.engine == DIRECTED)
+        for result in answer.results
+    )
+    parts = [f"exhaustively: {extent}"] if any(swept) else []
+    if any(result.engine == DIRECTED for result in answer.results):
+        parts.append("at random, up to each violation")
+    parts += (f"{name} on one node alone" for name in alone)
+    if in_any_order := [result.name for result in answer.results if result.by_single_views]:
+        parts.append(f"{joined(in_any_order)} by single views, for any order of the primaries")
+    return "; ".join(parts)
 
 
 def proved_part(question: Question, answer: QuestionResult) -> str:
-    """Name what the answer takes from a proof, and how the code was checked against that."""
+    """Name what the answer takes from a proof, which is about a model and not about the code."""
     if not answer.rests_on_proof or searches_broadcast(question):
         return ""
-    proof = "the broadcast, by Dolev and Strong (1983)"
     if question.config.has_ballots:
-        proof = "agreement on the predictions, by poqi prove"
-    return f"{proof}; the code takes only its steps: {bounds_in_words(question.config)}"
+        return "of a model, for any number of ballots: agreement on the predictions, by poqi prove"
+    return "of a model: the broadcast, by Dolev and Strong (1983)"
 
 
-def _tested(answer: QuestionResult) -> str:
-    """Say how many random runs have tried to refute the properties that hold."""
+def link_in_words(question: Question, answer: QuestionResult) -> str:
+    """Say how far the code was compared with the model of a proof; empty if none was used."""
+    if not answer.rests_on_proof:
+        return ""
+    return f"the code takes only the model's steps: {bounds_in_words(question.config)}"
+
+
+def tested(question: Question, answer: QuestionResult) -> str:
+    """Say what was tried on the code: the link to a proof, and random runs."""
     if not (answer.random_runs and _has_holds(answer)):
         return ""
-    return f"{counted(answer.random_runs, 'random run')} of all nodes violate nothing that holds"
+    runs = f"{counted(answer.random_runs, 'random run')} of all nodes"
+    drawn = replace(question, drawn=True)
+    if answer.rests_on_proof and question.config.has_ballots:
+        runs += f", with up to {drawn.ballots_a_sample} ballots,"
+    runs += " violate nothing that holds"
+    return "; ".join(filter(None, [link_in_words(question, answer), runs]))
 
 
 def _proved_in_a_sentence(question: Question) -> str:
-    how = "which is proved for every N and f (Dolev and Strong, 1983)"
+    how = "which is proved of a model for every N and f (Dolev and Strong, 1983)"
     if question.config.has_ballots:
-        how = "which is proved for every N and f (poqi prove)"
+        how = "which is proved of a model for every N and f (poqi prove)"
     elif searches_broadcast(question):
         how = "which was searched with all nodes together, by sample and author"
     return (
@@ -126,7 +149,7 @@ def _length_of_sample(question: Question, each: str = "per sample") -> str:
     """Describe the bound on the views or ballots of a sample."""
     if question.config.has_ballots:
         if proof_covers(question):
-            return "any number of ballots"
+            return "any number of ballots in the model"
         return f"{counted(question.ballots_a_sample, 'ballot')} {each}"
     views = question.views_a_sample
     conflict = " (up to a conflict)" if views == question.config.conflict_after else ""
@@ -154,19 +177,23 @@ def _extent(answer: QuestionResult) -> str:
 
     For a complete search, the words are "every run of".
     """
-    if answer.exhausted is not None:
-        return f"{_progress(answer)}, of"
-    return "every run of" if answer.forbidden_step is None else "some runs of"
+    if answer.forbidden_step is not None:
+        return "some runs of"
+    return "every run of" if answer.exhausted is None else f"{_progress(answer)}, of"
 
 
 def _progress(answer: QuestionResult) -> str:
     """Say how far a search got that has stopped early."""
     assert answer.exhausted is not None
     reached = f", every run of fewer than {answer.covered} steps was checked"
-    return (
+    progress = (
         f"{answer.finished} of {answer.instances} cases were finished when "
         f"{STOP_REASONS[answer.exhausted]}{reached if answer.covered else ''}"
     )
+    holding = [result.name for result in answer.results if result.verdict is Verdict.HOLDS]
+    if not holding:
+        return progress
+    return f"all cases were settled for {joined(holding)}; for the other properties, {progress}"
 
 
 def _predictions(question: Question) -> str:

@@ -252,7 +252,8 @@ def _verdict(answer: QuestionResult, result: PropertyResult, adjective: str) -> 
             f", {node_names(result.byzantine)} {adjective}" if result.byzantine else ", no fault"
         )
     elif answer.forbidden_step is not None:
-        line += " (the proof does not cover these rules)"
+        runs = counted(answer.random_runs, "random run")
+        line += f" (the proof does not cover these rules; no violation in {runs})"
     elif result.verdict is Verdict.UNDETERMINED and not result.beyond and answer.exhausted is None:
         line += " (violated if messages can be late; no such run in rounds was found)"
     elif result.beyond:

@@ -22,7 +22,7 @@ from poqi.checking.printing import CheckReport, add_output_options, print_report
 from poqi.checking.scope import rows_of_subject, subject_of
 from poqi.checking.scope_table import scope_table
 from poqi.command_line.options import seconds, whole_number_from
-from poqi_checker.instance import pattern_text
+from poqi_checker.instance import QuestionError, pattern_text
 from poqi_checker.poqi_protocol.adversary.simulation import (
     Simulated,
     SimulatedProperty,
@@ -30,6 +30,7 @@ from poqi_checker.poqi_protocol.adversary.simulation import (
 )
 from poqi_checker.question import Question
 from poqi_checker.random_runs import Series
+from poqi_common.errors import CommandError
 from poqi_common.output import check_writable
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
@@ -86,7 +87,10 @@ def run(arguments: argparse.Namespace) -> int:
     check_writable(arguments.trace)
     series = _series(arguments)
     with StepProgress(series.runs, "runs") as progress:
-        simulated = simulate(question, series, progress)
+        try:
+            simulated = simulate(question, series, progress)
+        except QuestionError as error:
+            raise CommandError(str(error)) from error
     return print_report(_report(arguments, question, series, simulated), arguments)
 
 

@@ -6,6 +6,7 @@ Mutated files go through the command line, as users would pass them.
 import json
 import os
 import random
+import re
 import sys
 import threading
 import time
@@ -69,6 +70,12 @@ def _with_another_piece(data: bytes, chance: random.Random) -> bytes:
     return data[:start] + chance.choice((*pieces, data[elsewhere:][:50])) + data[end:]
 
 
+def _with_another_number(text: str, chance: random.Random) -> str:
+    """Add one to a number in a state. The file stays readable, and its replay departs from it."""
+    number = chance.choice(list(re.finditer(r'(?<="#bigint": ")\d+', text)))
+    return text[: number.start()] + str(int(number[0]) + 1) + text[number.end() :]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "seeds", [range(250), pytest.param(range(600, 2_600), marks=pytest.mark.long)]
@@ -80,14 +87,17 @@ def test_mutated_files(seeds: range, tmp_path: Path, capsys: pytest.CaptureFixtu
     path, drawn = tmp_path / "mutated.itf.json", str(tmp_path / "drawn")
     commands = (
         *(["show"], ["show", "--json"], ["show", "--svg", drawn], ["show", "--html", drawn]),
-        *(["blame"], ["trace", "replay"], ["trace", "shrink", "-o", drawn]),
+        *(["blame"], ["trace", "shrink", "-o", drawn], ["trace", "replay"]),
     )
     statuses = dict.fromkeys((0, 1, 2), 0)
     for seed in seeds:
         chance = random.Random(seed)
         text = chance.choices(texts, [6, 10, 8, 1])[0]
-        if chance.random() < 0.4:
+        kind = chance.random()
+        if kind < 0.35:
             path.write_bytes(_with_another_piece(text.encode(), chance))
+        elif kind < 0.55:
+            path.write_text(_with_another_number(text, chance))
         else:
             path.write_text(json.dumps(_with_another_part(json.loads(text), chance)))
         started = time.process_time()
@@ -107,7 +117,7 @@ def test_mutated_files(seeds: range, tmp_path: Path, capsys: pytest.CaptureFixtu
     ("place", "value", "complaint"),
     [
         ("#meta/poqi/schema", 1, "it has format 1, which no release wrote; record"),
-        ("#meta/poqi/schema", 9, "it has format 9, and PoQI 0.7.0 knows formats up to 5; a newer"),
+        ("#meta/poqi/schema", 9, "it has format 9, and PoQI 0.8.0 knows formats up to 5; a newer"),
         ("#meta/poqi/violated", "agreement", "violated: expected a list of at most one item, fou"),
         ("#meta/poqi/nodes", 10**9, "#meta.poqi.nodes: expected at most 1000, found 1000000000"),
         ("#meta/poqi/nodes", 5, "#meta.poqi.predictions: there must be a pattern for each sample"),

@@ -123,7 +123,10 @@ def test_a_conflict_that_nodes_decide_differently_is_explained() -> None:
 def test_a_commit_that_counts_for_another_sample_is_named_with_its_quorum(tmp_path: Path) -> None:
     file = tmp_path / "out.itf.json"
     question = "-n 7 -f 2 --network rounds --predictions AB?B?AB,AB?B?AA --property agreement"
-    assert main(["check", *question.split(), "--first", "--trace", str(file)]) == 1
+    assert (
+        main(["check", *question.split(), "--engine", "composed", "--first", "--trace", str(file)])
+        == 1
+    )
     trace = poqi_traces.read(file)
     why = "so node 0 counted the commit of node 6 for sample 1 towards sample 0."
     story = " ".join(poqi_traces.show(trace).split())

@@ -17,7 +17,7 @@ from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Commit, Decision, PrePrepare
 from poqi_core.properties import property_named
 from poqi_core.runs.faults_and_networks import CRASH, SILENCE, parse_partition
-from poqi_core.runs.possible_events import DepartureError
+from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Run
 
 
@@ -189,7 +189,11 @@ def test_an_edited_trace_departs_at_its_step(edit: Edit, step: int, reason: str)
 
 
 def test_a_round_in_the_far_future_is_not_waited_for() -> None:
-    trace = at_random()["total-order"].trace()
-    *before, last = trace.run.deliveries
-    late = replace(trace.run, deliveries=(*before, last._replace(round=10**18)))
-    assert poqi_traces.shrink(poqi_traces.record(late, "total-order")).steps <= trace.steps
+    run = replace(two_words(), network="rounds")
+    first, last = run.deliveries
+    execution = Execution(run)
+    before = [execution.perform(first).delivery]
+    while (delivery := next(execution.honest_steps(), None)) is not None:
+        before.append(execution.perform(delivery).delivery)
+    late = replace(run, deliveries=(*before, last._replace(round=10**18)))
+    assert poqi_traces.shrink(poqi_traces.record(late, "agreement")).steps <= len(before) + 1

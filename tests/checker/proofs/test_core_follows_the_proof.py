@@ -1,9 +1,9 @@
 """The link between the proofs and the code passes the shipped rules, and refuses unsafe edits."""
 
-import inspect
 from dataclasses import replace
 
 import pytest
+from edited_functions import edit
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
@@ -13,9 +13,10 @@ from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.conformance.exploration import SAMPLES, first_forbidden_step
 from poqi_checker.poqi_protocol.conformance.guards import GUARDS
 from poqi_checker.poqi_protocol.conformance.link import forbidden_step
+from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
 from poqi_core import Config
-from poqi_core.messages import valid_evidence
+from poqi_core.messages import quoted_signatures, valid_evidence
 from poqi_core.node import message_validity, state
 from poqi_core.protocols import broadcast, hardened, outcome_from_evidence
 from poqi_core.readings import HARDENED, SYNCHRONOUS
@@ -23,16 +24,6 @@ from poqi_core.step import step
 
 BALLOTS = Config(4, 1, HARDENED, samples=SAMPLES)
 ROUNDS = Config(7, 2, SYNCHRONOUS, samples=SAMPLES)
-
-
-def edit(monkeypatch, module, function: str, old: str, new: str) -> None:
-    """Replace ``old`` by ``new`` in a function of the core, also where that was imported."""
-    original = getattr(module, function)
-    source = inspect.getsource(original)
-    assert old in source, "the core has changed; bring the edit up to date"
-    names = dict(vars(module))
-    exec(source.replace(old, new, 1), names)
-    monkeypatch.setattr(original, "__code__", names[function].__code__)
 
 
 @pytest.mark.slow
@@ -67,7 +58,55 @@ def test_the_thresholds_are_checked_for_more_nodes_than_are_explored(monkeypatch
     assert "waits for 4 rounds, where the proof needs 5" in step_in_words(found)
 
 
-PREPARES = "without the condition of prepare-first"
+def test_a_quorum_of_2f_plus_1_is_refused_for_eight_nodes(monkeypatch) -> None:
+    """With seven nodes, which the link explores, 2f+1 is a quorum."""
+    config = Config(8, 2, HARDENED)
+    edit(monkeypatch, valid_evidence, "is_quorum", "config.quorum", "2 * config.faults + 1")
+    assert "takes 5 signers for a proof or a lock" in step_in_words(forbidden_step(config))
+    monkeypatch.setattr(Config, "quorum", property(lambda config: 2 * config.faults + 1))
+    found = forbidden_step(Config(8, 2, HARDENED))
+    assert "waits for 5 signers in a quorum, where the proof needs 6" in step_in_words(found)
+
+
+def test_the_link_fails_if_it_has_not_seen_an_action(monkeypatch) -> None:
+    edit(
+        monkeypatch, hardened, "_count_prepare", "prepares.bit_count() < node.config.quorum", "True"
+    )
+    notice_edits()
+    assert "never takes the action commit" in step_in_words(forbidden_step(Config(2, 0, HARDENED)))
+
+
+def test_the_link_takes_every_action_if_evidence_needs_all_nodes(monkeypatch) -> None:
+    monkeypatch.setattr(Config, "evidence_size", property(lambda config: config.nodes))
+    model = BallotModel(replace(BALLOTS), 2, 1, 2)
+    assert first_forbidden_step(model) is None
+    assert {"prepare-first", "prepare-locked", "commit", "decide"} <= model.actions
+
+
+def test_a_relay_whose_signatures_are_not_verified_is_refused(monkeypatch) -> None:
+    edit(monkeypatch, quoted_signatures, "quoted", "in nodes_of(signers)", "in [prediction.node]")
+    found = first_forbidden_step(BroadcastModel(ROUNDS, 1, 1))
+    assert "which `quoted` omits" in step_in_words(found)
+
+
+SENDS = "node.send(Relay(state.node, prediction, signers), but=author)"
+
+
+@pytest.mark.parametrize(
+    "sends",
+    [
+        SENDS.replace(", but=author", ""),
+        f"{SENDS}; {SENDS}",
+        "[node.send(Relay(state.node, prediction, signers), only=peer) "
+        "for peer in range(node.config.nodes) if not signers >> peer & 1]",
+    ],
+    ids=["to more nodes", "twice", "to those who have not signed"],
+)
+def test_a_harmless_relay_keeps_the_proof(sends: str, monkeypatch) -> None:
+    edit(monkeypatch, broadcast, "on_message", SENDS, sends)
+    assert first_forbidden_step(BroadcastModel(Config(4, 1, SYNCHRONOUS, samples=3), 1, 1)) is None
+
+
 UNSAFE_BALLOTS = {
     "any lock will do": (
         (
@@ -76,19 +115,19 @@ UNSAFE_BALLOTS = {
             "_ballot_of(change.lock) <= ballot",
             "not change.lock or ballot >= 0",
         ),
-        PREPARES,
+        "of prepare-locked that a quorum has changed to this ballot, and reports no later lock",
     ),
     "a second prepare": (
         (hardened, "_on_proposal", "log.candidate is not None", "False"),
-        PREPARES,
+        "that it has prepared nothing in this ballot",
     ),
     "a lock on other evidence": (
         (hardened, "_on_proposal", "lock.evidence == message.evidence and ", ""),
-        PREPARES,
+        "of prepare-free that a quorum has changed to this ballot, and reports no lock",
     ),
     "only invalid evidence": (
         (hardened, "_on_proposal", "not is_valid_evidence", "is_valid_evidence"),
-        PREPARES,
+        "of prepare-first that the evidence is valid",
     ),
     "a lock is a signer short": (
         (hardened, "_is_lock", "is_quorum(node.config, lock.signers)", "lock.signers > 0"),
@@ -100,11 +139,11 @@ UNSAFE_BALLOTS = {
     ),
     "a lock is not reported": (
         (hardened, "_change_ballot", "ballot, log.lock)", "ballot, None)"),
-        "without the condition of change-free",
+        "of change-free that it has committed nothing in earlier ballots",
     ),
     "a commit comes a prepare early": (
         (hardened, "_count_prepare", "< node.config.quorum", "< node.config.quorum - 1"),
-        "without the condition of commit",
+        "of commit that a quorum has prepared the evidence in this ballot",
     ),
     "a vote for other evidence counts": (
         (hardened, "_prepared", "candidate.evidence == message.evidence", "True"),
@@ -138,6 +177,15 @@ UNSAFE_BALLOTS = {
         (hardened, "_decide", "settle(node, evidence)", "pass"),
         "never finishes",
     ),
+    "the commits of a proof are not verified": (
+        (
+            quoted_signatures,
+            "quoted",
+            "for signer in nodes_of(message.signers)",
+            "for signer in ()",
+        ),
+        "with signatures that it has not seen",
+    ),
     "a step raises": (
         (hardened, "_hand_in", "_own_label(node)", "1 // 0"),
         "raises ZeroDivisionError",
@@ -154,6 +202,15 @@ UNSAFE_BROADCASTS = {
     "the author need not sign": (("_is_signed", "by_author and ", ""), "where the proof needs"),
     "an earlier sample counts": (("_misplaced", "sample != ", "sample > "), "where the proof"),
     "a round is skipped": (("on_timer", "log.round + 1", "log.round + 2"), "sets `broadcast`"),
+    "a refused prediction is signed": (
+        (
+            "on_message",
+            "        return Reason.TOO_FEW",
+            "        node.send(Relay(node.id, prediction, 1 << node.id))\n"
+            "        return Reason.TOO_FEW",
+        ),
+        "where the proof needs",
+    ),
     "other evidence": (("on_timer", "log.accepted", "log.accepted[1:]"), "does not settle on"),
 }
 

@@ -82,4 +82,4 @@ def test_a_protocol_that_does_not_keep_to_the_relation_is_refuted() -> None:
     answer = LinkLemma(Config(4, 1, replace(HARDENED, lock="none"))).answer(None)
     assert answer.verdict is ProofVerdict.REFUTED
     assert "sends prepare of evidence" in answer.reason
-    assert "without the condition of prepare-first, prepare-free or prepare-locked" in answer.reason
+    assert "misses the condition of prepare-free that a quorum has changed" in answer.reason

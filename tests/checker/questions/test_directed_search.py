@@ -1,6 +1,6 @@
 """The directed search finds a violation for which the exhaustive search would take hours.
 
-It runs alongside the exhaustive search, and steers random walks towards likely violations.
+Its random runs are played before a long search, or beside it.
 """
 
 from dataclasses import replace
@@ -48,7 +48,7 @@ def test_a_violation_is_found_where_no_instance_can_be_finished(
 def test_the_run_that_is_found_does_not_depend_on_how_work_is_divided() -> None:
     found = []
     for turn in 1_000, 10**9:
-        search = DirectedSearch(BOUNDED, tuple(BOUNDED.instances()), BOUNDED.properties)
+        search = DirectedSearch(BOUNDED, BOUNDED.properties)
         for work in count(turn, turn):
             search.go_on(work)
             if search.violations:

@@ -6,9 +6,9 @@ from fractions import Fraction
 import pytest
 
 from poqi_checker.answer import answer
-from poqi_checker.budget import Budget
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.planner.integrity import INTEGRITY, integrity_holds
+from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY, holding_in_all_cases
+from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question
 from poqi_core.node.node_in_step import Node
 from poqi_core.protocols import published
@@ -29,7 +29,8 @@ def question_of(patterns: str, faults: int = 1, **options) -> Question:
 
 
 def holds_alone(question: Question) -> bool:
-    return integrity_holds(question, tuple(question.instances()), Budget())
+    notice_edits()
+    return bool(holding_in_all_cases(question))
 
 
 TIMERS = replace(PAPER, timeout="vote")

@@ -125,7 +125,7 @@ def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None
 
 def test_side_by_side_too_many_nodes_get_commands_that_work(capsys, monkeypatch) -> None:
     monkeypatch.setenv("COLUMNS", "1000")
-    assert main(["compare", "--paper", "-n", "10", "-f", "3"]) == 2
+    assert main(["compare", "--paper", "-n", "22", "-f", "7"]) == 2
     commands = capsys.readouterr().err.splitlines()[1:]
     assert [command.split()[1] for command in commands] == ["check", "simulate"]
     for command in commands:

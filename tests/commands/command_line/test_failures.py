@@ -79,7 +79,7 @@ def test_an_error_that_nobody_expected_is_one_line(
 @pytest.mark.slow
 def test_workers_that_cannot_all_be_started() -> None:
     """If some workers fail to start, the others are stopped, and the command does not hang."""
-    sweep = "check -n 3 -f 1 --network rounds --property integrity --workers 3"
+    sweep = "check -n 3 -f 1 --network rounds --property integrity --engine reduced --workers 3"
     ended = subprocess.run(
         [*PROGRAM, *sweep.split()],
         capture_output=True,

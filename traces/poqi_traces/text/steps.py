@@ -283,6 +283,8 @@ def changes(
     for output in outputs:
         if isinstance(output, IgnoredEvent):
             yield f"ignores it: {output.reason.value}"
+    if before == after and any(isinstance(output, Send) for output in outputs):
+        yield "repeats what it has sent"
     if config.has_ballots and before.sample == after.sample:
         yield from _in_the_ballots(config, before, after)
     elif config.has_broadcast and before.sample == after.sample:

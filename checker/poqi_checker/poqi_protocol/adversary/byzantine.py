@@ -16,6 +16,7 @@ from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors, impostures
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_quotes
+from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_content import (
@@ -153,6 +154,7 @@ class EvidenceAdversary:
         return _with_helpers(self._instance, lacking)
 
 
+@until_edited
 @lru_cache
 def accepted_forgeries(instance: Instance, sample: int) -> tuple[Evidence, ...]:
     """Return malformed evidence that liars can put together, and on which a node would act.

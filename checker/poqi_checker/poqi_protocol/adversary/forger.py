@@ -1,9 +1,9 @@
-"""Generate the messages that liars send in a random run.
+"""Generate the messages that liars send in a uniform random run.
 
 Messages are drawn one at a time, mostly for the receiver's current view or ballot.  With many
 nodes, there are too many to enumerate as :mod:`.byzantine` does.
 
-Each run draws its own probabilities of predictions, faults, delays and lies, because runs with the
+Each run draws its own probabilities of faults, delays and lies, because runs with the
 same probabilities look alike (A. Groce et al., "Swarm testing", 2012).
 """
 
@@ -12,13 +12,12 @@ from itertools import islice
 from random import Random
 from typing import NamedTuple
 
-from poqi_checker.instance import Instance, Pattern
+from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import (
     BroadcastAdversary,
     EvidenceAdversary,
     accepted_forgeries,
 )
-from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_content import (
     MessageContent,
@@ -50,7 +49,6 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import Batch, Label, label_of
 from poqi_core.messages.valid_evidence import is_valid_evidence
 from poqi_core.node.state import NodeState
-from poqi_core.runs.faults_and_networks import NONE
 from poqi_core.runs.possible_events import Execution
 
 FOR_CURRENT_BALLOT = 0.9
@@ -139,37 +137,6 @@ def draw_probabilities(instance: Instance, random: Random) -> RunProbabilities:
         late={kind: random.choice((0.0, 0.0, 0.3, 0.9)) for kind in kinds},
         crashes=random.choice((0.05, 0.2, 0.5)) if instance.fault.crashes else 0.0,
         loses=random.choice((0.02, 0.2, 0.5)),
-    )
-
-
-def draw_instance(question: Question, random: Random) -> Instance:
-    """Draw the faulty nodes and the honest predictions, unless ``question`` fixes them.
-
-    The faulty nodes are drawn uniformly.  The predictions are biased towards one label, so that
-    honest nodes are nearly unanimous about as often as they are split.  Sometimes they all agree.
-    """
-    if question.predictions is not None:
-        return question.instance(question.predictions)
-    faulty = question.byzantine
-    if faulty is None:
-        count = 0 if question.fault == NONE else question.faults
-        faulty = tuple(random.sample(range(question.nodes), count))
-    return question.instance(
-        tuple(_draw_predictions(question, faulty, random) for _ in range(question.samples))
-    )
-
-
-def _draw_predictions(question: Question, faulty: tuple[int, ...], random: Random) -> Pattern:
-    """Draw the label that each node predicts for a sample; faulty nodes get None."""
-    frequent = random.randrange(question.labels)
-    share = random.choice((0.5, 0.5, 0.7, 0.9, 1.0))
-    return tuple(
-        None
-        if node in faulty
-        else frequent
-        if random.random() < share
-        else random.randrange(question.labels)
-        for node in range(question.nodes)
     )
 
 

@@ -1,74 +1,42 @@
-"""Draw random runs of PoQI, and count those that violate each property.
+"""The one source of random runs of PoQI, for ``poqi simulate`` and ``poqi check``.
 
-Messages arrive after random delays, interleaved with messages of faulty nodes.  In the asynchronous
-network, every message arrives eventually, and timers expire when no message is in transit, or
-occasionally earlier.  In lock-step rounds, :mod:`poqi_core.runs.lock_step_rounds` determines what
-arrives in each round.
+Most runs go phase by phase (:mod:`.phases`).  A shape finds only what it was shaped for, so the
+others are uniform (:mod:`.uniform`).
 
 A run depends only on the seed and its number, so results do not depend on the number of processes.
 """
 
 import math
 import time
-from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from heapq import heappop, heappush
 from random import Random
+from statistics import mode
 from typing import NamedTuple
 
-from poqi_checker.budget import ExhaustedError
+from poqi_checker.budget import Budget, bounded_by
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.adversary.forger import (
-    UNSURE_IS_LOST,
-    Forger,
-    draw_instance,
-    draw_probabilities,
-)
+from poqi_checker.poqi_protocol.adversary.ballots import BallotAdversary
+from poqi_checker.poqi_protocol.adversary.broadcast import RelayAdversary
+from poqi_checker.poqi_protocol.adversary.inputs import Inputs, draw_instance
+from poqi_checker.poqi_protocol.adversary.phases import Adversary, play_by_phases
+from poqi_checker.poqi_protocol.adversary.player import Player, RandomRun, up_to_violation
+from poqi_checker.poqi_protocol.adversary.uniform import play_uniformly
+from poqi_checker.poqi_protocol.adversary.views import ViewAdversary
 from poqi_checker.question import Question
 from poqi_checker.random_runs import RunSource, Series, draw_runs
 from poqi_checker.verdict import Verdict
-from poqi_core.history import Record
-from poqi_core.messages.events import Crash, Event, Received, RoundEnded, Sample
-from poqi_core.node.state import NodeState, awaited_sample
-from poqi_core.node.step_outputs import IgnoredEvent, Send
-from poqi_core.properties import Property
-from poqi_core.protocols.running_timers import collection_timer, time_out
-from poqi_core.runs.lock_step_rounds import Rounds
-from poqi_core.runs.possible_events import ExecutedStep, Execution
-from poqi_core.runs.run import Delivery, Run
+from poqi_core.properties import EVERY_PROPERTY, Property
+from poqi_core.runs.possible_events import Execution
+from poqi_core.runs.run import Run
 
-_LAST = 1_000.0
-"""Delay that makes a message arrive after all others."""
-_DRAWS = 8
-"""Limit on the liars' attempts to send a random message, as a multiple of their message budget.
+_UNIFORM = 0.2
+"""The share of uniform runs."""
 
-For example, with a budget of 5 messages in a run, the liars stop after ``5 * _DRAWS`` attempts in
-total.  The limit is needed because a message that has no effect does not use up the budget.
-"""
-_QUIET_ROUNDS = 3
-"""The number of empty rounds in a row after which a run ends.
-
-A round is empty if no event is delivered in it.  One such round is not enough: if all messages of
-a round are lost, a timer still expires in the next round.
-"""
-
-
-class RandomRun(NamedTuple):
-    """The result of one random run.
-
-    Attributes:
-        run: the faulty nodes, the predictions, and the events that had an effect.
-        decided: the number of samples that all honest nodes decided.
-        vacuous: the names of the properties that do not apply to the run.
-    """
-
-    run: Run
-    decided: int
-    violated: frozenset[str]
-    vacuous: frozenset[str]
+_AS_IN_A_CLUSTER = 0.4
+"""The share of the other runs in which nodes keep early messages and proofs, and sign batches."""
 
 
 def random_run(question: Question, seed: int, number: int, deadline: float = math.inf) -> RandomRun:
@@ -80,295 +48,69 @@ def random_run(question: Question, seed: int, number: int, deadline: float = mat
         ExhaustedError: the deadline came before the run ended.
     """
     random = Random(f"{seed}:{number}")
-    instance = draw_instance(question, random)
-    kind = _Asynchronous if question.network == "asynchronous" else _LockStep
-    return kind(question, instance, random, deadline).play()
+    with bounded_by(Budget(seconds=deadline - time.monotonic())):
+        return run_of(question, draw_instance(question, random), question.properties, random)
 
 
-class _Schedule(ABC):
-    """A random run in progress.  Subclasses decide what happens when the event queue is empty."""
+def run_of(
+    question: Question, instance: Instance, properties: Sequence[Property], random: Random
+) -> RandomRun:
+    """Draw a run of ``instance``, and judge ``properties``; the run does not depend on them.
 
-    def __init__(
-        self, question: Question, instance: Instance, random: Random, deadline: float
-    ) -> None:
-        self.instance, self.config, self.random = instance, instance.config, random
-        self.chances = draw_probabilities(instance, random)
-        self.execution = Execution(instance.run(question.network, ()))
-        self.deliveries: list[Delivery] = []
-        self.round = 0
-        self.early: dict[int, list[Event]] = {node: [] for node in self.execution.states}
-        """For each node, the messages that reached it too early.  They are retried when the node
-        moves on, for example to another view, sample or ballot."""
-        self._properties, predicted = question.properties, instance.predicted_by_honest
-        self._asked = [entry for entry in question.properties if entry.premise(predicted)]
-        self._violated: set[str] = set()
-        self._deadline = deadline
-        self._forger = Forger(instance, self.chances, random, self.execution)
-        self._forgeries = self.chances.byzantine_messages
-        self._draws = _DRAWS * self._forgeries
-        self._scheduled: list[tuple[float, int, int, Event]] = []
-        self._number_scheduled = 0
-        self.begin()
-
-    def play(self) -> RandomRun:
-        while self._scheduled or self.go_on():
-            if self._scheduled:
-                self._deliver_scheduled(*heappop(self._scheduled)[2:])
-        run = replace(self.execution.run, deliveries=tuple(self.deliveries))
-        violated = self._violated | {
-            entry.name
-            for entry in self._asked
-            if not entry.when_stuck and is_violated(self.execution, entry)
-        }
-        records = self.execution.records.values()
-        decided = [{each.sample for each in record.history} for record in records]
-        return RandomRun(
-            run,
-            decided=len(set.intersection(*decided)),
-            violated=frozenset(violated),
-            vacuous=frozenset(entry.name for entry in self._properties)
-            - {entry.name for entry in self._asked},
-        )
-
-    @abstractmethod
-    def begin(self) -> None:
-        """Schedule the first events."""
-
-    @abstractmethod
-    def go_on(self) -> bool:
-        """Schedule more events; return False if nothing can happen any more."""
-
-    @abstractmethod
-    def schedule_consequences(self, executed: ExecutedStep) -> None:
-        """Schedule the events that follow from a step, such as the arrival of its messages."""
-
-    def _deliver_scheduled(self, node: int, event: Event) -> None:
-        """Deliver ``event`` to ``node``.
-
-        With some probability, the node first gets a timeout, messages from faulty nodes, or both.
-        """
-        while self.can_forge and self.random.random() < self.chances.byzantine:
-            self.forge(node)
-        if self.config.has_timers and self.random.random() < self.chances.timers:
-            timer = self.random.choice((collection_timer, time_out))
-            self.deliver(node, timer(self.config, self.execution.states[node]))
-        self.deliver(node, event)
-
-    def schedule(self, node: int, event: Event) -> None:
-        """Schedule ``event`` after a random delay."""
-        delay = self.random.random() * self.chances.slowness[node]
-        if isinstance(event, Received):
-            if self.random.random() < self.chances.late.get(type(event.message), 0.0):
-                delay += _LAST
-        self._number_scheduled += 1
-        heappush(self._scheduled, (delay, self._number_scheduled, node, event))
-
-    def deliver(self, node: int, event: Event) -> bool:
-        """Deliver ``event`` if it is possible and has an effect; return whether it was delivered.
-
-        In lock-step rounds, resending a message counts as an effect, because the network may have
-        lost the original.
-        """
-        if time.monotonic() > self._deadline:
-            raise ExhaustedError
-        before = self.execution.states[node]
-        if not self.execution.run.is_within_limits(before):
-            return False
-        delivery = Delivery(node, event, self.round)
-        after, outputs = self.execution.effect(delivery)
-        repeats = self.execution.rounds is not None and isinstance(outputs[-1], Send)
-        if after == before and not (repeats or isinstance(event, Crash)):
-            ignored = isinstance(outputs[0], IgnoredEvent) and not outputs[0].reason.lasts
-            if ignored and isinstance(event, Received) and event.sender in self.early:
-                self.early[node].append(event)
-            return False
-        if self.execution.why_impossible(delivery) is not None:
-            return False
-        self.deliveries.append(delivery)
-        self.schedule_consequences(self.execution.perform(delivery))
-        if _stage(before) != _stage(after):
-            self.retry(node)
-        return True
-
-    def retry(self, node: int) -> None:
-        """Reschedule the messages that reached ``node`` too early."""
-        early, self.early[node] = self.early[node], []
-        for event in early:
-            self.schedule(node, event)
-
-    @property
-    def can_forge(self) -> bool:
-        """True while faulty nodes may send more messages in this run."""
-        return self._forgeries > 0 and self._draws > 0
-
-    def forge(self, node: int) -> bool:
-        """Draw and deliver a faulty node's message to ``node``; return whether it had an effect."""
-        self._draws -= 1
-        received = self._forger.draw(self.execution.states[node])
-        if received is None or not self.deliver(node, received):
-            return False
-        self._forgeries -= 1
-        return True
-
-    def check_end(self) -> Delivery | None:
-        """Check end-of-run properties, such as termination, as if the run ended now.
-
-        A violation is recorded only if no honest node can take another step.
-
-        Returns:
-            A step that an honest node can still take, if a property fails but the run is not over.
-            None if no property fails, or if the violations were recorded.
-        """
-        suspects = [
-            entry
-            for entry in self._asked
-            if entry.when_stuck
-            and entry.name not in self._violated
-            and is_violated(self.execution, entry)
-        ]
-        left = next(self.execution.honest_steps(), None) if suspects else None
-        if left is None:
-            self._violated.update(entry.name for entry in suspects)
-        return left
-
-
-def is_violated(execution: Execution, entry: Property) -> bool:
-    """Return whether the run so far violates ``entry``.
-
-    A property about the end of runs is checked as if the run ended here.
+    Raises:
+        ExhaustedError: the budget of the running search is used up.
+        RuleError: an edited rule raises an exception, or is not deterministic.
     """
-    if entry.of_signed is not None or not entry.pairwise:
-        return execution.violation(entry) is not None
-    # Such properties compare at most two nodes, so keep at most two nodes per distinct record.
-    holders: dict[Record, list[int]] = {}
-    for node, record in execution.records.items():
-        holders.setdefault(record, []).append(node)
-    records = {node: record for record, nodes in holders.items() for node in nodes[:2]}
-    return entry.violation(records, execution.run.predicted) is not None
+    run = instance.run(question.network, ())
+    # Phases are planned for liars and delays.  Losses and crashes are left to chance.
+    if random.random() < _UNIFORM or question.network == "lossy" or instance.fault.crashes:
+        player = Player(run, properties)
+        play_uniformly(player, instance, random)
+        return player.result()
+    config = instance.config
+    is_real = has_real_nodes(question) and random.random() < _AS_IN_A_CLUSTER
+    if is_real:
+        run = replace(run, config=replace(config, keep_early=True, proofs=question.samples))
+        properties = [entry for entry in properties if _is_for_real_nodes(entry)]
+    # In rounds, a node's label for its sample is due, and would take the place of its batch.
+    has_batches = is_real and (config.has_broadcast or question.network == "asynchronous")
+    player, inputs = Player(run, properties), Inputs(instance, random, has_batches=has_batches)
+    kind: type[Adversary] = ViewAdversary
+    if config.uses_evidence:
+        kind = BallotAdversary if config.has_ballots else RelayAdversary
+    play_by_phases(player, kind(instance, inputs, random))
+    return player.result()
 
 
-def _stage(state: NodeState) -> tuple[int, int, int, bool, bool]:
-    """Return the parts of a node's state that decide whether a message comes too early."""
-    own = state.prediction is None
-    return state.view, state.sample, state.ballots.ballot, own, state.log.agreed
+def run_without_faults(instance: Instance, network: str) -> Execution:
+    """Play a run in which no message is late or lost, and the faulty nodes follow the protocol.
+
+    They predict what most honest nodes predict.
+    """
+    predicted = tuple(
+        tuple(row.get(node, mode(row.values())) for node in range(instance.config.nodes))
+        for row in instance.predicted_by_honest
+    )
+    instance = replace(instance, predicted=predicted, losses=0, partition=None)
+    player = Player(instance.run(network if network == "asynchronous" else "rounds", ()), ())
+    random = Random(0)
+    play_by_phases(player, Adversary(instance, Inputs(instance, random, has_batches=False), random))
+    return player.execution
 
 
-class _Asynchronous(_Schedule):
-    def begin(self) -> None:
-        """Schedule the first sample at each node."""
-        self._tried: dict[int, NodeState] = {}
-        for node in self.instance.honest:
-            self._schedule_sample(node)
-
-    def _schedule_sample(self, node: int) -> None:
-        """Schedule the node's prediction for its next sample, if one is left."""
-        index = awaited_sample(self.execution.states[node])
-        predicted = self.instance.predicted_by_honest
-        if index is not None and index < len(predicted):
-            self.schedule(node, Sample(index, predicted[index][node]))
-
-    def schedule_consequences(self, executed: ExecutedStep) -> None:
-        node = executed.delivery.node
-        for output in executed.outputs:
-            if isinstance(output, Send):
-                for recipient in output.recipients:
-                    if recipient in self.early:
-                        self.schedule(recipient, Received(node, output.message))
-        if awaited_sample(executed.before) != awaited_sample(executed.after):
-            self._schedule_sample(node)
-
-    def go_on(self) -> bool:
-        """Continue the run when no message is in transit; return False if the run is over."""
-        states = self.execution.states
-        followed = [
-            node for node, state in states.items() if self.execution.run.is_within_limits(state)
-        ]
-        for node in followed:
-            if self.early[node] and self._tried.get(node) is not states[node]:
-                self._tried[node] = states[node]
-                self.retry(node)
-        if self._scheduled:
-            return True
-        for timer in (collection_timer, time_out) if self.config.has_timers else ():
-            for node in self.random.sample(followed, len(followed)):
-                if self.deliver(node, timer(self.config, states[node])):
-                    return True
-        left = self.check_end() if len(followed) == len(states) else None
-        if left is not None:
-            return self.deliver(left.node, left.event)
-        while self.can_forge and followed:
-            if self.forge(self.random.choice(followed)):
-                return True
-        return False
+def has_real_nodes(question: Question) -> bool:
+    """Return whether some runs use what only real nodes have, and no search covers."""
+    bounds = question.ballots, question.adversary_labels, question.adversary_evidence
+    is_free = question.drawn and question.fault.forges and bounds == (None,) * 3
+    return question.config.uses_evidence and is_free and question.network != "lossy"
 
 
-class _LockStep(_Schedule):
-    def begin(self) -> None:
-        self._quiet = self._delivered_before = 0
-        self._begin_round()
+def _is_for_real_nodes(entry: Property) -> bool:
+    """Return whether ``entry`` means the same with batches and a bounded buffer of messages.
 
-    @property
-    def _rounds(self) -> Rounds:
-        """The round scheduler, which knows the messages that are due in the current round."""
-        assert self.execution.rounds is not None
-        return self.execution.rounds
-
-    def schedule(self, node: int, event: Event) -> None:
-        """Schedule ``event`` at a random place among the events of the round.
-
-        If a faulty node classifies a sample, its label is drawn at random.
-        """
-        if isinstance(event, Sample) and node not in self.instance.honest:
-            event = Sample(event.index, self.random.randrange(self.instance.labels))
-        super().schedule(node, event)
-
-    def _begin_round(self) -> None:
-        """Schedule the events of the new round, except for lost messages."""
-        losses = self._rounds.losses
-        for node, event, sure in self._rounds.due():
-            if isinstance(event, Received):
-                if losses and self.random.random() < self.chances.loses:
-                    losses -= 1
-                    continue
-                if not sure and self.random.random() < UNSURE_IS_LOST:
-                    continue
-            if not isinstance(event, RoundEnded):
-                self.schedule(node, event)
-        for node in self.execution.run.running[len(self.instance.honest) :]:
-            if not self._rounds.has_crashed(node) and self.random.random() < self.chances.crashes:
-                self.schedule(node, Crash())
-        for node in self.instance.honest:
-            while self.can_forge and self.random.random() < self.chances.byzantine:
-                self.forge(node)
-
-    def schedule_consequences(self, executed: ExecutedStep) -> None:
-        """Do nothing: :meth:`go_on` schedules all messages."""
-
-    def go_on(self) -> bool:
-        """Schedule the events that must happen before the round ends, or start the next round.
-
-        Return False if the run is over, because nothing has happened for some rounds.
-        """
-        due = list(self.execution.pending())
-        messages = [delivery for delivery in due if not isinstance(delivery.event, RoundEnded)]
-        if due:
-            # While messages may be lost, schedule one event at a time: each can change how many
-            # more may be lost.
-            for delivery in (messages or due)[: 1 if self._rounds.losses else None]:
-                self.schedule(delivery.node, delivery.event)
-            return True
-        self._quiet = self._quiet + 1 if len(self.deliveries) == self._delivered_before else 0
-        self._delivered_before = len(self.deliveries)
-        if self._quiet and all(
-            self.execution.run.is_within_limits(state) or self.instance.used_up(state)
-            for state in (self.execution.states[node] for node in self.instance.honest)
-        ):
-            self.check_end()
-        self.round += 1
-        self.execution.advance_to(self.round)
-        self.early = {node: [] for node in self.early}
-        self._begin_round()
-        return self._quiet < _QUIET_ROUNDS
+    Other properties may read a label from evidence, or expect every message to be handled.
+    """
+    return entry in EVERY_PROPERTY and not entry.when_stuck and entry.of_signed is None
 
 
 class _PoqiRunSource(RunSource[Run]):
@@ -453,28 +195,7 @@ def simulate(
         result = SimulatedProperty(name, drawn.violations[name], drawn.counts[f"vacuous {name}"])
         if name in drawn.first:
             index, run = drawn.first[name]
-            result = result._replace(number=series.first + index, run=_cut_off(run, entry))
+            result = result._replace(number=series.first + index, run=up_to_violation(run, entry))
         results.append(result)
     steps, decided = drawn.counts["steps"], drawn.counts["decided"]
     return Simulated(tuple(results), drawn.runs, steps, decided, time.monotonic() - series.started)
-
-
-def _cut_off(run: Run, entry: Property) -> Run:
-    """Return ``run`` truncated at the first violation of ``entry``.
-
-    A run can have thousands of steps, so the property is checked only where it can begin to fail.
-    """
-    execution = Execution(run)
-    asked = True
-    for steps, delivery in enumerate(run.deliveries):
-        if entry.when_stuck:
-            # Skip the check if the next event involves only honest nodes and cannot be lost: the
-            # run cannot end here.
-            sender = delivery.event.sender if isinstance(delivery.event, Received) else None
-            asked = run.losses > 0 or not {delivery.node, sender} <= {None, *run.honest}
-        if asked and is_violated(execution, entry):
-            if not entry.when_stuck or next(execution.honest_steps(), None) is None:
-                return replace(run, deliveries=run.deliveries[:steps])
-        before = execution.records.get(delivery.node)
-        asked = execution.perform(delivery).record != before or entry.of_signed is not None
-    return run

@@ -1,1 +1,1 @@
-"""Questions beside those of ``poqi check``: a sample's worst case, and a change of members."""
+"""Questions beside those of ``poqi check``: a sample's worst case, and a membership change."""

@@ -31,7 +31,7 @@ from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.conformance.link import forbidden_step
-from poqi_checker.poqi_protocol.results.cache import cached_on_disk
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk, notice_edits
 from poqi_checker.question import Question
 from poqi_core.config import Config
 from poqi_core.messages.message_types import SignedPrediction
@@ -134,6 +134,7 @@ class PublishedProtocol:
             QuestionError: the computation does not work with this number of nodes or with these
                 readings; the message says why.
         """
+        notice_edits()
         question = Question(nodes, faults, readings, engine="composed", byzantine=())
         if obstacle := obstacle_to_composition(question):
             raise QuestionError(obstacle)
@@ -233,6 +234,7 @@ class RepairedProtocol:
             QuestionError: the theorem that honest nodes agree on evidence does not apply, for
                 example because N < 3f+1.
         """
+        notice_edits()
         self._config = Config(nodes, faults, readings)
         if not self._config.has_ballots:
             raise QuestionError("with these readings, nodes do not agree on evidence in ballots")

@@ -17,6 +17,7 @@ from itertools import cycle
 from random import Random
 from typing import TypeAlias, TypeVar
 
+from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import (
     BallotCollectionClosed,
@@ -366,6 +367,7 @@ def unchanged(event: Event, random: Random) -> Event:
     return event
 
 
+@until_edited
 @lru_cache
 def is_alike(config: Config, change: ChangeOfEvent, *, names: bool) -> bool:
     """Return whether applying ``change`` to a node's events leaves its behaviour unchanged.

@@ -11,6 +11,7 @@ other:
 - :mod:`.search` composes views into runs of one sample, and :mod:`.samples` into runs of several.
 - :mod:`.transitions` tracks what a node carries into the next view in runs with several samples.
 - :mod:`.alone` follows one node that may receive anything, which settles integrity.
+- :mod:`.any_order` settles one sample by single views, if the order of primaries cannot matter.
 - :mod:`.premises` checks the automata against the protocol's code, which may have been edited.
 - :mod:`.liveness` finds nodes that never leave a view.
 - :mod:`.engine` checks the properties.

@@ -21,6 +21,7 @@ from poqi_checker.poqi_protocol.compositional.engine import engine_for
 from poqi_checker.poqi_protocol.compositional.node import Leave, ViewEvent
 from poqi_checker.poqi_protocol.compositional.transitions import concrete_events, ways_to_leave
 from poqi_checker.poqi_protocol.compositional.view import Group
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_core.messages.prediction import Batch, Label, label_of
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import Decided, Undecided
@@ -48,11 +49,14 @@ class _BetweenViews(NamedTuple):
         return bare, state.prediction is None, conflicts, self.finished
 
 
-def finishes_samples_once(instance: Instance, nodes: Sequence[int]) -> bool:
-    """Return whether none of ``nodes`` can finish a sample twice; False if that is not certain.
+@cached_on_disk
+def finishes_samples_once(asked: tuple[Instance, tuple[int, ...]]) -> bool:
+    """Return whether none of some nodes can finish a sample twice; False if that is not certain.
 
-    Of ``instance``, only the configuration, the bounds and the number of labels matter.
+    ``asked`` is an instance and the nodes.  Of the instance, only the configuration, the bounds and
+    the number of labels matter.
     """
+    instance, nodes = asked
     alone = _NodeAlone(instance)
     reached = set[Hashable]()
     queue = [alone.start(node) for node in nodes]

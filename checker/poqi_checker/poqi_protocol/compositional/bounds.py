@@ -113,9 +113,10 @@ class LowerBounds:
     def least_length(self, instances: Iterable[Instance], entry: Property) -> int:
         """Return a lower bound on the length of a counterexample to ``entry`` in ``instances``.
 
-        At least one instance must violate ``entry``.
+        The result is 0 if no instance violates ``entry``.
         """
-        return min(length for one in instances for _, length in self._violating(one, entry))
+        lengths = (length for one in instances for _, length in self._violating(one, entry))
+        return min(lengths, default=0)
 
     def with_shortest_runs(
         self, instances: Iterable[Instance], entry: Property, most: int

@@ -18,6 +18,7 @@ from poqi_checker.poqi_protocol.compositional.search import (
     OneSampleSearch,
 )
 from poqi_checker.poqi_protocol.compositional.view import ExploredViews
+from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
@@ -316,6 +317,7 @@ def engine_for(instance: Instance) -> ComposedEngine:
     return _engine_of(instance.config, max(instance.labels, named + 1))
 
 
+@until_edited
 @lru_cache(maxsize=8)
 def _engine_of(config: Config, labels: int) -> ComposedEngine:
     """Return the engine for ``config``; the most recently used engines are cached."""

@@ -16,6 +16,7 @@ from typing import NamedTuple, TypeAlias
 
 from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.assumptions.sampling import results_in
+from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
 from poqi_core.messages.message_content import (
@@ -258,6 +259,7 @@ def tabulate(config: Config, labels: int, *, is_primary: bool, remembers_proposa
     return _tabulated(in_a_view, labels, is_primary=is_primary)
 
 
+@until_edited
 @lru_cache(maxsize=32)  # The check of the premises and the search need the same automata.
 def _tabulated(config: Config, labels: int, *, is_primary: bool) -> Role:
     return _Tabulation(config, labels, is_primary=is_primary).role()

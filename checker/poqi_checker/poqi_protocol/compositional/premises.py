@@ -17,7 +17,7 @@ from functools import lru_cache
 from itertools import product
 from typing import NamedTuple
 
-from poqi_checker.budget import bounded_by
+from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.assumptions.sampling import LABELS, results_in
 from poqi_checker.poqi_protocol.compositional.node import (
     EndlessViewError,
@@ -30,7 +30,7 @@ from poqi_checker.poqi_protocol.compositional.node import (
     uncounted,
 )
 from poqi_checker.poqi_protocol.compositional.transitions import concrete_events, ways_to_leave
-from poqi_checker.poqi_protocol.results.cache import cached_on_disk
+from poqi_checker.poqi_protocol.results.cache import cached_on_disk, until_edited
 from poqi_core.config import Config
 from poqi_core.history import EVERY_FACET, Facet, Record, extend_record
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
@@ -49,7 +49,7 @@ from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
 from poqi_core.step import step
 
 MOST_NODES, MOST_SAMPLES = 10, 3
-"""A larger question is checked with these numbers, as no time limit applies to the check."""
+"""A larger question is checked with these numbers, at which the check takes some seconds."""
 
 
 class _BrokenPremiseError(Exception):
@@ -77,12 +77,12 @@ def meets_premises(config: Config) -> bool:
     return broken_premise(config) is None
 
 
+@until_edited
 @lru_cache
 def broken_premise(config: Config) -> str | None:
     """Return what the code does that the ``composed`` engine rules out; None if nothing."""
     try:
-        with bounded_by(None):
-            _Check(_within_bounds(config)).every_kind_of_view()
+        _Check(_within_bounds(config)).every_kind_of_view()
     except EndlessViewError:
         return "a node has no end of states in one view"
     except _BrokenPremiseError as error:
@@ -184,6 +184,7 @@ class _Check:
         return self._roles[key]
 
     def _walk(self, state: NodeState, events: Iterable[Event]) -> _Walked:
+        check_budget()
         results = list[Output]()
         for event in events:
             state, outputs = step(self._config, state, event)

@@ -43,7 +43,7 @@ class BallotEvents:
 
     def __init__(self, config: Config, node: int, peers: list[int], sample: int) -> None:
         self._config, self._node, self._peers, self._sample = config, node, peers, sample
-        self._size = config.nodes - config.faults
+        self._size = min(config.nodes, max(config.nodes - config.faults, config.evidence_size))
         self.values = self._values(sample)
         # Equal events are the same objects, which makes them quick to look up.
         self._votes = cache(self._votes_of)

@@ -15,7 +15,7 @@ from functools import cache
 
 from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS, BallotEvents
 from poqi_checker.poqi_protocol.conformance.exploration import NodeModel, NotAllowedError
-from poqi_checker.poqi_protocol.conformance.guards import GUARDS, is_true
+from poqi_checker.poqi_protocol.conformance.guards import CONDITIONS, GUARDS, Conjunction, is_true
 from poqi_checker.poqi_protocol.conformance.knowledge import (
     EVERY_BALLOT,
     NO_LOCK,
@@ -28,6 +28,7 @@ from poqi_checker.poqi_protocol.conformance.knowledge import (
     own_past,
 )
 from poqi_checker.poqi_protocol.conformance.settling import Settling, check_state
+from poqi_checker.poqi_protocol.conformance.unknown_fields import known_part
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.messages.message_types import (
@@ -40,7 +41,7 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.messages.valid_evidence import is_valid_evidence
-from poqi_core.node.state import NO_BALLOTS, BallotLog, NodeState
+from poqi_core.node.state import BallotLog, NodeState
 from poqi_core.node.step_outputs import Output, Send
 from poqi_traces.text.steps import lock_in_words, message_in_words
 from poqi_traces.text.words import evidence_letters
@@ -53,19 +54,11 @@ _KINDS_READ = {
 }
 """What a node signs -> the kinds of signatures on which the guards for it depend."""
 
-_NEEDS = {
-    "prepared": "prepare-first, prepare-free or prepare-locked",
-    "committed": "commit",
-    "changed": "change-free or change-locked",
-}
-
 
 class BallotModel(NodeModel):
-    """One node of the profile ``hardened``.
+    """One node of the profile ``hardened``."""
 
-    Attributes:
-        actions: the actions of the proved model that some step has taken.
-    """
+    ACTIONS = tuple(action for action in GUARDS if action != "certify")  # No node takes that one.
 
     def __init__(
         self, config: Config, node: int, sample: int, ballots: int = BALLOTS, *, agrees: bool = True
@@ -76,12 +69,12 @@ class BallotModel(NodeModel):
         is checked, which such a search needs to treat each sample by itself.
         """
         super().__init__(config, node, sample)
-        self.actions: set[str] = set()
         self._ballots, self._agrees = ballots, agrees
         self._events = BallotEvents(config, node, self.peers, sample)
         self._reader = SignatureReader(config)
         for evidence in self._events.values:
             self._reader.number(evidence)
+        self._no_ballots = known_part(self.start(sample)).ballots
         self._settling = Settling(config)
         self._before: tuple[NodeState | None, Signatures] = None, frozenset()
         self._action = cache(self._action_for)
@@ -171,16 +164,14 @@ class BallotModel(NodeModel):
         self._check_past(own_past(after.ballots), past)
 
     def _held(self, state: NodeState, event: Event) -> Signatures:
-        """Return the signatures that the node has in ``state``, and those in ``event``."""
+        """Return the signatures that the node has in ``state``, and the verified in ``event``."""
         if self._before[0] is not state:
-            if state.prediction is None and state.ballots != NO_BALLOTS:
+            if state.prediction is None and state.ballots != self._no_ballots:
                 raise NotAllowedError("has taken part in a ballot before it has its prediction")
             self._before = state, self._reader.held_in(state.ballots, state.sample)
         held = self._before[1]
         if isinstance(event, Received) and event.sender in self.peers:
-            if author(event.message) == event.sender:
-                return held | self._reader.in_message(event.message)
-            return held | self._reader.quoted_in(event.message)
+            return held | self._reader.verified_in(event)
         return held
 
     def _signs(
@@ -193,15 +184,14 @@ class BallotModel(NodeModel):
             raise NotAllowedError(f"{self._sends(message)} for another sample or node")
         if not self._reader.quoted_in(message) <= held:
             raise NotAllowedError(f"{self._sends(message)} with signatures that it has not seen")
-        # To repeat a prediction or a ballot change is not an action of the model.
-        if signature is None or (signature in held and signature.kind in ("predicted", "changed")):
+        # To repeat a message is not an action of the model.
+        if signature is None or signature in held:
             return held, past
         if signature.kind == "predicted":
             raise NotAllowedError(f"{self._sends(message)}, which its model has not given")
         if not self._is_allowed(signature, held, past):
-            raise NotAllowedError(
-                f"{self._sends(message)}, without the condition of {_NEEDS[signature.kind]}"
-            )
+            missed = self._missed_condition(signature, held, past)
+            raise NotAllowedError(f"{self._sends(message)}, but misses the condition {missed}")
         ballot = signature.ballot
         if isinstance(message, BallotChange):
             past = past._replace(ballot=ballot)
@@ -225,7 +215,6 @@ class BallotModel(NodeModel):
             raise NotAllowedError(
                 f"decides {evidence_letters(evidence)} without the commits of a quorum"
             )
-        self.has_settled = True
 
     def _core_accepts(self, value: int, sample: int) -> bool:
         """Return whether the checker lists this evidence when it computes all outcomes."""
@@ -247,20 +236,19 @@ class BallotModel(NodeModel):
 
     def _action_for(self, signature: Signature, held: Signatures, past: OwnPast) -> str | None:
         """Return an action of the model by which the node makes ``signature``; None if none."""
-        kind, node, sample, ballot, about = signature
-        values = {"n": node, "b": ballot, "v": about}
-        actions = [({"committed": "commit", "decided": "decide"}.get(kind, ""), values)]
-        if kind == "prepared":
-            actions = [("prepare-first", values), ("prepare-free", values)]
-            actions += [("prepare-locked", {**values, "e": lock}) for lock in EVERY_BALLOT]
-        elif kind == "changed":
-            # A peer relies on one report for each ballot, so a node must not enter one twice.
-            name = "change-free" if about == NO_LOCK else "change-locked"
-            actions = [(name, {"n": node, "c": ballot, "d": about})] if ballot > past.ballot else []
-        if ballot not in EVERY_BALLOT:
-            return None
-        state = NodeKnowledge(self.config, self._reader, sample, held, past)
+        state = NodeKnowledge(self.config, self._reader, signature.sample, held, past)
+        actions = _actions_for(signature, state, past)
         return next((name for name, given in actions if is_true(GUARDS[name], given, state)), None)
+
+    def _missed_condition(self, signature: Signature, held: Signatures, past: OwnPast) -> str:
+        """Name the action that comes closest to ``signature``, and what it lacks."""
+        state = NodeKnowledge(self.config, self._reader, signature.sample, held, past)
+        for name, given in _actions_for(signature, state, past)[-1:]:
+            guard = GUARDS[name]
+            for part in guard.parts if isinstance(guard, Conjunction) else (guard,):
+                if not is_true(part, given, state):
+                    return f"of {name} that {CONDITIONS[part]}"
+        return "that it goes through the ballots in their order"
 
     def _check_stored(self, before: NodeState, after: NodeState, held: Signatures) -> None:
         """Check that the next state holds only true signatures, about its own sample."""
@@ -290,3 +278,22 @@ class BallotModel(NodeModel):
             raise NotAllowedError(f"forgets that it has prepared in ballot {true.prepared}")
         if stored.committed < true.committed and self._agrees:
             raise NotAllowedError(f"keeps no lock of its commit in ballot {true.committed}")
+
+
+def _actions_for(
+    signature: Signature, state: NodeKnowledge, past: OwnPast
+) -> list[tuple[str, dict[str, int]]]:
+    """Return the actions that could make ``signature``, with their values; the likeliest last."""
+    kind, node, _, ballot, about = signature
+    values = {"n": node, "b": ballot, "v": about}
+    if ballot not in EVERY_BALLOT:
+        return []
+    if kind == "changed":
+        # A second report for a ballot is bounded by the same commits as the first.
+        name = "change-free" if about == NO_LOCK else "change-locked"
+        return [(name, {"n": node, "c": ballot, "d": about})] if ballot >= past.ballot else []
+    if kind != "prepared":
+        return [("commit" if kind == "committed" else "decide", values)]
+    locks = (one for one in EVERY_BALLOT if state.holds("certified", (one, about), surely=True))
+    locked = [("prepare-locked", {**values, "e": lock}) for lock in locks]
+    return [("prepare-free" if ballot else "prepare-first", values), *locked]

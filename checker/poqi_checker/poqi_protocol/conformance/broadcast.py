@@ -1,10 +1,11 @@
 """The steps of Dolev and Strong's broadcast, and the events that try them on one node.
 
-The proof needs a node to act as well as to refuse, so each step has exactly one allowed result:
+The proof needs a node to act as well as to refuse, so each step has exactly one next state:
 
 - In round r, a node accepts a prediction with r signatures, among them those of its author and its
   sender.  It accepts at most two of one author.
-- Before round f+1, it relays what it accepts to all but the author, with its own signature added.
+- Before round f+1, it relays what it accepts to all who have not signed it, with its own signature
+  added.  It may send more, but signs only what it has accepted.
 - After round f+1, it settles on the predictions of the authors of whom it has accepted one.
 
 These steps read and change only what concerns one author and one sample, and only compare labels.
@@ -17,10 +18,12 @@ from functools import cache
 
 from poqi_checker.poqi_protocol.conformance.exploration import SAMPLES, NodeModel, NotAllowedError
 from poqi_checker.poqi_protocol.conformance.settling import Settling, check_state
+from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received, RoundEnded, Sample
-from poqi_core.messages.message_types import Relay, SignedPrediction
+from poqi_core.messages.message_types import Endorsement, Message, Relay, SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS, LabelOrBatch
+from poqi_core.messages.quoted_signatures import quoted
 from poqi_core.node.state import BroadcastLog, NodeState
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.protocols.running_timers import round_end
@@ -34,6 +37,8 @@ _EQUIVOCATED = "equivocated"
 
 class BroadcastModel(NodeModel):
     """One node of the profile ``synchronous``."""
+
+    ACTIONS = ()  # A node must act, so each action is checked wherever it is due.
 
     def __init__(self, config: Config, node: int, sample: int) -> None:
         super().__init__(config, node, sample)
@@ -111,21 +116,42 @@ class BroadcastModel(NodeModel):
         """Compare a step with that of the broadcast."""
         expected, due = self._expected(before, event)
         sent = [output for output in outputs if isinstance(output, Send)]
-        if sent != due:
+        reached = {(send.message, node) for send in sent for node in send.recipients}
+        is_short = any(
+            (send.message, node) not in reached for send in due for node in send.recipients
+        )
+        if is_short or not all(
+            self._may_send(one.message, before, event, expected) for one in sent
+        ):
             raise NotAllowedError(
                 f"sends {_in_words(sent, self.node)}, where the proof needs "
                 f"{_in_words(due, self.node)}"
             )
+        if isinstance(event, Received) and expected is not before:
+            _check_verified(event)
         evidence = self._settling.evidence_of(before, after, outputs)
         if self._ends_sample(before, event):
             if evidence != before.broadcast.accepted:
                 accepted = evidence_letters(before.broadcast.accepted)
                 raise NotAllowedError(f"does not settle on the predictions {accepted}")
-            self.has_settled = True
         else:
             check_state(after, expected)
         if round_end(self.config, after) != RoundEnded(after.sample, after.broadcast.round):
             raise NotAllowedError("does not wait for the end of its round")
+
+    def _may_send(
+        self, message: Message, before: NodeState, event: Event, after: NodeState
+    ) -> bool:
+        """Return whether ``message`` relays an accepted prediction, with signatures at hand."""
+        if not isinstance(message, Relay) or message.node != self.node:
+            return False
+        prediction, accepted = message.prediction, after.broadcast.accepted
+        held = 1 << self.node | 1 << prediction.node
+        if isinstance(event, Received) and isinstance(got := event.message, Relay):
+            if got.prediction == prediction:
+                held |= got.signers
+                accepted += (prediction,) if after is not before else ()
+        return prediction in accepted and not message.signers & ~held
 
     def _ends_sample(self, state: NodeState, event: Event) -> bool:
         is_last = state.broadcast.round == self._last_round
@@ -176,10 +202,21 @@ class BroadcastModel(NodeModel):
         )
 
     def _relay(self, prediction: SignedPrediction, signers: int) -> list[Send]:
-        """Return the message that passes ``prediction`` on; none if no peer is left to get it."""
-        recipients = tuple(sorted(peer for peer in self.peers if peer != prediction.node))
+        """Return the message that passes ``prediction`` on; none if all peers have signed it."""
+        recipients = tuple(sorted(peer for peer in self.peers if not signers >> peer & 1))
         relay = Relay(self.node, prediction, signers | 1 << self.node)
         return [Send(recipients, relay)] if recipients else []
+
+
+def _check_verified(event: Received) -> None:
+    """Check that a real node verifies each signature of a relay but that of its sender."""
+    relay = event.message
+    assert isinstance(relay, Relay)
+    prediction, verified = relay.prediction, set(quoted(relay))
+    for signer in nodes_of(relay.signers & ~(1 << event.sender)):
+        signed = prediction if signer == prediction.node else Endorsement(signer, prediction)
+        if signed not in verified:
+            raise NotAllowedError(f"counts the signature of node {signer}, which `quoted` omits")
 
 
 def _in_words(sent: Sequence[Send], sender: int) -> str:

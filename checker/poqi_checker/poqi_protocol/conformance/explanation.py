@@ -1,8 +1,11 @@
 """A step that a proof does not allow, and the bounds of the check, in words."""
 
 from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS
+from poqi_checker.poqi_protocol.conformance.exploration import VALUES_OF_UNKNOWN_FIELDS
 from poqi_checker.poqi_protocol.conformance.link import MOST_NODES, explored_config
+from poqi_checker.poqi_protocol.conformance.unknown_fields import unknown_fields
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
+from poqi_common.words import joined
 from poqi_core.config import Config
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.text.steps import delivery_in_words
@@ -30,4 +33,9 @@ def bounds_in_words(config: Config) -> str:
     size = f"N={explored.nodes}, f={explored.faults}"
     if config.nodes > MOST_NODES:
         size += f" (at N={config.nodes} only the thresholds)"
+    if fields := [f"`{field}`" for field in unknown_fields()]:
+        size += (
+            f", and with up to {VALUES_OF_UNKNOWN_FIELDS} values in each state of what the proof "
+            f"does not know: {joined(fields)}"
+        )
     return f"one node in every state within {bounds}, with peers counted by symmetry, at {size}"

@@ -64,24 +64,44 @@ def _never(variables: str, *parts: Formula) -> Formula:
     return formula
 
 
-_ONCE = _never("w", Atom("prepared", "nbw"))
 _CHANGED = Atom("changed", "mb")
 _COMMITTED_BEFORE = Atom("below", "bc"), Atom("committed", "nbv")
 
+_ONCE = _never("w", Atom("prepared", "nbw"))
+_VALID = Atom("valid", "v")
+_FIRST = _never("c", Atom("below", "cb"))
+_NO_LOCK_REPORTED = InQuorum(_all(_CHANGED, _never("d", Atom("reported", "mbd"))))
+_LOCK = Atom("certified", "ev")
+_NO_LATER_LOCK_REPORTED = InQuorum(
+    _all(_CHANGED, _never("d", Atom("reported", "mbd"), Atom("below", "ed")))
+)
+_CERTIFIED = Atom("certified", "bv")
+_NOT_LEFT = Negation(Atom("left", "nb"))
+_NO_COMMIT = _never("bv", *_COMMITTED_BEFORE)
+_NO_LATER_COMMIT = _never("bv", *_COMMITTED_BEFORE, Atom("below", "db"))
+
+CONDITIONS: Mapping[Formula, str] = {
+    _ONCE: "it has prepared nothing in this ballot",
+    _VALID: "the evidence is valid",
+    _FIRST: "this is the first ballot",
+    _NO_LOCK_REPORTED: "a quorum has changed to this ballot, and reports no lock",
+    _LOCK: "a quorum has prepared the evidence in an earlier ballot",
+    _NO_LATER_LOCK_REPORTED: "a quorum has changed to this ballot, and reports no later lock",
+    _CERTIFIED: "a quorum has prepared the evidence in this ballot",
+    _NOT_LEFT: "it has not left this ballot",
+    _NO_COMMIT: "it has committed nothing in earlier ballots",
+    _NO_LATER_COMMIT: "its lock is as recent as all that it has committed",
+}
+"""The parts of the guards for signing, in words."""
+
 GUARDS: Mapping[str, Formula] = {
-    "prepare-first": _all(_ONCE, Atom("valid", "v"), _never("c", Atom("below", "cb"))),
-    "prepare-free": _all(
-        _ONCE, Atom("valid", "v"), InQuorum(_all(_CHANGED, _never("d", Atom("reported", "mbd"))))
-    ),
-    "prepare-locked": _all(
-        _ONCE,
-        Atom("certified", "ev"),
-        InQuorum(_all(_CHANGED, _never("d", Atom("reported", "mbd"), Atom("below", "ed")))),
-    ),
+    "prepare-first": _all(_ONCE, _VALID, _FIRST),
+    "prepare-free": _all(_ONCE, _VALID, _NO_LOCK_REPORTED),
+    "prepare-locked": _all(_ONCE, _LOCK, _NO_LATER_LOCK_REPORTED),
     "certify": InQuorum(Atom("prepared", "mbv")),
-    "commit": _all(Atom("certified", "bv"), Negation(Atom("left", "nb"))),
-    "change-free": _never("bv", *_COMMITTED_BEFORE),
-    "change-locked": _never("bv", *_COMMITTED_BEFORE, Atom("below", "db")),
+    "commit": _all(_CERTIFIED, _NOT_LEFT),
+    "change-free": _NO_COMMIT,
+    "change-locked": _NO_LATER_COMMIT,
     "decide": _all(InQuorum(Atom("committed", "mbv")), _never("cw", Atom("decided", "ncw"))),
 }
 """Action -> its precondition.  ``docs/design/proofs.md`` has them in words."""

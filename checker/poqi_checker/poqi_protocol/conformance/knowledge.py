@@ -13,9 +13,11 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.poqi_protocol.conformance.ballot_events import BALLOTS
 from poqi_checker.poqi_protocol.conformance.guards import GUARDS, is_true
 from poqi_core.config import Config
+from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import (
     BallotChange,
     DecisionProof,
+    Endorsement,
     Evidence,
     EvidenceCommit,
     EvidencePrepare,
@@ -23,8 +25,10 @@ from poqi_core.messages.message_types import (
     PreparedCertificate,
     Proposal,
     SignedPrediction,
+    author,
 )
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_core.messages.quoted_signatures import quoted
 from poqi_core.node.state import BallotLog
 
 NO_LOCK = -1
@@ -91,6 +95,7 @@ class SignatureReader:
         # Hashing evidence is slow.  An entry keeps its object alive, so that the id is not reused.
         self._by_identity: dict[int, tuple[Evidence, int]] = {}
         self._in_messages: dict[int, tuple[Message, Signatures]] = {}
+        self._verified: dict[int, tuple[Received, Signatures]] = {}
         self._votes = cache(self._votes_of)
         self._predictions = cache(self._predictions_of)
         self.is_valid = cache(self._is_valid)
@@ -168,6 +173,20 @@ class SignatureReader:
         if known is None:
             own = filter(None, [self.of_author(message)])
             known = self._in_messages[id(message)] = message, self.quoted_in(message).union(own)
+        return known[1]
+
+    def verified_in(self, event: Received) -> Signatures:
+        """Return the signatures that a real node has verified when it handles ``event``.
+
+        The channel vouches for the sender.  The others are those that the core's ``quoted`` lists.
+        """
+        known = self._verified.get(id(event))
+        if known is None:
+            message = event.message
+            own = [message] if author(message) == event.sender else []
+            listed = (one for one in quoted(message) if not isinstance(one, Endorsement))
+            signatures = frozenset(filter(None, map(self.of_author, (*own, *listed))))
+            known = self._verified[id(event)] = event, signatures
         return known[1]
 
     def _of_lock(self, lock: PreparedCertificate | None, sample: int) -> Signatures:

@@ -7,10 +7,12 @@ must report exactly that outcome, report nothing before, and begin the next samp
 from collections.abc import Sequence
 
 from poqi_checker.poqi_protocol.conformance.exploration import NotAllowedError
+from poqi_checker.poqi_protocol.conformance.unknown_fields import known_part
 from poqi_core.config import Config
+from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.message_types import Evidence
 from poqi_core.node.state import NodeState, initial
-from poqi_core.node.step_outputs import AppliedRule, Output, Send, Settled
+from poqi_core.node.step_outputs import AppliedRule, Output, RewardsSoFar, Send, Settled, Undecided
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 
 
@@ -29,7 +31,7 @@ class Settling:
         Raises:
             NotAllowedError: the results or the next state do not follow from the evidence.
         """
-        results = [output for output in outputs if not isinstance(output, AppliedRule | Send)]
+        results = [output for output in outputs if _is_result(output, after)]
         if not results:
             return None
         if not isinstance(results[0], Settled):
@@ -52,15 +54,25 @@ class Settling:
             config, before.view, before.rewards, sample, evidence
         )
         fresh = initial(config, before.node, view, sample + 1, rewards)
-        return [Settled(sample, evidence), *facts], fresh
+        results = [fact for fact in facts if _is_result(fact, fresh)]
+        return [Settled(sample, evidence), *results], fresh
+
+
+def _is_result(output: Output, after: NodeState) -> bool:
+    """Return whether a property can see ``output``; it cannot see a line for a log, for example."""
+    if isinstance(output, AppliedRule | Send):
+        return False
+    is_recorded = extend_record(Record(), [output], after, EVERY_FACET) != Record()
+    return is_recorded or isinstance(output, Undecided | RewardsSoFar)
 
 
 def check_state(found: NodeState, expected: NodeState) -> None:
-    """Check that a step has led to the state ``expected``.
+    """Check that a step has led to the state ``expected``, apart from unknown fields.
 
     Raises:
         NotAllowedError: it has not; the text names the first field that differs.
     """
+    expected = known_part(expected)
     if found != expected:
         for name, value, wanted in zip(found._fields, found, expected, strict=True):
             if value != wanted:

@@ -14,9 +14,9 @@ another engine explores all nodes together.  Where a theorem of ``docs/design/pr
 (:func:`agreement_is_proved`), it answers the first question without a search.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from functools import reduce
+from functools import cache, reduce
 from operator import or_
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
@@ -104,7 +104,7 @@ def proof_covers(question: Question) -> bool:
         == (None,) * 3
         and question.fault.forges
         and not question.drawn
-        and (question.sweeps_placements or len(question.placements[0]) <= question.faults)
+        and question.faulty_count <= question.faults
         and all(rests_on_evidence(question, entry) for entry in question.properties)
     )
 
@@ -235,30 +235,46 @@ def _holding_for_all_evidence(
     instance: Instance, properties: Sequence[Property]
 ) -> dict[str, Status]:
     """Return the ``properties`` that hold whatever evidence the honest nodes agree on."""
+    evidence = cache(lambda sample: list(EvidenceAdversary(instance).evidence(sample)))
+
+    def outcomes(state: NodeState, sample: int) -> Iterable[SampleOutcome]:
+        found: dict[SampleOutcome, None] = {}  # Many pieces of evidence share an outcome.
+        for settled in evidence(sample):
+            check_budget()
+            found[compute_outcome(instance.config, state.view, state.rewards, sample, settled)] = (
+                None
+            )
+        return found
+
+    return holding_for_outcomes(instance, properties, outcomes)
+
+
+def holding_for_outcomes(
+    instance: Instance,
+    properties: Sequence[Property],
+    outcomes: Callable[[NodeState, int], Iterable[SampleOutcome]],
+) -> dict[str, Status]:
+    """Return the ``properties`` that hold if all honest nodes have the same outcomes.
+
+    ``outcomes`` gives those of a sample that the nodes begin in a certain state.
+    """
     # Any two honest nodes can settle on evidence.
     occurring = {one.name for one in properties if one.of_evidence and len(instance.honest) > 1}
     left = {entry.name: guarded(entry) for entry in properties if not entry.of_evidence}
     facets = reduce(or_, (entry.facets for entry in left.values()), Facet(0))
-    adversary = EvidenceAdversary(instance)
     start = initial(instance.config, instance.honest[0], instance.start_view)
     reached: dict[tuple[NodeState, Record], None] = {(start, Record()): None}
     for sample in range(len(instance.predicted) if left else 0):
-        evidence = list(adversary.evidence(sample))
         following: dict[tuple[NodeState, Record], None] = {}
         for state, record in reached:
-            # Many pieces of evidence share an outcome, so deduplicate the outcomes.
-            outcomes: dict[SampleOutcome, None] = {}
-            for settled in evidence:
+            for facts, rewards, view in outcomes(state, sample):
                 check_budget()
-                outcomes[
-                    compute_outcome(instance.config, state.view, state.rewards, sample, settled)
-                ] = None
-            for facts, rewards, view in outcomes:
                 after = state._replace(view=view, opened=view, rewards=rewards)
                 following[after, extend_record(record, facts, after, facets)] = None
         at_the_end = sample == len(instance.predicted) - 1
         for _, record in following:
-            records = dict.fromkeys(instance.honest, record)
+            check_budget()
+            records = dict.fromkeys(instance.honest[:2], record)  # The properties are pairwise.
             for name, entry in list(left.items()):
                 if name not in occurring and entry.occurs(records):
                     occurring.add(name)

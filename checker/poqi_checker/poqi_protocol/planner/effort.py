@@ -10,7 +10,6 @@ from collections.abc import Callable, Collection, Sequence
 from math import inf
 
 from poqi_checker.budget import Budget, Limits
-from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.planner.directed import DirectedSearch
 from poqi_checker.question import Question
 from poqi_core.properties import Property
@@ -31,13 +30,7 @@ class Effort:
         directed: the directed search; it has nothing to look for if the question gets none.
     """
 
-    def __init__(
-        self,
-        question: Question,
-        instances: Sequence[Instance],
-        limits: Limits,
-        directed: Sequence[Property],
-    ) -> None:
+    def __init__(self, question: Question, limits: Limits, directed: Sequence[Property]) -> None:
         """Begin a pass, in which the directed search looks for violations of ``directed``."""
         takes_first = limits.shortest_work == 0
         is_limited = question.engine == "auto" or takes_first
@@ -53,7 +46,7 @@ class Effort:
         if min(self._most_work, self._most_seconds) == inf:
             directed = ()
         self.work = 0
-        self.directed = DirectedSearch(question, instances, directed)
+        self.directed = DirectedSearch(question, directed)
         self._enough_at: dict[str, tuple[float, float]] = {}
         """Violated property -> the work and the time at which shorter runs are not sought."""
 

@@ -13,8 +13,8 @@ from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rule
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.evidence.engine import is_split_unsound
 from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
-from poqi_checker.poqi_protocol.planner.integrity import can_follow_one_node
-from poqi_checker.poqi_protocol.planner.second_opinion import RANDOM
+from poqi_checker.poqi_protocol.planner.all_cases import can_follow_one_node
+from poqi_checker.poqi_protocol.planner.directed import RANDOM
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.question import Question
 
@@ -23,11 +23,9 @@ def failure_notes(question: Question, answer: QuestionResult) -> Iterator[str]:
     """Yield a note for each reduction that was disabled because the protocol failed its test."""
     config = question.config
     if answer.forbidden_step is not None:
-        limit = "--ballots 1" if config.has_ballots else "--engine reduced"
-        yield (
-            f"the proof does not cover these rules, so no property can hold; {limit} searches all "
-            "runs of a few nodes instead"
-        )
+        # A search of few ballots cannot tell whether locks work, so none is advised.
+        advice = "" if config.has_ballots else "; --engine reduced searches all runs of a few nodes"
+        yield f"the proof does not cover these rules, so no property can hold{advice}"
         yield step_in_words(answer.forbidden_step)
         return
     for result in answer.results:

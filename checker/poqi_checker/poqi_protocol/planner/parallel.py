@@ -13,7 +13,6 @@ answer does not depend on the number of processes.
 import time
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import closing
-from dataclasses import replace
 from functools import partial
 from itertools import chain, groupby
 from operator import attrgetter
@@ -23,7 +22,7 @@ from poqi_checker.budget import Budget, Limits, Resource
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.evidence.engine import EvidenceEngine, evidence_first_applies
-from poqi_checker.poqi_protocol.planner.directed import directed_properties
+from poqi_checker.poqi_protocol.planner.directed import DIRECTED, directed_properties
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.engines import (
     InstanceQuestion,
@@ -31,10 +30,9 @@ from poqi_checker.poqi_protocol.planner.engines import (
     answer_instance,
     engine_of_verdict,
 )
-from poqi_checker.poqi_protocol.planner.integrity import INTEGRITY, integrity_holds
 from poqi_checker.poqi_protocol.planner.workers import Share, results_in_order
 from poqi_checker.poqi_protocol.results.counterexamples import Rank, confirm, rank_of
-from poqi_checker.poqi_protocol.results.vacuity import vacuity_of
+from poqi_checker.poqi_protocol.results.vacuity import holds
 from poqi_checker.poqi_protocol.results.verdicts import (
     UNSETTLED,
     InstanceResult,
@@ -89,13 +87,11 @@ class InstanceSweep:
         self._best: dict[str, tuple[Rank, Run, Instance]] = {}
         self._bounds = {name: length + 1 for name, length in (lengths or {}).items()}
         """Violated property -> exclusive upper bound on the length of the runs to look for."""
-        self._proved: set[str] = set()
-        """The properties that are known to hold in all instances."""
         self._exhausted: Resource | None = None
         self._evidence_engine = EvidenceEngine()
         self._composed = {entry.name for entry in question.properties if composes(question, entry)}
         directed = () if lengths else directed_properties(question)
-        self._effort = Effort(question, instances, limits, directed)
+        self._effort = Effort(question, limits, directed)
         for name in self._bounds:
             self._effort.note_violation(name)
 
@@ -115,9 +111,6 @@ class InstanceSweep:
     def _go_through(self) -> None:
         """Explore the instances, the quick searches first, until a limit is reached."""
         question, instances = self._question, self._instances
-        if not self._shortens and integrity_holds(question, instances, self._budget(1)):
-            self._proved.add(INTEGRITY.name)
-            self._effort.directed.forget(INTEGRITY.name)
         has_choice = bool(self._composed) and len(instances) > 1 and not self._shortens
         if has_choice and question.samples > 1 and question.nodes > _SMALL:
             self._search(_to_glance_at(instances), Thoroughness.GLANCE)
@@ -176,7 +169,7 @@ class InstanceSweep:
 
     def _wanted(self, thoroughness: Thoroughness) -> tuple[Property, ...]:
         """Return the properties for which further instances are searched."""
-        names = {entry.name for entry in self._question.properties} - self._proved
+        names = {entry.name for entry in self._question.properties}
         if thoroughness is Thoroughness.GLANCE:
             names &= self._composed
         if not self._shortens:
@@ -321,7 +314,7 @@ class InstanceSweep:
         rank = rank_of(run)
         is_first = name not in self._best
         if is_first or rank < self._best[name][0] or self._replaces_directed(name, rank):
-            confirm(self._question, name, run)
+            confirm(run, next(entry for entry in self._question.properties if entry.name == name))
             self._best[name] = rank, run, instance
         # The rest of the batch can have a run of the same length with fewer lies.
         self._bounds.setdefault(name, rank.deliveries + 1)
@@ -357,13 +350,11 @@ class InstanceSweep:
     def _is_finished(self, result: InstanceResult) -> bool:
         """Return whether an instance has a result for each property that no other has settled."""
         names = {entry.name for entry in self._question.properties}
-        needed = names - self._proved - self._best.keys()
+        needed = names - self._best.keys()
         return result.finished and needed <= result.findings.keys()
 
     def _judge(self, entry: Property) -> PropertyResult:
         name = entry.name
-        if name in self._proved:
-            return PropertyResult(name, Verdict.HOLDS, engine="composed", by_one_node=True)
         findings = {
             instance: result.findings[name]
             for instance, result in self._results.items()
@@ -375,17 +366,13 @@ class InstanceSweep:
         if name in self._best:
             _, run, instance = self._best[name]
             if self._is_directed(name):
-                return violated(self._question, name, instance, run, "directed", shortest=False)
+                return violated(self._question, name, instance, run, DIRECTED, shortest=False)
             shortest = whole and (self._shortens or name not in self._composed)
             return violated(self._question, name, instance, run, engine, shortest=shortest)
         judged = result_without_run(name, findings.values() if whole else None, engine)
         if judged.verdict is not Verdict.HOLDS:
             return judged
-        vacuity = vacuity_of(entry, {instance: findings[instance] for instance in self._instances})
-        if vacuity is None:
-            return judged
-        reason, needs_samples = vacuity
-        return replace(judged, vacuous=True, reason=reason, needs_samples=needs_samples)
+        return holds(entry, {instance: findings[instance] for instance in self._instances}, engine)
 
 
 def _ends_share(result: InstanceResult) -> bool:

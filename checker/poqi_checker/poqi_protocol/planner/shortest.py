@@ -7,12 +7,16 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import cached_property
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.compositional.bounds import LowerBounds, can_be_bounded
 from poqi_checker.poqi_protocol.compositional.conditions import composes
+from poqi_checker.poqi_protocol.compositional.counterexamples import shorten
+from poqi_checker.poqi_protocol.compositional.replay import in_rounds
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
+from poqi_checker.poqi_protocol.results.counterexamples import confirm
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
@@ -51,21 +55,19 @@ def with_shorter_runs(
     it runs only for questions with at most :data:`FEW_NODES` nodes.  A slow search is left out if
     the runs are not shown (:attr:`.Limits.shows_runs`).
     """
-    lengths = {
-        entry: result.steps
-        for entry, result in zip(question.properties, found.results, strict=True)
-        if result.steps is not None and composes(question, entry)
-    }
+    if limits.shortest_work == 0:
+        return found
     if not (limits.shows_runs or can_be_bounded(question) or found.instances == 1):
         # Without a lower bound that picks the instances, the search would only use up its work.
         return found
     few = question.engine == "auto" and question.nodes <= FEW_NODES
     is_limited = limits.shortest is not None or limits.shortest_work is not None
-    if not lengths or found.exhausted not in (None, Resource.PROPERTIES) or not (few or is_limited):
+    if found.exhausted not in (None, Resource.PROPERTIES) or not (few or is_limited):
         return found
     shortening = _Shortening(question, found, limits, report)
-    ascending = sorted(lengths, key=lambda entry: lengths[entry])
     with suppress(ExhaustedError):
+        lengths = shortening.lengths()
+        ascending = sorted(lengths, key=lambda entry: lengths[entry])
         for some in [ascending] if few else [[entry] for entry in ascending]:
             shortening.shorten({entry: lengths[entry] for entry in some})
     return replace(shortening.found, seconds=shortening.seconds)
@@ -87,7 +89,6 @@ class _Shortening:
     ) -> None:
         self.found = found
         self._question = question
-        self._instances = tuple(question.instances())
         self._report = report
         self._started = time.monotonic() - found.seconds
         if limits.shortest is not None:
@@ -98,10 +99,28 @@ class _Shortening:
         self._bounds = LowerBounds()
         self._work_of_sweeps = 0
 
+    @cached_property
+    def _instances(self) -> tuple[Instance, ...]:
+        return tuple(self._question.instances())
+
     @property
     def seconds(self) -> float:
         """The time of the whole answer so far."""
         return time.monotonic() - self._started
+
+    def lengths(self) -> dict[Property, int]:
+        """Return the length of each counterexample that this search could shorten.
+
+        Raises:
+            ExhaustedError: the allowance is used up.
+        """
+        question = self._question
+        with bounded_by(Budget(seconds=self._left().seconds)):
+            return {
+                entry: result.steps
+                for entry, result in zip(question.properties, self.found.results, strict=True)
+                if result.steps is not None and composes(question, entry)
+            }
 
     def shorten(self, known: Mapping[Property, int]) -> None:
         """Replace counterexamples by shortest ones; ``known`` has their present lengths.
@@ -110,6 +129,8 @@ class _Shortening:
             ExhaustedError: the allowance is used up.
         """
         lengths = dict(known)
+        if self._question.network == "rounds" and self._question.samples == 1:
+            self._by_asynchronous_runs(lengths)
         # The lower bound is usually tight, so first look for runs of exactly that length.
         for by_bound in (True, False):
             with bounded_by(Budget(seconds=self._left().seconds)):
@@ -126,6 +147,36 @@ class _Shortening:
                 }
                 self.found = _with_shorter(self.found, searched, shorter)
 
+    def _by_asynchronous_runs(self, lengths: dict[Property, int]) -> None:
+        """Replay the shortest asynchronous runs in rounds, and update ``lengths``.
+
+        They are far quicker to find.  Every run in rounds is an asynchronous one, too, so a run in
+        rounds of their length is a shortest one.
+        """
+        safety = {entry: most for entry, most in lengths.items() if not entry.when_stuck}
+        if not safety:
+            return
+        question = replace(self._question, network="asynchronous", properties=tuple(safety))
+        known = {result.name: result for result in self.found.results}
+        found = replace(self.found, results=tuple(known[entry.name] for entry in safety))
+        inner = _Shortening(question, replace(found, seconds=0.0), self._left(), self._report)
+        with suppress(ExhaustedError):
+            inner.shorten(safety)
+        self._work_of_sweeps += inner._work_of_sweeps + inner._bounds.work
+        for entry, least in zip(safety, inner.found.results, strict=True):
+            result = known[entry.name]
+            if least.run is not None and least.run.network == "asynchronous":
+                replayed = in_rounds(least.run, entry)
+                run = None if replayed is None else shorten(replayed, entry)
+                if run is not None and len(run.deliveries) <= lengths[entry]:
+                    confirm(run, entry)
+                    result, lengths[entry] = replace(least, run=run), len(run.deliveries)
+            is_shortest = least.shortest and result.steps == least.steps
+            known[entry.name] = replace(result, shortest=is_shortest)
+            if is_shortest:
+                del lengths[entry]
+        self.found = replace(inner.found, results=tuple(known.values()))
+
     def _searches(
         self, lengths: dict[Property, int], *, by_bound: bool
     ) -> dict[tuple[Instance, ...], dict[str, int]]:
@@ -133,7 +184,7 @@ class _Shortening:
 
         A property whose run meets the lower bound is removed from ``lengths``.
         """
-        instances, bounds = self._instances, self._bounds
+        instances, bounds = self._instances if lengths else (), self._bounds
         if self._limits.shortest_work is not None:
             bounds.most_work = self._limits.shortest_work - self._work_of_sweeps
         searches: dict[tuple[Instance, ...], dict[str, int]] = {}
@@ -150,7 +201,8 @@ class _Shortening:
                 among = tuple(bounds.with_shortest_runs(instances, entry, most))
             elif by_bound:
                 continue
-            searches.setdefault(among, {})[entry.name] = most
+            if among:  # Edited rules can have a random run that the bounds rule out.
+                searches.setdefault(among, {})[entry.name] = most
         return searches
 
     def _left(self) -> Limits:

@@ -6,13 +6,23 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from poqi_checker.budget import ExhaustedError, check_budget
-from poqi_checker.question import Question
+from poqi_checker.instance import QuestionError
 from poqi_core.messages.events import Received
 from poqi_core.properties import Property
 from poqi_core.runs.possible_events import DepartureError, Execution
-from poqi_core.runs.run import Run
+from poqi_core.runs.run import Delivery, Run
+from poqi_core.step import step
 from poqi_traces.poqi_run import PoqiRun
 from poqi_traces.shrink import Shrinker, with_fewest_switches
+
+_SHRINKING = 20_000
+"""The steps of all attempts to shorten one run; ``poqi trace shrink`` has no such limit."""
+
+_READABLE = 40
+"""The most steps for which an order with fewer switches between nodes is sought."""
+
+_REPEATS = 200
+"""How often each step of a run that does not replay is repeated, to see whether chance decides."""
 
 
 def violates(run: Run, entry: Property) -> bool:
@@ -33,27 +43,66 @@ class CheckerError(Exception):
     """A bug in the checker itself: a counterexample is not confirmed by its replay."""
 
 
-def confirm(question: Question, name: str, run: Run) -> None:
-    """Replay ``run`` on the protocol's code, and check that it violates the property ``name``.
+class RuleError(QuestionError):
+    """An edited rule is not a function of a node's state and an event; the user has to mend it."""
+
+
+def require_same_result(delivery: Delivery, first: object, second: object) -> None:
+    """Compare two results of the same step.
+
+    Raises:
+        RuleError: they differ.
+    """
+    if first != second:
+        raise RuleError(
+            f"a rule is not deterministic: node {delivery.node} got {delivery.event} twice in the "
+            "same state, and did different things; a step may depend only on the node's state and "
+            "the event, and not on a clock, on chance or on a global variable"
+        )
+
+
+def confirm(run: Run, entry: Property) -> None:
+    """Replay ``run`` on the protocol's code, and check that it violates ``entry``.
 
     Raises:
         CheckerError: the run cannot be replayed or does not violate the property.
+        RuleError: the reason for that is a rule that is not deterministic.
     """
-    entry = next(entry for entry in question.properties if entry.name == name)
     try:
-        violated = violates(run, entry)
+        if violates(run, entry):
+            return
+        failure = "does not violate it"
     except DepartureError as error:
-        raise CheckerError(f"the counterexample to {name} does not replay: {error}") from error
-    if not violated:
-        raise CheckerError(f"the counterexample to {name} does not violate it")
+        failure = f"does not replay: {error}"
+    _require_determinism(run)
+    raise CheckerError(f"the counterexample to {entry.name} {failure}")
+
+
+def _require_determinism(run: Run) -> None:
+    execution = Execution(run)
+    with suppress(DepartureError):
+        for delivery in run.deliveries:
+            before = execution.states[delivery.node]
+            first = step(run.config, before, delivery.event)
+            for _ in range(_REPEATS):
+                require_same_result(delivery, first, step(run.config, before, delivery.event))
+            execution.perform(delivery)
 
 
 def without_needless_events(run: Run, entry: Property) -> Run:
-    """Shorten a counterexample to ``entry``, as far as the running search's budget allows."""
-    shrinker = Shrinker(PoqiRun(run, [entry]), run.deliveries, entry.name)
+    """Shorten a counterexample to ``entry``, with a fixed effort or until a limit is reached."""
+    shrinker, left = Shrinker(PoqiRun(run, [entry]), run.deliveries, entry.name), _SHRINKING
+
+    def after_attempt() -> None:
+        nonlocal left
+        check_budget()
+        left -= len(shrinker.steps)
+        if left < 0:
+            raise ExhaustedError
+
     with suppress(ExhaustedError):  # The shortest run so far is kept.
-        shrinker.remove_needless(check_budget)
-        if run.network == "asynchronous":
+        shrinker.remove_needless(after_attempt)
+        if run.network == "asynchronous" and len(shrinker.steps) <= _READABLE:
             shrinker.steps = with_fewest_switches(run, shrinker.steps, entry)
     return replace(run, deliveries=shrinker.steps)
 

@@ -5,10 +5,12 @@ search finds that no run gets far enough (``Property.occurs``).
 """
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import NamedTuple
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.results.verdicts import Finding, Status
+from poqi_checker.poqi_protocol.results.verdicts import Finding, PropertyResult, Status
+from poqi_checker.verdict import Verdict
 from poqi_core.properties import EVERY_PROPERTY, Property
 
 
@@ -45,11 +47,19 @@ _PREMISE_FAILS = {
 """Property name -> what is true of the predictions if the property does not apply to them."""
 
 
-def vacuity_of(entry: Property, findings: Mapping[Instance, Finding]) -> Vacuity | None:
-    """Return why ``entry`` is vacuous in every instance; None if some instance tests it.
+def holds(
+    entry: Property, findings: Mapping[Instance, Finding], engine: str = ""
+) -> PropertyResult:
+    """Return the verdict that ``entry`` holds; ``findings`` has its result in each instance."""
+    vacuity = _vacuity_of(entry, findings)
+    result = PropertyResult(entry.name, Verdict.HOLDS, engine=engine)
+    if vacuity is None:
+        return result
+    return replace(result, vacuous=True, reason=vacuity.reason, needs_samples=vacuity.needs_samples)
 
-    ``findings`` has the result for each instance of a question in which the property holds.
-    """
+
+def _vacuity_of(entry: Property, findings: Mapping[Instance, Finding]) -> Vacuity | None:
+    """Return why ``entry`` is vacuous in every instance; None if some instance tests it."""
     found = list[Vacuity]()
     for instance, finding in findings.items():
         vacuity = by_bounds(instance, entry)

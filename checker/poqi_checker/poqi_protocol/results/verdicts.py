@@ -44,11 +44,11 @@ class PropertyResult:
         run: a run that violates the property; None if none is known.
         shortest: True if no shorter run violates the property.
         engine: the engine that gave the verdict: one of :data:`poqi_checker.question.ENGINES`,
-            ``proof`` (:mod:`.evidence`), ``directed`` (:mod:`.directed`) or ``random``
-            (:mod:`.second_opinion`).
+            ``proof``, or for a random run ``directed`` or ``random`` (:mod:`..planner.directed`).
         reason: why the property is vacuous; None if it is not.
         needs_samples: True if it is vacuous for lack of a second sample.
-        by_one_node: True if it holds by a search of one node alone (:mod:`.integrity`).
+        by_one_node: True if it holds by a search of one node alone.
+        by_single_views: True if it holds by single views, whatever their order.
     """
 
     name: str
@@ -63,6 +63,7 @@ class PropertyResult:
     reason: str | None = None
     needs_samples: bool = False
     by_one_node: bool = False
+    by_single_views: bool = False
 
     @property
     def steps(self) -> int | None:
@@ -100,6 +101,11 @@ class QuestionResult:
     rests_on_proof: bool = False
     forbidden_step: ForbiddenStep | None = None
     random_runs: int = 0
+
+    @property
+    def is_at_once(self) -> bool:
+        """True if all properties were settled without a search of single instances."""
+        return not self.states and self.exhausted is None
 
     @property
     def verdict(self) -> Verdict:

@@ -1,0 +1,190 @@
+"""A random run in progress: take steps on the protocol's code, and judge the properties."""
+
+import traceback
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple, TypeAlias
+
+from poqi_checker.budget import check_budget, count_work
+from poqi_checker.poqi_protocol.results.counterexamples import RuleError, require_same_result
+from poqi_core.history import Record
+from poqi_core.messages.events import Crash, Event, Received
+from poqi_core.node.state import NodeState
+from poqi_core.node.step_outputs import Output, Send
+from poqi_core.properties import Property
+from poqi_core.runs.possible_events import ExecutedStep, Execution
+from poqi_core.runs.run import Delivery, Run
+from poqi_core.step import step
+
+Result: TypeAlias = tuple[NodeState, tuple[Output, ...]]
+"""What ``step`` returns."""
+
+_WORK_OF_A_STEP = 100
+"""The work of an event that has an effect, beyond that of trying it."""
+
+_STEPS_OF_A_PAIR = 20
+"""Edited rules may never come to rest.  A run is cut off after this many steps for each pair of
+nodes in each view or ballot."""
+
+
+class RuleRaisesError(RuleError):
+    """An edited rule raises an exception, though ``step`` must have a result for every event."""
+
+
+class RandomRun(NamedTuple):
+    """The result of one random run.
+
+    Attributes:
+        run: the faulty nodes, the predictions, and the events that had an effect.
+        decided: the number of samples that all honest nodes decided.
+        vacuous: the names of the properties that do not apply to the run.
+    """
+
+    run: Run
+    decided: int
+    violated: frozenset[str]
+    vacuous: frozenset[str]
+
+
+class Player:
+    """The steps of a run so far, and the properties that they have violated.
+
+    Attributes:
+        round: the current lock-step round; always 0 in the asynchronous network.
+    """
+
+    def __init__(self, run: Run, properties: Sequence[Property]) -> None:
+        """Begin with the nodes, faults and network of ``run``, before its first event."""
+        self.execution = Execution(run)
+        self.deliveries: list[Delivery] = []
+        self.round = 0
+        self._properties = properties
+        self._asked = [entry for entry in properties if entry.premise(run.predicted)]
+        self._violated: set[str] = set()
+        phases = len(run.predicted) * max(run.views or 1, run.ballots or 1)
+        self._most_steps = _STEPS_OF_A_PAIR * run.config.nodes**2 * phases
+
+    @property
+    def is_cut_off(self) -> bool:
+        """True if the run is far longer than any of the shipped rules, and has to end."""
+        return len(self.deliveries) >= self._most_steps
+
+    def effect(self, node: int, event: Event) -> Result:
+        """Return what ``event`` would do at ``node``.
+
+        Raises:
+            ExhaustedError: the budget of the running search is used up.
+            RuleRaisesError: the protocol's code raises an exception.
+        """
+        check_budget()
+        try:
+            return step(self.execution.run.config, self.execution.states[node], event)
+        except Exception as error:
+            frame = traceback.extract_tb(error.__traceback__)[-1]
+            raise RuleRaisesError(
+                f"a rule raises {error!r} ({Path(frame.filename).name}, line {frame.lineno}) when "
+                f"node {node} gets {event}; let it ignore that event with a reason instead"
+            ) from error
+
+    def take(self, node: int, event: Event, effect: Result) -> ExecutedStep | None:
+        """Deliver ``event``, which has ``effect``; None if it does nothing or is not possible.
+
+        A lie is possible if every honest signature that a real node would verify in it was made.
+
+        Raises:
+            RuleError: the step now has another effect.
+        """
+        execution, (after, outputs) = self.execution, effect
+        before = execution.states[node]
+        if after is before or after == before:
+            if not (isinstance(event, Crash) or any(isinstance(one, Send) for one in outputs)):
+                return None
+        delivery = Delivery(node, event, self.round)
+        if self.is_cut_off or not execution.run.is_within_limits(before):
+            return None
+        if execution.why_impossible(delivery) is not None:
+            return None
+        count_work(_WORK_OF_A_STEP)
+        executed = execution.perform(delivery)
+        require_same_result(delivery, effect, (executed.after, executed.outputs))
+        self.deliveries.append(delivery)
+        return executed
+
+    def next_round(self) -> None:
+        """End the lock-step round, and begin the next."""
+        self.round += 1
+        self.execution.advance_to(self.round)
+
+    def judge(self) -> None:
+        """Note the safety properties that the run violates now."""
+        self._violated.update(entry.name for entry in self._broken(when_stuck=False))
+
+    def judge_end(self) -> Delivery | None:
+        """Note the properties about the end of runs, such as termination, that fail if it is over.
+
+        Returns:
+            A step that an honest node can still take, if a property fails but the run is not over.
+        """
+        suspects = self._broken(when_stuck=True)
+        left = next(self.execution.honest_steps(), None) if suspects else None
+        if left is None:
+            self._violated.update(entry.name for entry in suspects)
+        return left
+
+    def _broken(self, *, when_stuck: bool) -> list[Property]:
+        return [
+            entry
+            for entry in self._asked
+            if entry.when_stuck == when_stuck
+            and entry.name not in self._violated
+            and is_violated(self.execution, entry)
+        ]
+
+    def result(self) -> RandomRun:
+        """End the run."""
+        self.judge()
+        records = self.execution.records.values()
+        decided = [{each.sample for each in record.history} for record in records]
+        return RandomRun(
+            replace(self.execution.run, deliveries=tuple(self.deliveries)),
+            decided=len(set.intersection(*decided)),
+            violated=frozenset(self._violated),
+            vacuous=frozenset(one.name for one in self._properties if one not in self._asked),
+        )
+
+
+def is_violated(execution: Execution, entry: Property) -> bool:
+    """Return whether the run so far violates ``entry``.
+
+    A property about the end of runs is checked as if the run ended here.
+    """
+    if entry.of_signed is not None or not entry.pairwise:
+        return execution.violation(entry) is not None
+    # Such properties compare at most two nodes, so keep at most two nodes per distinct record.
+    holders: dict[Record, list[int]] = {}
+    for node, record in execution.records.items():
+        holders.setdefault(record, []).append(node)
+    records = {node: record for record, nodes in holders.items() for node in nodes[:2]}
+    return entry.violation(records, execution.run.predicted) is not None
+
+
+def up_to_violation(run: Run, entry: Property) -> Run:
+    """Return ``run`` truncated at the first violation of ``entry``.
+
+    A run can have thousands of steps, so the property is checked only where it can begin to fail.
+    """
+    execution = Execution(run)
+    asked = True
+    for steps, delivery in enumerate(run.deliveries):
+        if entry.when_stuck:
+            # Skip the check if the next event involves only honest nodes and cannot be lost: the
+            # run cannot end here.
+            sender = delivery.event.sender if isinstance(delivery.event, Received) else None
+            asked = run.losses > 0 or not {delivery.node, sender} <= {None, *run.honest}
+        if asked and is_violated(execution, entry):
+            if not entry.when_stuck or next(execution.honest_steps(), None) is None:
+                return replace(run, deliveries=run.deliveries[:steps])
+        before = execution.records.get(delivery.node)
+        asked = execution.perform(delivery).record != before or entry.of_signed is not None
+    return run
