@@ -127,7 +127,8 @@ def test_inputs_that_cannot_be_joined_stop_nobody(tmp_path):
             victim._receive(3, msgpack.encode([3, "|u1", [1], b"1", [[[]]]]))
         await lab.until(lambda: victim.status().counts.failures > 2)
 
-    run_lab(tmp_path, scenario)
+    # If node 3 ran, its list of waiting requests would withdraw these inputs.
+    run_lab(tmp_path, scenario, range(3))
 
 
 def test_no_median_of_numbers_is_taken_for_a_membership_change():
