@@ -144,7 +144,7 @@ def _asynchronous(system: PoqiSystem, most: int) -> Explored | None:
         progressed, in_scope = False, True
         for place, automaton in automata:
             in_scope = in_scope and automaton.in_scope[locals_[place]]
-            for edge in automaton.edges(locals_[place]):
+            for edge in automaton.edges(locals_[place], ~missing):
                 if not edge.needs & missing:
                     target = (*locals_[:place], edge.target, *locals_[place + 1 :])
                     action = actions[place][edge.event]
