@@ -149,7 +149,9 @@ def _read_files(
             with suppress(DataError):
                 return _read_tables(files, request, unread.pop())
         files = files_in(paths, request._replace(first=None), progress)
-    return replace(_read_tables(files, request), versions=versions)
+    reading = _read_tables(files, request)
+    answers = reading.answers._replace(keeps_numbers=files.has_folder_classes)
+    return replace(reading, answers=answers, versions=versions)
 
 
 def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:

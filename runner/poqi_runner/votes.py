@@ -75,6 +75,7 @@ class NodeAnswers(NamedTuple):
         may_be_crowd: False if every model was asked about every sample, so that a missing vote is
             an abstention.
         key_columns: the columns from which ``samples`` was made; None if there are none.
+        keeps_numbers: True if ``classes`` are only for display, and the answers are class numbers.
     """
 
     votes: NDArray[np.int64] | SparseVotes
@@ -88,6 +89,7 @@ class NodeAnswers(NamedTuple):
     unreadable: int = 0
     may_be_crowd: bool = False
     key_columns: KeyColumns | None = None
+    keeps_numbers: bool = False
 
     @property
     def labels(self) -> NDArray[np.int64]:

@@ -111,6 +111,7 @@ def described(
         voting = [own for name, own in saved.items() if name not in left_out]
         arrays_of_all, notes = [own.arrays for own in voting], [own.note for own in voting]
         request = request._replace(classes=classes_of_folders(arrays_of_all, notes, files.later))
+        files.has_folder_classes = bool(request.classes)
     kinds = {
         name: _kind_of(own, request, files.warnings)
         for name, own in saved.items()

@@ -64,6 +64,7 @@ class GivenFiles:
         in_folder: True if the user names a folder, and not its files.
         authors: name of a model that PoQI has asked -> the models that its server's replies name.
         later: in a trial, the true label or "" of each input about which no model was asked.
+        has_folder_classes: True if the subfolders of the inputs name classes that models number.
     """
 
     root: Path = Path()
@@ -79,6 +80,7 @@ class GivenFiles:
     in_folder: bool = False
     authors: dict[str, list[str]] = field(default_factory=dict)
     later: Sequence[str] = ()
+    has_folder_classes: bool = False
 
     @property
     def tables(self) -> list[Table]:

@@ -62,6 +62,8 @@ class VoteFindings:
         caveats: why the guarantees say less than they seem to, such as one model under two names.
         key_columns: name of each of the user's columns that name the samples -> its cells; or None.
         counting: how to repeat the vote without a :attr:`bloc`; None if it can have none.
+        keeps_numbers: True if only the folders of the inputs name the ``classes``.  Reports show
+            these names, but ``answers`` and tables have the numbers that the models give.
     """
 
     labels: NDArray[np.int64]
@@ -86,6 +88,7 @@ class VoteFindings:
     caveats: tuple[str, ...] = ()
     key_columns: KeyColumns | None = None
     counting: Counting | None = None
+    keeps_numbers: bool = False
 
     def __setstate__(self, state: dict[str, object]) -> None:
         # Earlier releases stored the votes as predictions.
@@ -120,7 +123,7 @@ class VoteFindings:
                 for one in self.labels
             ]
             return sets
-        return answers_of(self.labels, self.classes)
+        return answers_of(self.labels, () if self.keeps_numbers else self.classes)
 
     @property
     def undecided(self) -> NDArray[np.int64]:

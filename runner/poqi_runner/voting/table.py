@@ -81,7 +81,7 @@ def table_of_differences(agreement: VoteFindings) -> str:
         right, wrong, times = confusions[model]
         often, share = "", "-"
         if times:
-            given, instead = _named(agreement, np.array([wrong, right]))
+            given, instead = _named(agreement.classes, np.array([wrong, right]))
             own = labels_of(agreement.votes, np.array([model]))[0]
             asked = np.count_nonzero((agreed == right) & (own != ABSTAINS))
             often = f"{given} instead of {instead}: {times:,} of {asked:,}"
@@ -239,7 +239,7 @@ def rows_of(agreement: VoteFindings) -> Iterator[list[str]]:
     ]
     yield ["sample", "agreed", "votes", *nodes]
     for index, labels in zip(first, labels_of(given, shown).T, strict=True):
-        agreed, *predictions = _named(agreement, np.append(agreement.labels[index], labels))
+        agreed, *predictions = _named(agreement.classes, np.append(agreement.labels[index], labels))
         sample = agreement.samples[index[0]] if agreement.samples else index[0]
         inside = [agreement.labels_of_sets[index[1]]] if agreement.labels_of_sets else index[1:]
         votes = f"{agreement.support[index]} of {agreement.cast[index]}"
@@ -281,8 +281,9 @@ def columns_of_table(
             f"answers of shape {agreement.labels.shape} do not fit a table; use the attribute "
             "answers instead"
         )
+    classes = () if agreement.keeps_numbers else agreement.classes
     columns: dict[str, Sequence[object]] = {
-        "agreed_label": _named(agreement, agreement.labels),
+        "agreed_label": _named(classes, agreement.labels),
         "decided_by": [*agreement.decided_by],
         "support": agreement.support.tolist(),
         "tied": agreement.tied.tolist(),
@@ -295,7 +296,7 @@ def columns_of_table(
     if with_models and not isinstance(agreement.votes, SparseVotes):
         names = apart_from([*columns, *last], agreement.node_names, "model")
         for name, labels in zip(names, agreement.votes, strict=True):
-            columns[name] = _named(agreement, labels)
+            columns[name] = _named(classes, labels)
     return columns | last
 
 
@@ -344,7 +345,7 @@ def make_frame(
     return DataFrame(held, index)
 
 
-def _named(agreement: VoteFindings, labels: NDArray[np.int64]) -> list[Hashable]:
+def _named(classes: Sequence[Hashable], labels: NDArray[np.int64]) -> list[Hashable]:
     """Convert class numbers to class names; -1 (no answer) becomes None."""
-    classes = agreement.classes or range(labels.max(initial=0) + 1)
-    return [None if label == UNDECIDED else classes[label] for label in labels.tolist()]
+    names = classes or range(labels.max(initial=0) + 1)
+    return [None if label == UNDECIDED else names[label] for label in labels.tolist()]

@@ -40,7 +40,17 @@ def test_numbered_classes_get_the_names_of_the_folders(function: str, names: lis
     truth = write(names)
     asked = poqi.ask([f"zoo:{function}"], "photos")
     for source in asked, "poqi-outputs":
-        assert [*map(str, poqi.agree(source).answers)] == truth
+        result = poqi.agree(source)
+        assert [str(result.classes[number]) for number in result.answers] == truth
+
+
+@pytest.mark.parametrize("names", [NAMES, [*"123"]])
+def test_a_program_gives_and_gets_the_numbers_of_the_models(names: list[str]) -> None:
+    write(names, 1)
+    asked = poqi.ask(dict.fromkeys("abcd", "zoo:score"), "photos")
+    for known in None, {1: 1, 2: 2}:
+        result = poqi.agree(asked, known=known)
+        assert result.answers.tolist() == [*result.to_frame()["agreed_label"]] == [0, 1, 2]
 
 
 @pytest.mark.slow

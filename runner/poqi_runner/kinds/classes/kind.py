@@ -154,6 +154,7 @@ def _completed(result: Agreement, reading: LoadedAnswers, rules: Rules) -> Agree
         previews=reading.previews,
         versions=reading.versions,
         caveats=reading.caveats,
+        keeps_numbers=reading.answers.keeps_numbers,
         counting=_counting(result, rules),
     )
 

@@ -44,6 +44,9 @@ def known_labels(
         texts = [_as_spelled_for(sample, by_position[sample], answers) for sample in samples]
     classes = answers.classes
     numbers = _class_numbers({*texts}, classes) if classes else _numbers({*texts}, answers)
+    if answers.keeps_numbers:
+        by_number = {str(number): number for number in range(len(classes))}
+        numbers = by_number if by_number.keys() >= {*texts} else numbers
     strange = [text for text in texts if text not in numbers]
     _check_strange(strange, len(texts), classes)
     new = [*dict.fromkeys(strange)]
