@@ -10,12 +10,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Generic, cast
 
 from poqi_checker.actors.effort.invented_numbers import with_invented_numbers
+from poqi_checker.actors.effort.repetition import Repetition
 from poqi_checker.actors.effort.sweep import Sweep
-from poqi_checker.actors.effort.turns import ONLY_WHOLE, CheckTurns
+from poqi_checker.actors.effort.turns import CheckTurns
 from poqi_checker.actors.fuzzing.fuzzer import Target
 from poqi_checker.actors.fuzzing.series import CheckRuns, SimulatedRuns
 from poqi_checker.actors.network.byzantine import Lies, LiesWithNumbers, LiesWithWords
-from poqi_checker.actors.network.channels import CAPACITY, chosen_network, too_many_in_transit
+from poqi_checker.actors.network.channels import CAPACITY, chosen_network
 from poqi_checker.actors.network.words import SingleValues, texts_in
 from poqi_checker.actors.processes.attributes import paths_left_out
 from poqi_checker.actors.processes.constants import forget_constants
@@ -44,13 +45,12 @@ from poqi_checker.actors.properties.history import Histories, history_rule
 from poqi_checker.actors.properties.refinement import Abstraction, abstraction_of
 from poqi_checker.actors.properties.safety import Condition, Conditions, Kind
 from poqi_checker.actors.regression import Fate, Follower, with_fields_swapped
-from poqi_checker.actors.runs.calls import Caller, RepeatableRun, label_of
+from poqi_checker.actors.runs.calls import RepeatableRun
 from poqi_checker.actors.runs.reachability import reversed_result
-from poqi_checker.actors.runs.repetition import NOT_REPEATED, Repetition
 from poqi_checker.actors.runs.replay import replayed
 from poqi_checker.actors.runs.result import (
-    BEYOND,
     LEAVES_BOUNDS,
+    NOT_REPEATED,
     Findings,
     ModelResult,
     SearchedLies,
@@ -58,11 +58,10 @@ from poqi_checker.actors.runs.result import (
 )
 from poqi_checker.actors.runs.run import repeat_while_learning, tell
 from poqi_checker.actors.runs.runnable import Answering, Runnable, first_of
-from poqi_checker.actors.runs.script import RandomScripts
 from poqi_checker.actors.search.explore import ProcessRunSetup, ProtocolRuns, ProtocolSettings
 from poqi_checker.budget import Budget
 from poqi_checker.random_runs import RunSource
-from poqi_checker.system import require_known
+from poqi_checker.system import ModelError, require_known
 from poqi_checker.verdict import Verdict
 from poqi_common.words import joined
 from poqi_core.runs.possible_events import DepartureError
@@ -73,14 +72,6 @@ if TYPE_CHECKING:
 
 _WORK_TO_LEARN_LIES = 20_000_000
 """How long a search may take whose messages liars need for a recorded run."""
-
-
-_REPEATED_WORK = 250_000
-
-
-def _are_true(conditions: Sequence[Condition[Kind]], processes: Sequence[Process]) -> object:
-    answers = [bool(condition(cast("Sequence[Kind]", processes))) for condition in conditions]
-    return answers if len(answers) > 1 else answers[0]
 
 
 def _some_holds(found: Findings) -> bool:
@@ -277,7 +268,7 @@ class Protocol(Runnable, Generic[Kind]):
             if result is None:
                 return None
             found, budget = Findings((result,), 0, 0, 0, False, 0, None), Budget()
-            found = self._confirmed(self._with_honest_witnesses(found, budget), repetition, budget)
+            found = self._confirmed(found, repetition, budget)
             notes.extend(found.notes)
             (result,) = found.results
             if result.run is None:
@@ -287,31 +278,14 @@ class Protocol(Runnable, Generic[Kind]):
         with self._repetition() as repetition:
             yield answer
 
-    def _caller(self) -> Caller:
-        """Return the plain calls of the methods, and of each function of the processes."""
-        conditions = self.never | self.sometimes | self.in_the_end | self.settles
-        functions = {label_of(name): partial(_are_true, [it]) for name, it in conditions.items()}
-        functions |= {label_of(name): partial(_are_true, it) for name, it in self.leads_to.items()}
-        asked: dict[str, Callable[[list[Process]], object]] = {**functions}
-        if self.refines is not None:
-            asked[label_of(self.refines.name)] = self.refines.mapping
-        if (within := cast("Callable[[Process], object] | None", self._within)) is not None:
-            asked["within"] = lambda processes: [bool(within(one)) for one in processes]
-        is_fifo = self._network.name == "fifo"
-        return Caller(self._prototypes, asked, is_fifo=is_fifo, records=bool(self.history))
-
     def _repetition(self) -> Repetition:
-        return Repetition(self._caller(), lambda: Reachable(self._prototypes, self._functions()))
+        return Repetition(self._target(), self._functions())
 
     def _confirmed(self, found: Findings, repetition: Repetition, budget: Budget) -> Findings:
-        """Return ``found`` without the verdicts whose runs go otherwise without copies."""
-        within = cast("Callable[[Process], object] | None", self._within)
-        scripts = RandomScripts(
-            repetition.caller, self._network, within, self._lies.at_hand, restarts=self._restarts
-        )
-        work = min(_REPEATED_WORK + budget.work.done / 30, 10 * _REPEATED_WORK)
+        """Return ``found`` with the best witnesses, and only the verdicts that need no copies."""
+        found = self._with_honest_witnesses(found, budget)
         found = replace(found, results=tuple(map(self._with_calls, found.results)))
-        return repetition.confirmed(found, partial(scripts.runs, self._choices(), work))
+        return repetition.confirmed(found, self._lies, budget.shares.afterwards)
 
     def _with_calls(self, result: ModelResult) -> ModelResult:
         """Return ``result`` with a :class:`.RepeatableRun`, which a checkpoint does not store."""
@@ -342,13 +316,17 @@ class Protocol(Runnable, Generic[Kind]):
         honest = self.only(names)
         honest.crashes = honest.liars = 0
         honest._network, honest._mid_step = replace(self._network, loses=False), False
-        own = replace(budget.beside(), first=False, used=0, exhausted=None, violated={})
-        ends = own.work.done + max(own.work.done, 1_000_000)
+        shares = replace(budget.shares, short_search=0, shorter_runs=budget.shares.afterwards)
+        own = replace(budget.beside(), first=False, used=0, exhausted=None, shares=shares)
+        own.begin_check(names)
+        ends = own.work.done + max(own.work.done, shares.search_patience)
         own.is_turn_over = lambda: own.work.done > ends
-        own.sought = frozenset(names)
-        with method_timeout():
-            sweep = Sweep(honest._runs(), "auto", own)
-            without = CheckTurns(sweep, None, CheckRuns(honest._target()), own).findings()
+        try:
+            with method_timeout():
+                sweep = Sweep(honest._runs(), "auto", own)
+                without = CheckTurns(sweep, None, CheckRuns(honest._target()), own).findings()
+        except ModelError:  # The check itself has ended before it got to this mistake.
+            return found
         better = {one.name: one for one in without.results if one.name in names and one.run}
         notes = [
             f"{name!r} was reached only with the help of faults"
@@ -397,7 +375,7 @@ class Protocol(Runnable, Generic[Kind]):
             whole = with_whole if self._lies_asked == "auto" else None
             found = CheckTurns(sweep, whole, random, budget).findings()
             found, searched = self._with_invented(found, engine, budget, bool(random.last.number))
-            found = self._confirmed(self._with_honest_witnesses(found, budget), repetition, budget)
+            found = self._confirmed(found, repetition, budget)
         scope = scope_of_search(
             len(self._prototypes),
             self.crashes,
@@ -435,7 +413,7 @@ class Protocol(Runnable, Generic[Kind]):
         """Return ``found`` with what invented values violate, and the lies that were searched."""
         lies = self._lies
         has_parts = lies.assembles and not lies.are_encoded
-        assembles = has_parts and ONLY_WHOLE not in found.notes
+        assembles = has_parts and not found.has_whole_lies
         invents = has_members = has_words = False
         single_values = SingleValues()
         if self.liars and assembles and lies.have_numbers:
@@ -474,12 +452,11 @@ class Protocol(Runnable, Generic[Kind]):
 
     def _gap(self, found: Findings) -> str | None:
         """Return why a state may be reachable although ``found`` says never; None if it is not."""
-        overflow = too_many_in_transit(self._network.capacity)
-        if BEYOND in found.notes or overflow in found.notes:
+        if found.leaves_bounds:
             return LEAVES_BOUNDS
         if self._within is not None and (found.is_proved or not found.complete):
             return "a run may leave the bounds"
-        return "liars only repeated whole messages" if ONLY_WHOLE in found.notes else None
+        return "liars only repeated whole messages" if found.has_whole_lies else None
 
     @property
     def _honest_classes(self) -> list[str]:
@@ -631,7 +608,7 @@ class Protocol(Runnable, Generic[Kind]):
         budget = Budget()
         budget.is_turn_over = lambda: budget.work.done > _WORK_TO_LEARN_LIES
         found = self.check(budget=budget)
-        return found.complete and found.verdict is Verdict.HOLDS and ONLY_WHOLE not in found.notes
+        return found.complete and found.verdict is Verdict.HOLDS and not found.has_whole_lies
 
     def _setups_to_replay(self, asked: "Protocol[Kind]") -> Iterator[Callable[[], ProcessRunSetup]]:
         """Yield the setups of ``asked``, a copy with fewer properties, for a recorded run.

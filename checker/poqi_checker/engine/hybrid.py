@@ -6,6 +6,7 @@ frontier of one state as for a hundred.
 """
 
 from collections.abc import Callable, Iterator, Mapping
+from itertools import islice
 from operator import ne
 from typing import TYPE_CHECKING, Generic
 
@@ -93,6 +94,8 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         self.processes, self._until = self._network.processes, until
         self._plain = Search(self._network)
         self._was_beyond = False
+        self._sent = self._read = 0
+        """The messages that were sent in the first states, and the number of these states."""
         self._work: LevelWork[State, Event, Message, Shown, Seen] | None = None
         self._chosen: dict[str, ViolatingRun[Event]] = {}
         """The counterexamples that were found in plain Python."""
@@ -168,7 +171,7 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
         found = plain.explore(budget, limits, is_worth_compiling, report)
         found = found._replace(counterexamples=chosen)
         if found.complete or budget.exhausted is not None:
-            if saved is not None and plain.levels:
+            if saved is not None and plain.levels and not budget.is_paused:
                 saved.save(self.processes, self._unfinished())
             return found._replace(beyond=found.beyond or self._was_beyond)
         unfinished = self._unfinished()
@@ -217,7 +220,12 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
     def sent(self) -> int:
         """Return the bit mask of all messages that were sent in some state of the search."""
         if self._compiled is None:
-            return self.processes.sent_in_any(self._plain.costs)
+            states = self._plain.costs
+            self._sent |= self.processes.sent_in_any(
+                islice(reversed(states), len(states) - self._read)
+            )
+            self._read = len(states)
+            return self._sent
         return self._compiled.sent | self.processes.sent_in_any(())
 
     def liveness_search(

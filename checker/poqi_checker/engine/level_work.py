@@ -51,18 +51,18 @@ class LevelWork(Generic[State, Event, Message, Shown, Seen]):
         self._reached = set[tuple[int, int]]()
         """``(process index, number of its state)`` for all that occur in the levels so far."""
         self._began = self._own = 0
-        """The :attr:`.Work.own` at which the search would have begun, and its work at a pause."""
+        """The :attr:`.Work.done` at which the search would have begun, and its work at a pause."""
         self._work_a_process_state = 0
 
     @contextmanager
     def counting(self, budget: Budget) -> Iterator[None]:
         """Count the work of the block, which begins or continues the search, in ``budget``."""
-        self._budget, self._began = budget, budget.work.own - self._own
+        self._budget, self._began = budget, budget.work.done - self._own
         budget.counts_work = not self.is_large
         try:
             yield
         finally:
-            self._own, budget.counts_work = budget.work.own - self._began, True
+            self._own, budget.counts_work = budget.work.done - self._began, True
 
     def begin_large(self) -> None:
         """Count by levels from now on."""
@@ -101,7 +101,7 @@ class LevelWork(Generic[State, Event, Message, Shown, Seen]):
         return self._budget.keeps_turn()
 
     def _begin_large_if_due(self, size: int, process_states: int) -> None:
-        own = self._budget.work.own - self._began
+        own = self._budget.work.done - self._began
         if size >= _FEWEST_STATES and self._states >= self._least:
             if own <= _CALLS_A_STATE * self._states:
                 self._work_a_process_state = int(_LATER_CALLS * own / max(process_states, 1))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from poqi_checker.actors.runs.fresh import FreshProcess
+from poqi_checker.actors.effort.fresh import FreshProcess
 
 
 @pytest.fixture

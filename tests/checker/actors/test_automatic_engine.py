@@ -112,7 +112,7 @@ def test_no_step_is_lost_wherever_the_engine_reduced_is_interrupted(
 ) -> None:
     """The tries of that engine share their tables, which an interruption must leave whole."""
     protocol = Protocol([Item, Client, Client], never={"late": lambda all: all[0].round > 5})
-    expected = {protocol.check(engine).states for engine in ("reduced", "full")}
+    expected = protocol.check("reduced").states
     monkeypatch.setattr(budget, "_WORK_BETWEEN_CHECKS", 0)
-    shares = Shares(reduced_first=300 * looks, reduced_after=0, reduced=10)
-    assert protocol.check(budget=Budget(shares=shares)).states in expected
+    shares = Shares(first_turn=300 * looks)
+    assert protocol.check("reduced", Budget(shares=shares)).states == expected

@@ -79,7 +79,7 @@ def test_a_message_that_is_ignored_only_for_now_stays(network: str) -> None:
 
 def test_nothing_is_dropped_if_the_future_is_not_known() -> None:
     protocol = court(Counting, "once")
-    budget = Budget(shares=Shares(dropping_after=20, dropping_work=10_000))
+    budget = Budget(shares=Shares(dropping_after=20, search_patience=10_000))
     assert protocol.check("fast", budget).states == protocol.check("full").states
 
 

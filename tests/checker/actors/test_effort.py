@@ -1,10 +1,8 @@
 """How a check shares its work: each method alone, their turns, the second core, and goals."""
 
-import math
 import multiprocessing
 import os
-from dataclasses import replace
-from statistics import mean
+from dataclasses import fields, replace
 
 import pytest
 from random_protocols import draw
@@ -13,7 +11,6 @@ from test_random_protocols import protocol_of
 
 from poqi import Process, Protocol, timer
 from poqi_checker import budget as budgets
-from poqi_checker.actors.effort.accounts import Accounts
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code
@@ -86,7 +83,6 @@ def test_a_search_that_a_violation_stops_has_not_finished_its_case() -> None:
     ("engine", "network"),
     [
         ("full", "repeats"),
-        pytest.param("auto", "repeats", marks=pytest.mark.slow),
         pytest.param("full", "fifo", marks=pytest.mark.slow),
         pytest.param("fast", "repeats", marks=pytest.mark.slow),
     ],
@@ -101,7 +97,7 @@ def test_a_search_goes_on_where_its_turn_has_ended(
         monkeypatch.setattr(level_work, "_STATES_IN_PYTHON", 0)
         monkeypatch.setattr(machine_code, "are_ready", lambda **kind: True)
     monkeypatch.setattr(budgets, "_WORK_BETWEEN_CHECKS", 0)
-    alone = Shares(reduced_first=0, reduced_after=math.inf).only("searches")
+    alone = Shares().only("searches")
     # These turns never get longer, so a search that began again would never end.
     short = replace(alone, first_turn=2_000, longer_turn=1)
     whole = Budget(shares=replace(alone, first_turn=10**9))
@@ -113,29 +109,17 @@ def test_a_search_goes_on_where_its_turn_has_ended(
     assert budget.used == whole.used
 
 
-def test_a_method_loses_its_share_without_progress_and_keeps_it_with() -> None:
-    budget = Budget()
-    accounts, shares = Accounts(budget, has_liars=True), budget.shares
-    accounts.proof.is_open = True
-
-    def shares_after(work: int) -> tuple[float, float]:
-        with accounts.turn_of(accounts.proof):
-            budget.work.done += work
-        return accounts.proof_share(has_logs=False), accounts.random_share(0)
-
-    proof, random = shares_after(shares.proof_patience)
-    assert shares_after(1)[0] < proof / 2
-    accounts.proof.note_progress()
-    later_proof, later_random = shares_after(2 * shares.proof_patience)
-    assert later_proof == proof
-    assert later_random < random / 2
+def test_the_policy_has_few_settings() -> None:
+    assert len(fields(Shares)) <= 20
 
 
-def test_random_runs_get_their_whole_share_once_a_search_is_not_short() -> None:
-    accounts, short = Accounts(Budget(), has_liars=False), Shares().short_search
-    due = [accounts.random_share(work) for work in range(0, 2 * short, short // 10)]
-    assert mean(due[:10]) < 0.1
-    assert set(due[10:]) == {Shares().random_runs}
+def test_a_search_without_liars_that_ends_in_its_first_turn_has_all_the_work() -> None:
+    protocol, alone = (
+        Protocol([CarefulVoter] * 2, never={"two": differ}),
+        Budget(shares=Shares().only("searches")),
+    )
+    assert protocol.check(budget=alone) == protocol.check(budget=(budget := Budget()))
+    assert budget.work.done == alone.work.done
 
 
 @pytest.mark.parametrize(
@@ -153,7 +137,9 @@ def test_a_published_flaw_is_found_within_some_work(file: str, name: str, work: 
 
 
 def answer(protocol: Protocol, threads: int) -> tuple[Findings, int]:
-    budget = within(300_000, threads=threads, shares=Shares(worker_after=0, random_grace=0))
+    budget = within(
+        300_000, threads=threads, shares=Shares(random_first_with_liars=0, first_turn=2_000)
+    )
     return protocol.check(budget=budget), budget.work.done
 
 
@@ -199,7 +185,7 @@ class Hesitant(Campaigner):
             self.is_red = not getattr(self, "is_red", False)
 
 
-SOON = Shares(goals_after=0, goal_patience=4_000, errors_after_goals=20_000, random_runs=0)
+SOON = Shares(("searches", "goals"), first_turn=500, search_patience=4_000, shorter_runs=20_000)
 ELECTION = {"an election": lambda all: all[0].term > 1}
 
 
@@ -232,7 +218,7 @@ def test_an_error_soon_after_the_goal_is_still_found() -> None:
 
 @pytest.mark.parametrize("seeds", [range(12), pytest.param(range(12, 300), marks=pytest.mark.long)])
 def test_the_search_up_to_a_goal_agrees_with_that_of_all_states(seeds: range) -> None:
-    shares, compared = replace(SOON, goals=math.inf, errors_after_goals=0), 0
+    shares, compared = replace(SOON, methods=("goals",)), 0
     for drawn in map(draw, seeds):
         protocol = protocol_of(drawn)
         for name in () if protocol.liars else protocol.in_the_end:

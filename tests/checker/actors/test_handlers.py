@@ -428,7 +428,7 @@ def test_receive_is_never_called_with_a_message_from_much_later_in_the_run(
                 self.send(sender, number + 1)
 
     is_late = {"late": lambda all: all[0].count > 199}
-    budget = Budget(shares=Shares(reduced_first=first_engine_work))
+    budget = Budget(shares=Shares(first_turn=first_engine_work + 1))
     Protocol([Link, Follower], **{kind_of_property: is_late}).check(budget=budget)
     assert not early
 

@@ -640,8 +640,7 @@ def test_a_method_that_never_returns_is_ended_and_reported(monkeypatch: pytest.M
     assert "TimeoutError" in result.run.steps[0].changes[0]
     with pytest.raises(ModelError, match=r"the property 'waits' raises TimeoutError: .*, line"):
         Protocol([Counter], never={"waits": waits_for_ever}).check()
-    # Without random runs, which would get to the call before the search begins.
-    found = Protocol([Endless]).check(budget=Budget(seconds=0.01, shares=Shares(random_runs=0)))
+    found = Protocol([Endless]).check(budget=Budget(seconds=0.01, shares=Shares().only("searches")))
     assert "it is not known whether any run reaches this call" in found.notes[-1]
 
 

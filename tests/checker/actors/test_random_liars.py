@@ -18,6 +18,7 @@ from poqi_checker.actors.processes.freeze import Strict, freeze
 from poqi_checker.actors.processes.literals import Reader, UnreadableError, literal
 from poqi_checker.actors.processes.process import Signed
 from poqi_checker.budget import Budget
+from poqi_checker.shares import Shares
 from poqi_traces import OwnTrace, write_own
 from poqi_traces.custom.drawing import own_svg
 from poqi_traces.custom.signatures import with_short_signatures
@@ -337,7 +338,13 @@ class Collector(Process):
 @pytest.mark.slow
 def test_an_undetermined_answer_counts_the_runs_and_names_what_has_the_most_values() -> None:
     protocol = Protocol([Collector] * 6, never={"flag": lambda all: all[0].flag})
-    (note,) = [it for it in protocol.check("full", Budget(states=50)).notes if "random" in it]
+    (note,) = [
+        it
+        for it in protocol.check(
+            "full", Budget(states=50, shares=Shares(first_turn=100, short_search=0))
+        ).notes
+        if "random" in it
+    ]
     assert "random runs found no violation" in note
     assert "the attribute Collector.heard (" in note
     assert "the message hello (6)" in note

@@ -10,7 +10,6 @@ To test new random protocols for an hour, run
 """
 
 import argparse
-import math
 import sys
 import time
 from collections import Counter
@@ -98,12 +97,15 @@ def eager_shares(way: str, seed: int) -> Shares:
     seed //= len(WAYS)
     shares = Shares(
         shorter_runs=(0, 10**8)[seed % 4 > 0],
-        reduced_first=(500, 2_000, 50_000)[seed % 3],
         first_turn=(1_000, 10_000, 10**6)[seed // 3 % 3],
         longer_turn=2,
+        short_search=(0, 10**7)[seed % 2],
+        afterwards=50_000,
     )
     if way == "by splitting":
-        return replace(shares, proof_after=0, proof=math.inf)
+        # The searches stall at once, and leave the work to the proof.
+        slow = replace(shares, short_search=0, search_patience=0, stalled=1e-6)
+        return replace(slow, methods=("searches", "proof", "goals"), proof_without_liars=10**6)
     if way == "dropping" or (way == "in parts" and seed % 2):
         return replace(shares, dropping_after=0, channels_after=0, channels_gain=0.001)
     return shares
@@ -298,7 +300,7 @@ def difference(seed: int) -> str | None:
     is_whole = (
         way != "auto" or is_joint or drawn.promises["in_the_end"] or drawn.promises["leads_to"]
     )
-    if any("proved" in note for note in found.notes):
+    if found.is_proved:
         has.add("proved by splitting")
     elif (
         is_whole

@@ -29,7 +29,7 @@ def faster(clock: Callable[[], float]) -> float:
 
 
 def answer(seed: int, threads: int) -> object:
-    shares = Shares(reduced_first=0, first_turn=20_000, worker_after=0)
+    shares = Shares(first_turn=2_000, short_search=0, random_first_with_liars=0)
     found = protocol_of(draw(seed)).check("auto", Budget(threads=threads, shares=shares))
     runs = [(one.name, one.verdict, str(one.run)) for one in found.results]
     return runs, found.scope, found.exhausted, found.finished

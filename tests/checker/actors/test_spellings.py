@@ -34,7 +34,7 @@ def searches() -> Budget:
 
 
 def without_random_runs() -> Budget:
-    return Budget(first=True, shares=Shares(shorter_runs=0, random_runs=0))
+    return Budget(first=True, shares=Shares(("searches", "proof"), shorter_runs=0))
 
 
 @pytest.mark.parametrize(

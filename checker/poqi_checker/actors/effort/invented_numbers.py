@@ -32,11 +32,12 @@ def with_invented_numbers(
     value brings about is not a violation.
     """
     holding = {one.name for one in found.results if one.verdict is Verdict.HOLDS}
-    share, (least, most) = budget.shares.invented_numbers, budget.shares.invented_work
-    if not (holding and share) or budget.exhausted is not None:
+    shares = budget.shares
+    if not holding or "searches" not in shares.methods or budget.exhausted is not None:
         return found, False
     own = replace(budget.beside(), violated=dict(budget.violated), first=False)
-    ends = own.work.done + min(least + share * own.work.done, most)
+    work = min(shares.afterwards + own.work.done, shares.search_patience)
+    ends = own.work.done + work
     own.is_turn_over = lambda: own.work.done > ends or own.has_violated(holding)
     is_complete = False
     # A property need not be written for values that only an invented number brings about.

@@ -11,6 +11,7 @@ import os
 import signal
 import time
 from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from itertools import islice
 from multiprocessing.connection import Connection
@@ -30,6 +31,11 @@ _ROOM = 300 * 1024
 """The memory that must be left for a worker, in KiB, beside a copy of the main process."""
 _TAKEN, _KIBIBYTES = range(2)
 """The shared numbers: the work that was taken over, and the memory that the worker has added."""
+
+
+def _end_if_failed(sent: Future[None]) -> None:
+    if sent.exception() is not None:
+        os._exit(1)
 
 
 class RandomWorker:
@@ -66,13 +72,15 @@ class RandomWorker:
         drawn, inherited = 0, occupied_kibibytes()
         # The main process meets an error again when it draws the runs itself, and reports it.
         with suppress(BaseException), method_timeout(), bounded_by(Budget()):
+            # A pipe holds fewer runs than a turn takes.
+            sender = ThreadPoolExecutor(1)
             for run in self._runs:
-                sending.send(run)
+                sender.submit(sending.send, run).add_done_callback(_end_if_failed)
                 drawn += run.work
                 self._shared[_KIBIBYTES] = max(0, occupied_kibibytes() - inherited)
                 while drawn > self._shared[_TAKEN] + _LEAD:
                     time.sleep(_PAUSE)
-            sending.send(None)
+            sender.submit(sending.send, None).result()
         os._exit(0)
 
     def runs(self, budget: Budget) -> Iterator[DrawnRun]:

@@ -1,26 +1,25 @@
-"""Give each choice of faulty processes its turn, until all are searched with all lies.
+"""Search each choice of faulty processes, until all are searched with all lies.
 
 A liar can use every message that is sent in some run, so each search can add lies, and the searches
 with liars are repeated until none does.  One choice may have no end, in its states or in its lies.
-So they take turns.  A search that outlasts its turn waits, and goes on in a longer one later.
+So they take turns.  A search that outlasts its *round* waits, and goes on in a longer one later.
 """
 
 import math
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
-from dataclasses import replace
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from typing import Generic, Protocol, cast
 
-from poqi_checker.actors.effort.accounts import Accounts
-from poqi_checker.actors.processes.errors import NO_ERROR
+from poqi_checker.actors.effort.method import Advanced, Answered, GaveUp, Method, Outcome, Paused
 from poqi_checker.actors.processes.process import Packet
 from poqi_checker.actors.processes.text import value_as_text
 from poqi_checker.actors.properties.safety import Kind
-from poqi_checker.actors.runs.result import Findings, ModelResult, merged
+from poqi_checker.actors.runs.result import Findings, merged, results_if_complete
 from poqi_checker.actors.search.explore import ProtocolRuns, SearchStore
 from poqi_checker.actors.steps.growth import growing_lies
-from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
+from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 
 TOO_MANY_LIES = "liars can put together more messages than were tried"
 """Reason for an undetermined verdict."""
@@ -34,47 +33,26 @@ class SearchStores(Protocol):
         ...
 
 
-class OtherMethods(Protocol):
-    """The methods that have their turns while a search waits (:class:`.CheckTurns`)."""
+@dataclass
+class _Round(Generic[Kind]):
+    """The search that is at work; liars learn from it when its round ends.
 
-    accounts: Accounts
+    Attributes:
+        messages: the number of messages that its liars can use.
+        work: what is left of the round.
+    """
 
-    def take_turns(self, *, has_lies: bool) -> bool:
-        """Do their work that is due, and return whether the search should stop for them.
-
-        ``has_lies`` is False while the search is still making its lies.
-        """
-        ...
-
-
-@contextmanager
-def _until(is_over: Callable[[], bool], budget: Budget) -> Iterator[None]:
-    """Stop the searches in the block once ``is_over``, without exhausting ``budget``."""
-    outer, reason = budget.is_turn_over, None
-
-    def is_turn_over() -> bool:
-        nonlocal reason
-        is_ended = is_over()
-        if outer is not None and outer():
-            budget.exhausted = budget.exhausted or Resource.TURN
-        # The search has a copy of the budget, which does not learn why others have stopped.
-        reason = budget.exhausted
-        return is_ended or reason is not None
-
-    budget.is_turn_over = is_turn_over
-    try:
-        yield
-    finally:
-        budget.is_turn_over = outer
-    if reason is not None or budget.exhausted is Resource.TURN:
-        budget.exhausted = reason
+    runs: ProtocolRuns[Kind]
+    messages: int
+    work: float
+    checkpoint: SearchStore | None
 
 
-class Sweep(Generic[Kind]):
+class Sweep(Method, Generic[Kind]):
     """The searches of all choices of faulty processes, which share their lies.
 
     Attributes:
-        work: the work that they have done.
+        may_be_proved, goal_names: what a proof, and searches that stop at a goal, may decide.
     """
 
     def __init__(
@@ -84,72 +62,93 @@ class Sweep(Generic[Kind]):
         budget: Budget,
         folder: SearchStores | None = None,
     ) -> None:
-        self.choices, self.lies, self.work = choices, choices[0].lies, 0
-        self.engine, self._budget, self._folder = engine, budget, folder
+        super().__init__()
+        self.choices, self.lies = choices, choices[0].lies
+        self._engine, self._budget, self._folder = engine, budget, folder
         self.has_liars = any(runs.faults.lying for runs in choices)
         self.is_saved = folder is not None
-        self.may_be_reduced = engine == "auto" and not self.is_saved
+        can_be_proved = all(runs.can_be_proved_by_splitting for runs in choices)
+        self.may_be_proved = engine == "auto" and not self.is_saved and can_be_proved
+        self.goal_names = choices[0].goal_names if engine == "auto" and not self.has_liars else ()
         self._queue = deque(choices)
+        self._round: _Round[Kind] | None = None
         self._parts: dict[ProtocolRuns[Kind], Findings] = {}
         self._known: dict[ProtocolRuns[Kind], int] = {}
         """For each finished search: the number of messages that its liars could use."""
-        self._turns = dict.fromkeys(choices, float(budget.shares.first_turn))
+        # The parts of a saved search must come in the same order when it is resumed.
+        first = budget.shares.first_turn if self.has_liars and not self.is_saved else math.inf
+        self._lengths = dict.fromkeys(choices, first)
         self._most_settled = 0
 
     @property
-    def left(self) -> list[ProtocolRuns[Kind]]:
-        """The choices that are not yet searched with all lies, in the order of their turns."""
+    def _left(self) -> list[ProtocolRuns[Kind]]:
+        """The choices that are not yet searched with all lies, in the order of their rounds."""
         return [
             runs
             for runs in self._queue
             if runs not in self._known or (runs.faults.lying and self._known[runs] < len(self.lies))
         ]
 
-    @property
-    def is_all_violated(self) -> bool:
-        """Whether every property has a counterexample."""
-        return self._budget.has_violated(self.choices[0].properties)
+    def advance(self, ends: float) -> Outcome:
+        """Go on with the present round, or begin that of the next choice."""
+        budget = self._budget
+        self._round = present = self._round or self._next_round()
+        if not self._has_lies(present.runs, ends):
+            return Paused()
+        began = budget.work.done
+        part = self._parts[present.runs] = present.runs.check(
+            self._engine, budget, present.checkpoint, ends=min(ends, began + present.work)
+        )
+        present.work -= budget.work.done - began
+        if present.runs.is_waiting and present.work >= 0:
+            return Paused()
+        self._end_round(present, part)
+        settled = len(self.choices) - len(self._left)
+        if settled == len(self.choices) and budget.exhausted is None:
+            return GaveUp() if self.lies.is_cut else Answered(self.findings())
+        has_advanced, self._most_settled = (
+            settled > self._most_settled,
+            max(settled, self._most_settled),
+        )
+        return Advanced() if has_advanced else Paused()
 
-    def take_turn(self, others: OtherMethods, most: float = math.inf) -> None:
-        """Search the next choice with at most so much work, beside that of the ``others``."""
-        runs, budget, known = self.left[0], self._budget, len(self.lies)
+    def _next_round(self) -> _Round[Kind]:
+        runs, messages = self._left[0], len(self.lies)
         self._queue.rotate(-self._queue.index(runs) - 1)
-        account, has_lies = others.accounts.searches, False
-        others.accounts.book()
-        began = account.work
-        # The parts of a saved search must come in the same order when it is resumed.
-        turn = self._turns[runs] if self.has_liars and not self.is_saved else math.inf
-
-        def is_over() -> bool:
-            if others.take_turns(has_lies=has_lies):
-                return True
-            # The making of lies could not go on later, so the end of a turn does not cut it.
-            return account.work - began > (min(most, turn) if has_lies else most)
-
         self._make_room(runs)
-        name = f"{self.choices.index(runs)}-{known}"
-        checkpoint = None if self._folder is None else self._folder.part(name, budget)
-        part = None
-        with _until(is_over, budget), suppress(ExhaustedError):
-            with bounded_by(budget):
-                budget.work.activity = f"making lies from {len(self.lies):,} messages"
+        name = f"{self.choices.index(runs)}-{messages}"
+        checkpoint = None if self._folder is None else self._folder.part(name, self._budget)
+        return _Round(runs, messages, self._lengths[runs], checkpoint)
+
+    def _has_lies(self, runs: ProtocolRuns[Kind], ends: float) -> bool:
+        """Go on making the lies of a choice, and return whether they are complete."""
+        work = self._budget.work
+        work.activity = f"making lies from {len(self.lies):,} messages"
+        with suppress(ExhaustedError), bounded_by(self._budget):
+            if all(work.done <= ends for _ in self.lies.making(runs.faults.lying)):
                 told = self.lies.told_by(runs.faults.lying)
-            budget.work.activity, has_lies = f"trying {len(told):,} lies" if told else "", True
-            part = self._parts[runs] = runs.check(self.engine, budget, checkpoint)
-        others.accounts.book()
-        self.work += account.work - began
-        if part is not None and (part.finished or part.exhausted is None):
-            self._known[runs] = known
-        elif account.work - began > turn:
-            self._turns[runs] *= budget.shares.longer_turn
-        if part is not None and self.has_liars:
+                work.activity = f"trying {len(told):,} lies" if told else ""
+                return True
+        return False
+
+    def _end_round(self, ended: _Round[Kind], part: Findings) -> None:
+        self._round = None
+        if part.finished or part.exhausted is None:
+            self._known[ended.runs] = ended.messages
+        else:
+            self._lengths[ended.runs] *= self._budget.shares.longer_turn
+        if self.has_liars:
             # The order in which a search meets messages depends on its engine.
             messages = [cast("Packet", packet).message for packet in part.messages]
             self.lies.learn(sorted(messages, key=value_as_text))
-        settled = len(self.choices) - len(self.left)
-        if settled > self._most_settled:
-            self._most_settled = settled
-            account.note_progress()
+
+    def save(self) -> None:
+        """Let a saved search that is waiting learn that the check is over, and write its states."""
+        present = self._round
+        if self.is_saved and self._budget.exhausted and present and present.runs.is_waiting:
+            self._parts[present.runs] = present.runs.check(
+                self._engine, self._budget, present.checkpoint
+            )
 
     def _make_room(self, runs: ProtocolRuns[Kind]) -> None:
         """Forget the waiting searches that lack new lies, or all if half of the memory is used."""
@@ -164,19 +163,12 @@ class Sweep(Generic[Kind]):
         for runs in self.choices:
             runs.forget_search(self._budget)
 
-    def results(self) -> tuple[ModelResult, ...]:
-        """Return the verdicts if the known counterexamples are all there are."""
-        violated = self._budget.violated
-        return tuple(
-            ModelResult.of_search(name, violated.get(name), complete=True)
-            for name in dict.fromkeys((*violated.keys() & {NO_ERROR}, *self.choices[0].properties))
-        )
-
     def findings(self) -> Findings:
         """Return the merged verdicts; a property holds only if every search has finished."""
-        budget, left = self._budget, self.left
-        results = [one for one in self.results() if one.run is not None or not self._parts]
-        violations = Findings(tuple(results), 0, 0, 0, True, 0, None)
+        budget, left = self._budget, self._left
+        results = results_if_complete(self.choices[0].properties, budget.violated)
+        results = tuple(one for one in results if one.run is not None or not self._parts)
+        violations = Findings(results, 0, 0, 0, True, 0, None)
         found = merged([*self._parts.values(), violations])
         covered = min((part.covered for part in self._parts.values()), default=0)
         if left or budget.exhausted is not None:
@@ -185,11 +177,18 @@ class Sweep(Generic[Kind]):
             found = found.without_proofs(TOO_MANY_LIES)
         return replace(
             found,
+            notes=tuple(it for it in found.notes if it not in self._doubtful_remarks()),
             covered=covered,
             exhausted=budget.exhausted,
             instances=len(self.choices),
             finished=len(self.choices) - len(left),
         )
+
+    def _doubtful_remarks(self) -> set[str]:
+        """Return the remarks, such as on an idle timer, that some choice without liars lacks."""
+        honest = [self._parts.get(runs) for runs in self.choices if not runs.faults.lying]
+        remarks = [set(part.remarks if part else ()) for part in honest]
+        return set().union(*remarks) - set.intersection(*remarks)
 
     def doubts(self) -> Iterator[str]:
         """Yield what may have kept the searches from ending."""

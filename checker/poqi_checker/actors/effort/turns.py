@@ -1,23 +1,31 @@
-"""Run the methods of a check by turns, until one has the answer.
+"""The one loop of a check: give its methods turns, until one has the answer.
 
-The searches (:mod:`.sweep`) set the pace.  Every few milliseconds they wait, and the random runs,
-the proof and the searches up to a goal do the work that is due to them (:class:`.Shares`).  All
-turns are measured in counted work, so the answer does not depend on a clock.
+Turns are measured in counted work (:class:`.Shares`), so the answer does not depend on a clock.
 """
 
 import math
 from collections.abc import Callable
+from contextlib import closing
 from dataclasses import replace
 from typing import Generic
 
-from poqi_checker.actors.effort.accounts import Accounts
-from poqi_checker.actors.effort.goal_turns import GoalTurns
-from poqi_checker.actors.effort.proof_turns import ProofTurns
-from poqi_checker.actors.effort.random_turns import RandomTurns
+from poqi_checker.actors.effort.goal_turns import GoalSearch, with_goals
+from poqi_checker.actors.effort.method import (
+    Advanced,
+    Answered,
+    GaveUp,
+    Holds,
+    Method,
+    Outcome,
+    Paused,
+    Violated,
+)
+from poqi_checker.actors.effort.proof_turns import Proof
+from poqi_checker.actors.effort.random_turns import RandomRuns
 from poqi_checker.actors.effort.sweep import Sweep
 from poqi_checker.actors.fuzzing.series import CheckRuns
 from poqi_checker.actors.properties.safety import Kind
-from poqi_checker.actors.runs.result import Findings
+from poqi_checker.actors.runs.result import Findings, ModelResult
 from poqi_checker.budget import Budget, Resource
 
 ONLY_WHOLE = (
@@ -28,11 +36,7 @@ ONLY_WHOLE = (
 
 
 class CheckTurns(Generic[Kind]):
-    """All methods of one check, and the order in which they work.
-
-    Attributes:
-        accounts: the work and the progress of each method.
-    """
+    """All methods of one check, and the order in which they work."""
 
     def __init__(
         self,
@@ -44,94 +48,136 @@ class CheckTurns(Generic[Kind]):
         """Prepare a check.
 
         ``with_whole`` makes the same searches for liars that only repeat whole messages.  They give
-        the verdicts if those of ``sweep`` take far longer; :data:`ONLY_WHOLE` then says so.
+        the verdicts if those of ``sweep`` take far longer.
         """
         self._sweep, self._with_whole, self._budget = sweep, with_whole, budget
-        self._whole: Sweep[Kind] | None = None
-        self.accounts = accounts = Accounts(budget, has_liars=sweep.has_liars)
-        self._random = RandomTurns(random_runs, accounts, budget, sweep.choices[0].properties)
-        self._proof = ProofTurns(sweep, self._random, accounts, budget)
-        self._goals = GoalTurns(sweep, accounts, budget)
-        self._ends: float = math.inf
-        """The work of the searches at which they end, once every property is decided."""
+        self._shares = shares = budget.shares
+        self._random, self._proof = RandomRuns(random_runs, budget), Proof(sweep.choices, budget)
+        possible: dict[str, list[Method]] = {
+            "searches": [sweep],
+            "random_runs": [self._random],
+            "proof": [self._proof] if sweep.may_be_proved else [],
+            "goals": [GoalSearch(name, sweep.choices, budget) for name in sweep.goal_names],
+        }
+        self._methods = [it for name in possible if name in shares.methods for it in possible[name]]
+        if sweep.has_liars:  # Random runs tell lies that no search has, so they begin.
+            self._random.credit = shares.random_first_with_liars
+        self._holding: dict[str, ModelResult] = {}
+        self._of_whole: Findings | None = None
+        self._has_help = False
+        """Whether another method than the searches has decided a property."""
+        self._is_decided = False
+        self._last_work = math.inf
+        """The work of the searches at which they are given up."""
 
     def findings(self) -> Findings:
-        """Check all runs for each choice of faulty processes, and return the merged verdicts."""
-        budget, random, proof = self._budget, self._random, self._proof
-        with random.with_worker():
-            random.take_first_turn()
-            if budget.shares.searches:
-                searched = self._search()
-            else:
-                searched = self._sweep
-                proof.take_turn()
-            random.finish(to_the_end=not (budget.shares.searches or proof.is_found))
-        if budget.exhausted is None:
-            self._sweep.forget_searches()
-        if proof.is_found and budget.exhausted is None:
-            return proof.findings()
-        found, doubts = searched.findings(), self._sweep.doubts()
-        if searched is not self._sweep:
-            return replace(found, notes=(ONLY_WHOLE, *doubts, *found.notes))
-        found = self._goals.added_to(proof.counted_in(found))
+        """Check all runs for each choice of faulty processes, and return the verdicts."""
+        with closing(self._random):
+            while self._goes_on():
+                method = max(filter(self._share, self._methods), key=lambda one: one.credit)
+                match self._take_turn(method):
+                    case Paused():
+                        pass
+                    case Advanced():
+                        method.advanced_at = method.work
+                    case Violated():
+                        self._has_help = True
+                    case Holds(result):
+                        self._holding[result.name], self._has_help = result, True
+                        self._methods.remove(method)
+                    case GaveUp():
+                        self._methods.remove(method)
+                    case Answered(findings) if method in (self._sweep, self._proof):
+                        return self._completed(findings)
+                    case Answered(findings):
+                        self._fall_back_on(findings, method)
+                self._narrow_if_decided()
+                self._add_whole_if_due()
+        return self._without_answer()
+
+    def _goes_on(self) -> bool:
+        # Where there are searches, the other methods only help them.
+        has_searches = "searches" in self._shares.methods
+        leading = [one for one in self._methods if isinstance(one, Sweep) or not has_searches]
+        return bool(leading) and not self._budget.exhausted and self._sweep.work <= self._last_work
+
+    def _share(self, method: Method) -> float:
+        """Return the weight by which a method gets work now; 0 if it has to wait."""
+        shares, sweep = self._shares, self._sweep
+        is_short = sweep in self._methods and sweep.work < shares.short_search
+        is_early = is_short and not (method.work or self._has_stalled(sweep))
+        share = 1.0
+        if method is self._random and is_short and not sweep.has_liars:
+            share = shares.stalled / shares.advancing
+        elif method is self._proof and not sweep.has_liars:
+            share = 0 if is_short else shares.proof_without_liars
+        elif isinstance(method, Proof | GoalSearch) and is_early:
+            share = 0
+        if not self._has_stalled(method):
+            return share * shares.advancing if method.advanced_at else share
+        # Without liars there is often only one choice, so a search cannot advance before its end.
+        return share if method is sweep and not sweep.has_liars else share * shares.stalled
+
+    def _has_stalled(self, method: Method) -> bool:
+        shares, is_search = self._shares, isinstance(method, Sweep | GoalSearch)
+        patience = shares.search_patience if is_search else shares.patience
+        return method.work >= patience + shares.advancing * method.advanced_at
+
+    def _take_turn(self, method: Method) -> Outcome:
+        """Let a method work, and credit all methods with their shares of that work."""
+        work, first = self._budget.work, self._shares.first_turn
+        began = work.done
+        # A pause costs more in a large search, so turns get longer.
+        outcome = method.advance(began + math.sqrt(first * (first + method.work)))
+        spent, shares = work.done - began, list(map(self._share, self._methods))
+        for one, share in zip(self._methods, shares, strict=True):
+            one.credit += spent * share / sum(shares)
+        method.work, method.credit = method.work + spent, method.credit - spent
+        return outcome
+
+    def _narrow_if_decided(self) -> None:
+        """Leave only the searches, for shorter runs and for errors, once all is decided."""
+        sweep, decided = self._sweep, self._holding.keys() | self._budget.violated.keys()
+        if self._is_decided or not (decided and decided.issuperset(sweep.choices[0].properties)):
+            return
+        self._is_decided, self._with_whole, self._of_whole = True, None, None
+        self._methods = [one for one in self._methods if one is sweep]
+        # A search without liars that has found all violations itself is soon over.
+        is_limited = self._holding or (not sweep.is_saved and (sweep.has_liars or self._has_help))
+        self._last_work = sweep.work + self._shares.shorter_runs if is_limited else math.inf
+
+    def _add_whole_if_due(self) -> None:
+        """Add the searches with whole messages if the others are slow, or have too many lies."""
+        sweep = self._sweep
+        is_slow = sweep.work > self._shares.whole_after and not sweep.is_saved
+        is_due = sweep.work and sweep.lies.has_assembled and (is_slow or sweep.lies.is_cut)
+        if is_due and self._with_whole is not None:
+            self._methods.append(self._with_whole())
+            self._with_whole = None
+
+    def _fall_back_on(self, findings: Findings, whole: Method) -> None:
+        """Keep the verdicts for whole messages, and limit the searches with all lies."""
+        self._of_whole = findings
+        self._methods.remove(whole)
+        if not self._sweep.is_saved:
+            self._last_work = self._shares.whole_after + self._shares.whole_patience * whole.work
+
+    def _completed(self, found: Findings) -> Findings:
+        self._sweep.forget_searches()
+        return (
+            found if found.is_proved else with_goals(self._proof.counted_in(found), self._holding)
+        )
+
+    def _without_answer(self) -> Findings:
+        """Return the verdicts if the searches with all lies and the proof have not ended."""
+        budget, sweep = self._budget, self._sweep
+        if self._of_whole is not None and budget.exhausted is None:
+            notes = ONLY_WHOLE, *sweep.doubts(), *self._of_whole.notes
+            return self._completed(replace(self._of_whole, notes=notes, has_whole_lies=True))
+        if self._is_decided and sweep in self._methods:
+            budget.stop(Resource.PROPERTIES)
+        sweep.save()
+        found = with_goals(self._proof.counted_in(sweep.findings()), self._holding)
         if budget.exhausted in (None, Resource.VIOLATION, Resource.PROPERTIES, Resource.TURN):
             return found
-        return replace(found, notes=tuple(dict.fromkeys((*found.notes, *doubts))))
-
-    def take_turns(self, *, has_lies: bool) -> bool:
-        """Let the other methods do what is due, and return whether the search should stop."""
-        self._random.take_turn()
-        if has_lies:  # The proof would begin to make the same lies.
-            self._proof.take_turn()
-        self._goals.take_turn()
-        self._set_end()
-        return self._proof.is_found or self.accounts.searches.work >= self._ends
-
-    def _set_end(self) -> None:
-        """Limit the searches once they can no longer change a verdict."""
-        sweep, shares, work = self._sweep, self._budget.shares, self.accounts.searches.work
-        if self._goals.has_decided_all:
-            self._ends = min(self._ends, work + shares.errors_after_goals)
-        elif sweep.is_all_violated and not sweep.is_saved:
-            # Without liars, a search that has found all violations itself goes on to each choice.
-            if self._proof.has_counterexample:
-                self._ends = min(self._ends, work)
-            elif sweep.has_liars or self._random.has_counterexample:
-                self._ends = min(self._ends, work + shares.shorter_runs)
-
-    def _search(self) -> Sweep[Kind]:
-        """Search until nothing is left to do, and return the searches that have the verdicts."""
-        sweep, budget = self._sweep, self._budget
-        while (sweep.left or sweep.lies.is_cut) and budget.exhausted is None:
-            must_stop = self.take_turns(has_lies=True)
-            if self._proof.is_found or budget.exhausted is not None:
-                break
-            if must_stop or (self._ends < math.inf and not sweep.left):
-                budget.exhausted = Resource.PROPERTIES if sweep.left else None
-                break
-            if self._ends < math.inf:
-                sweep.take_turn(self)
-            elif not self._take_turn():
-                return self._whole or sweep
-        return sweep
-
-    def _take_turn(self) -> bool:
-        """Give a turn to a search with all lies or with whole messages; False if none is due."""
-        sweep, whole, shares = self._sweep, self._whole, self._budget.shares
-        most = math.inf
-        if whole is None and self._with_whole is not None and sweep.lies.has_assembled:
-            is_slow = sweep.work > shares.whole_after and not sweep.is_saved
-            if is_slow or sweep.lies.is_cut:
-                self._whole = self._with_whole()
-                return True
-            most = math.inf if sweep.is_saved else shares.whole_after
-        elif whole is not None and whole.left and (whole.work < sweep.work or not sweep.left):
-            whole.take_turn(self)
-            sweep.lies.learn(whole.lies.messages)
-            return True
-        elif whole is not None and not whole.left:
-            most = shares.whole_after + shares.whole_patience * whole.work - sweep.work
-        if most <= 0 or not sweep.left:
-            return False
-        sweep.take_turn(self, math.inf if sweep.is_saved else most)
-        return True
+        return replace(found, notes=tuple(dict.fromkeys((*found.notes, *sweep.doubts()))))

@@ -9,8 +9,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.actors.fuzzing.fuzzer import Fuzzer, Target
 from poqi_checker.actors.fuzzing.variety import most_values
 from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
-from poqi_checker.actors.runs.repetition import NOT_REPEATED
-from poqi_checker.actors.runs.result import Findings
+from poqi_checker.actors.runs.result import NOT_REPEATED, Findings
 from poqi_checker.budget import Budget, Resource, bounded_by, work_so_far
 from poqi_checker.random_runs import Note, RunSource, Series
 from poqi_checker.shares import Shares
@@ -74,7 +73,7 @@ class CheckRuns:
             last = last.followed_by(run)
             yield last
             work += run.work
-            if has_liars and work > shares.second_seed_after:
+            if has_liars and work > shares.search_patience:
                 due += shares.second_seed * run.work
             while due > 0 and (other := next(second, None)) is not None:
                 due -= other.work

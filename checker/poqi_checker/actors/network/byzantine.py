@@ -2,10 +2,11 @@
 
 import re
 from abc import ABC, abstractmethod
-from collections import Counter
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
+from collections import Counter, deque
+from collections.abc import Callable, Collection, Generator, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
+from itertools import filterfalse, islice
 from random import Random
 
 from poqi_checker.actors.network.assembly import Assembly, TooManyLiesError
@@ -33,6 +34,7 @@ from poqi_checker.budget import check_budget
 
 _MOST_LIES = 50_000
 """The number of lies at which no more are put together."""
+_LIES_AT_ONCE = 64
 _MOST_BUILT = 5_000
 """The most lies with built certificates, or invented numbers, that are not left to random runs."""
 _FRUITLESS_RUNS, _MOST_RUNS, _MOST_MESSAGES, _STEPS = 30, 300, 300, 200
@@ -60,6 +62,7 @@ class Lies:
         self.largest: list[Hashable] = []
         self._said: StrictNumbering[Hashable] = StrictNumbering()
         self._told: dict[tuple[int, ...], list[Hashable]] = {}
+        self._makers: dict[tuple[int, ...], Iterator[None]] = {}
         self._unusual: dict[tuple[int, ...], frozenset[Strict]] = {}
 
     def __len__(self) -> int:
@@ -79,32 +82,49 @@ class Lies:
                 # A constant has no parts to replace, but a liar can also send one that equals it.
                 self._said.number(with_copied_constants(message))
         if len(self) > known:
-            self._told = {}
+            self._told, self._makers = {}, {}
             largest = max([*self.largest[-1:], *self._said.values[known:]], key=size_of)
             self.largest += [] if self.largest and largest is self.largest[-1] else [largest]
 
     def told_by(self, lying: tuple[int, ...]) -> Sequence[Hashable]:
         """Return what the processes ``lying`` can send, if the signatures in it are public."""
-        if lying and lying not in self._told:
-            said = list(map(self.terms.of, self.messages))
-            assembly = Assembly(self.terms, said, lying)
-            told = dict.fromkeys(assembly.whole)
-            try:
-                for lie in assembly.assembled() if self.assembles else ():
-                    told[lie] = None
-                    if len(told) > _MOST_LIES:
-                        raise TooManyLiesError
-            except TooManyLiesError:
-                self.is_cut = True
-            built = list(_values(self._built(assembly, told)))
-            self.has_assembled |= self.is_cut or bool(built) or len(told) > len(assembly.whole)
-            known = set(said)
-            fits = {lie: assembly.fit(lie) for lie in told if lie not in known}
-            replaced = _values(lie for lie, fit in fits.items() if fit is not Fit.ILL)
-            doubtful = _values(lie for lie, fit in fits.items() if fit is Fit.DOUBTFUL)
-            self._told[lying] = [*self.messages, *replaced, *built]
-            self._unusual[lying] = frozenset(map(Strict, (*doubtful, *built)))
+        for _ in self.making(lying):
+            pass
         return self._told.get(lying, ())
+
+    def making(self, lying: tuple[int, ...]) -> Iterator[None]:
+        """Yield now and then while :meth:`told_by` is made; a later call goes on from there."""
+        while lying and lying not in self._told:
+            # An error ends a generator, so this one is put back only afterwards.
+            maker = self._makers.pop(lying, None) or self._make(lying)
+            deque(islice(maker, _LIES_AT_ONCE), maxlen=0)
+            if lying not in self._told:
+                self._makers[lying] = maker
+                yield
+
+    def _make(self, lying: tuple[int, ...]) -> Iterator[None]:
+        """Store the lies of the processes ``lying``, and yield after each."""
+        said = list(map(self.terms.of, self.messages))
+        assembly = Assembly(self.terms, said, lying)
+        told = dict.fromkeys(assembly.whole)
+        try:
+            for lie in assembly.assembled() if self.assembles else ():
+                told[lie] = None
+                if len(told) > _MOST_LIES:
+                    raise TooManyLiesError
+                yield
+        except TooManyLiesError:
+            self.is_cut = True
+        built = list(_values((yield from self._built(assembly, told))))
+        self.has_assembled |= self.is_cut or bool(built) or len(told) > len(assembly.whole)
+        known, fits = set(said), dict[Term, Fit]()
+        for lie in filterfalse(known.__contains__, told):
+            fits[lie] = assembly.fit(lie)
+            yield
+        replaced = _values(lie for lie, fit in fits.items() if fit is not Fit.ILL)
+        doubtful = _values(lie for lie, fit in fits.items() if fit is Fit.DOUBTFUL)
+        self._told[lying] = [*self.messages, *replaced, *built]
+        self._unusual[lying] = frozenset(map(Strict, (*doubtful, *built)))
 
     def at_hand(self, lying: tuple[int, ...]) -> Sequence[Hashable]:
         """Return :meth:`told_by` if that is known, and otherwise the whole messages."""
@@ -115,7 +135,9 @@ class Lies:
         self.told_by(lying)
         return self._unusual.get(lying, frozenset())
 
-    def _built(self, assembly: Assembly, told: Collection[Term]) -> Collection[Term]:
+    def _built(
+        self, assembly: Assembly, told: Collection[Term]
+    ) -> Generator[None, None, Collection[Term]]:
         """Return the lies with built certificates that are not ``told`` yet; none if too many."""
         built = dict[Term, None]()
         try:
@@ -124,6 +146,7 @@ class Lies:
                     built[lie] = None
                 if len(built) > _MOST_BUILT:
                     raise TooManyLiesError
+                yield
         except TooManyLiesError:
             self.builds = False
             return ()

@@ -185,6 +185,7 @@ class Prover(Generic[Kind]):
 
     def _grow(self, automata: Automata, lies: Lies) -> Iterator[int]:
         """Complete the automata for these lies; yield the size of the largest now and then."""
+        yield from (0 for _ in lies.making(automata.lying))
         automata.add_lies(map(self._values.number, lies.told_by(automata.lying)))
         automata.unusual = {self._values.number(it.value) for it in lies.unusual(automata.lying)}
         self._lies.builds &= lies.builds

@@ -5,6 +5,7 @@ counterexample, the condition is still false when the run ends, or stays false i
 (:mod:`poqi_checker.engine.state_graph`).
 """
 
+import math
 from collections.abc import Callable, Mapping, Sequence
 from copy import copy
 from typing import TYPE_CHECKING, Generic, NamedTuple
@@ -213,6 +214,7 @@ def check_liveness(
     # The work of a large search would depend on the engine, and its states are counted already.
     budget.counts_work = not search.is_large
     try:
+        budget.extend_turn(math.inf)  # This could not go on after a pause.
         with bounded_by(budget):
             states = search.liveness_search(ends, budget)
             for name in liveness:

@@ -1,11 +1,12 @@
 """Verdicts on a custom protocol, merged across searches, with reasons, notes and scope."""
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from poqi_checker.actors.network.channels import NetworkKind
 from poqi_checker.actors.network.words import SingleValues
+from poqi_checker.actors.processes.errors import NO_ERROR
 from poqi_checker.actors.processes.lint import VACUOUS
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.system import Event, Exploration
@@ -18,6 +19,9 @@ BEYOND = "some run leaves the bounds; what happens beyond was not explored"
 
 LEAVES_BOUNDS = "some run leaves the bounds"
 """Reason for an undetermined verdict when a violation could lie beyond the bounds."""
+
+NOT_REPEATED = "a run goes otherwise without copies"
+"""Reason for an undetermined verdict if a search has not seen all that a step depends on."""
 
 _REPLACED = "one part or certificate replaced by another that it can have"
 _INVENTED = "a number above or below all honest ones"
@@ -98,6 +102,9 @@ class Findings:
         messages: the messages that were sent in some run.
         scope_rows: the parts of ``scope`` as ``(name, text)``; empty if it has none.
         is_proved: whether a proof has answered in place of a search.
+        leaves_bounds: whether some run leaves the bounds, or overfills a channel.
+        has_whole_lies: whether the verdicts had to be limited to liars that repeat whole messages.
+        remarks: those ``notes`` that are on likely mistakes, such as a timer without an effect.
     """
 
     results: tuple[ModelResult, ...]
@@ -114,16 +121,20 @@ class Findings:
     messages: tuple[Hashable, ...] = ()
     scope_rows: tuple[tuple[str, str], ...] = ()
     is_proved: bool = False
+    leaves_bounds: bool = False
+    has_whole_lies: bool = False
+    remarks: tuple[str, ...] = ()
 
     @staticmethod
     def of(
         results: Iterable[ModelResult],
         explored: Exploration[Event],
         budget: Budget,
-        notes: Iterable[str],
+        remarks: Sequence[str],
         messages: tuple[Hashable, ...] = (),
+        overflow: str | None = None,
     ) -> "Findings":
-        """Return the findings of a single search."""
+        """Return the findings of a single search; ``overflow`` says that a channel was too full."""
         return Findings(
             tuple(results),
             explored.states,
@@ -132,9 +143,11 @@ class Findings:
             explored.complete,
             explored.covered,
             budget.exhausted,
-            tuple(notes),
+            (*remarks, *filter(None, [overflow, BEYOND if explored.beyond else None])),
             finished=int(explored.complete and budget.exhausted is not Resource.VIOLATION),
             messages=messages,
+            leaves_bounds=explored.beyond or overflow is not None,
+            remarks=tuple(remarks),
         )
 
     @property
@@ -192,6 +205,17 @@ def merged(parts: Sequence[Findings]) -> Findings:
         instances=sum(part.instances for part in parts),
         finished=sum(part.finished for part in parts),
         messages=tuple(message for part in parts for message in part.messages),
+        leaves_bounds=any(part.leaves_bounds for part in parts),
+    )
+
+
+def results_if_complete(
+    properties: Sequence[str], violated: Mapping[str, ToldRun]
+) -> tuple[ModelResult, ...]:
+    """Return the verdicts if the counterexamples in ``violated`` are all there are."""
+    return tuple(
+        ModelResult.of_search(name, violated.get(name), complete=True)
+        for name in dict.fromkeys((*violated.keys() & {NO_ERROR}, *properties))
     )
 
 

@@ -1,14 +1,11 @@
-"""Choose the fastest engine for a custom protocol, or alternate between two.
+"""Choose the fastest engine for a custom protocol.
 
 The ``reduced`` engine (:mod:`poqi_checker.engine.macro_steps`) uses partial-order reduction.  It is
-fastest on the smallest protocols, but on larger ones the reduction seldom pays off.  So an engine
-that explores every interleaving does the *main search*, and the ``reduced`` engine gets occasional
-turns, measured in counted work (:mod:`.budget`).  The first to finish provides the answer.
+fastest if processes do much that nobody sees, but otherwise the reduction seldom pays off.  So it
+gets only short tries, between the turns of an engine that explores every interleaving.
 """
 
-import math
 from collections.abc import Callable
-from dataclasses import replace
 from importlib.util import find_spec
 from typing import Generic, TypeVar
 
@@ -25,14 +22,6 @@ ENGINES = ("full", "reduced", "fast")
 ``auto`` is also accepted, and selects the engine that is likely to be fastest.
 """
 
-_LATER_TRIES = 4
-"""The factor by which the main search grows between two tries of the ``reduced`` engine."""
-_FEW = 20_000
-"""Threshold that decides whether a search that ran into the state limit gets a second try.
-
-If the user's limit stops ``full`` or ``fast`` after fewer than ``_FEW`` states, the search is
-repeated with ``reduced``.  That engine needs fewer states, so it may finish within the limit.
-"""
 _LONG = 2.0
 """Seconds from which a search in plain Python counts as long."""
 
@@ -72,115 +61,43 @@ class Race(Generic[Found]):
             raise EngineError(f"the engine fast needs numba; {install_hint('fast')}")
         self._engine = engine if engine != "auto" else "fast" if has_numba else "full"
         self._explore, self._tries_reduced = explore, engine == "auto" and reduces
-        self._reduced = ReducedSearch(lambda part: explore("reduced", part))
+        self._work = self._work_of_tries = self._depth = self._depth_of_try = 0
         self._own = 0
         """The states that this search has added to the budget."""
 
     def go_on(self, budget: Budget) -> Found:
         """Search until there is a result, or ``budget`` stops the search."""
-        others = budget.used - self._own
+        others, shares, began = budget.used - self._own, budget.shares, budget.work.done
+        # It keeps its whole share while it gets further than the other engine.
+        share = 1 if self._depth_of_try > self._depth else shares.stalled
+        if self._tries_reduced and self._work_of_tries <= share * self._work:
+            budget.used = others
+            with budget.turn(began + shares.first_turn + self._work_of_tries):
+                found = self._explore("reduced", budget)
+                if not budget.is_paused:
+                    return found
+            self._work_of_tries += budget.work.done - began
+            self._depth_of_try, budget.depth = budget.depth, self._depth
+            budget.used, began = others + self._own, budget.work.done
         if self._engine == "reduced":
-            budget.used = others  # This engine begins again, with the steps that it knows.
-        if self._tries_reduced:
-            found = self._explored_by_both(budget, others)
-        else:
-            found = self._explore(self._engine, budget)
-        self._own = budget.used - others
+            # This engine begins again after a pause, with the steps that it knows.
+            budget.used = others
+            budget.extend_turn(self._work)
+        found = self._explore(self._engine, budget)
+        self._own, self._work = budget.used - others, self._work + budget.work.done - began
+        self._depth = budget.depth
+        # That engine needs fewer states, so it may finish within a low limit.
+        has_low_limit = budget.exhausted is Resource.STATES and budget.used < shares.reduced_below
+        if self._tries_reduced and has_low_limit:
+            self._engine, self._tries_reduced, budget.exhausted = "reduced", False, None
+            return self.go_on(budget)
         return found
 
-    def _explored_by_both(self, budget: Budget, others: int) -> Found:
-        """Alternate between two engines, and return the result of the first to finish."""
-        main, is_over, reduced = replace(budget), budget.is_turn_over, self._reduced
-        if reduced.join(main):
-            first = budget.shares.reduced_first
-            found, used = reduced.explore_for(first, first)
-            if used.exhausted is not Resource.TURN:
-                budget.used, budget.exhausted = used.used, used.exhausted
-                return found
-        main.is_turn_over = lambda: reduced.search_if_due() or (is_over is not None and is_over())
-        found, used = self._explore(self._engine, main), main
-        if reduced.answer is not None:
-            found, used = reduced.answer
-        elif reduced.should_take_over():
-            self._engine, self._tries_reduced, budget.used = "reduced", False, others
-            return self._explore("reduced", budget)
-        budget.used, budget.exhausted = used.used, used.exhausted
-        return found
-
-
-def explored_by(
-    engine: str, budget: Budget, explore: Callable[[str, Budget], Found], *, reduces: bool = True
-) -> Found:
-    """Return the result of a :class:`Race` that has a single turn."""
-    return Race(engine, explore, reduces=reduces).go_on(budget)
-
-
-class ReducedSearch(Generic[Found]):
-    """A search with the ``reduced`` engine that gets turns during another engine's search.
-
-    Attributes:
-        answer: ``(result, used budget)`` of the ``reduced`` engine; None until it has finished.
-    """
-
-    def __init__(self, explore: Callable[[Budget], Found]) -> None:
-        self._explore, self._has_joined = explore, False
-        self._main = self._budget = Budget()
-        self.answer: tuple[Found, Budget] | None = None
-        self._began = self._spent = 0
-        self._due = 0.0
-
-    def join(self, main: Budget) -> bool:
-        """Begin a turn of the main search, whose limits ``main`` holds; True if it is the first."""
-        is_first, self._has_joined = not self._has_joined, True
-        if is_first:
-            self._due = main.shares.reduced_after
-        of_main = self._main.used - self._budget.used
-        self._main, self._budget = main, replace(main.beside(), used=main.used - of_main)
-        self._began = main.work.own - self._spent
-        return is_first
-
-    def explore_for(self, work: float, if_ahead: float) -> tuple[Found, Budget]:
-        """Run the ``reduced`` engine for limited work, and return ``(result, used budget)``.
-
-        Args:
-            work: the normal limit.
-            if_ahead: the limit that applies instead while ``reduced`` is at a greater depth than
-                the competing engine, ``full`` or ``fast``.
-        """
-        part, main = replace(self._budget), self._main
-        start = part.work.done
-        part.is_turn_over = lambda: (
-            part.work.done - start > (if_ahead if part.depth > main.depth else work)
-        )
-        progress = self._budget.progress
-        if progress is not None:
-            part.progress = lambda *_: progress(main.used, main.depth, main.frontier)
-        return self._explore(part), part
-
-    def search_if_due(self) -> bool:
-        """Give the ``reduced`` engine a turn if one is due.
-
-        Return whether the engine has finished its search, now or earlier.  Call this before other
-        methods take their turns, since their work would count as that of the main search.
-        """
-        spent = self._spent = self._main.work.own - self._began
-        if self.answer is None and spent > self._due:
-            self._due = _LATER_TRIES * spent
-            found, part = self.explore_for(self._main.shares.reduced * spent, spent)
-            if part.exhausted in (None, Resource.VIOLATION):
-                self.answer = found, part
-        return self.answer is not None
-
-    def explore_to_the_end(self) -> None:
-        """Run the ``reduced`` engine until it has finished, or has met a limit of the user."""
-        self.answer = self.explore_for(math.inf, math.inf)
-
-    def should_take_over(self) -> bool:
-        """Return whether to repeat the whole search with only the ``reduced`` engine.
-
-        The answer is True if a low state limit (below :data:`_FEW`) has stopped ``full`` or
-        ``fast``, and ``reduced`` has not finished in its turns.  ``reduced`` needs fewer
-        states, so it may finish within the limit if it gets more time.
-        """
-        is_short = self._main.exhausted is Resource.STATES and self._main.used < _FEW
-        return self.answer is None and is_short
+    def to_the_end(self, budget: Budget) -> Found:
+        """Search as :meth:`go_on` does, for a caller that gives no turns."""
+        while self._tries_reduced:
+            with budget.turn(budget.work.done + budget.shares.first_turn + self._work):
+                found = self.go_on(budget)
+                if not budget.is_paused:
+                    return found
+        return self.go_on(budget)

@@ -4,6 +4,7 @@ A search starts over whenever it learns a fact that changes what a state consist
 attribute that a property reads (:class:`.LearnedError`).
 """
 
+import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -37,11 +38,11 @@ from poqi_checker.actors.properties.liveness import (
 )
 from poqi_checker.actors.properties.refinement import Abstraction, Refinement
 from poqi_checker.actors.properties.safety import Condition, ConditionObserver, Conditions, Kind
-from poqi_checker.actors.runs.result import BEYOND, LEAVES_BOUNDS, Findings, ModelResult
+from poqi_checker.actors.runs.result import LEAVES_BOUNDS, Findings, ModelResult
 from poqi_checker.actors.runs.run import RunSetup, repeat_while_learning, tell
 from poqi_checker.actors.search.coupling import GuardedProcesses, ProtocolCells
 from poqi_checker.actors.search.dead_messages import DeadMessages
-from poqi_checker.actors.search.engines import EngineError, Race, ReducedSearch
+from poqi_checker.actors.search.engines import EngineError, Race
 from poqi_checker.actors.search.transit_and_history import TransitAndHistory, TransitAndHistoryRules
 from poqi_checker.actors.steps.growth import what_grows
 from poqi_checker.actors.steps.step import HandlerSystem, MethodFacts
@@ -93,7 +94,6 @@ class _WaitingSearch(NamedTuple):
     """
 
     go_on: _GoOn
-    engine: str
     messages: int
     states: int
 
@@ -188,6 +188,11 @@ class ProtocolRuns(Generic[Kind]):
     def goal_names(self) -> Sequence[str]:
         """The names of the ``in_the_end`` properties."""
         return list(self._conditions.in_the_end)
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether a search has paused at the end of its turn."""
+        return self._waiting is not None
 
     @property
     def lacks_lies(self) -> bool:
@@ -313,19 +318,47 @@ class ProtocolRuns(Generic[Kind]):
             )
         return liveness
 
-    def check(self, engine: str, budget: Budget, checkpoint: SearchStore | None = None) -> Findings:
+    def check(
+        self,
+        engine: str,
+        budget: Budget,
+        checkpoint: SearchStore | None = None,
+        *,
+        ends: float = math.inf,
+    ) -> Findings:
         """Search all runs, and return the verdicts.
 
-        Each counterexample is also stored in :attr:`.Budget.violated` as soon as it is found.  If
-        the turn ends before the search does, the next call goes on with it.  If ``checkpoint`` is
+        Each counterexample is also stored in :attr:`.Budget.violated` as soon as it is found.  Once
+        the work has passed ``ends``, the search waits for the next call.  If ``checkpoint`` is
         given, the search is resumed from it and saved to it.
+
+        The search restarts after each :class:`LearnedError`.  For example, when a property first
+        reads an attribute, the search must distinguish states by that attribute too.
         """
-        self._checkpoint = checkpoint
-        if checkpoint is not None:
-            checkpoint.read_facts(lambda facts: self._restore(decode(_Facts, facts, "facts")))
-        if self.lacks_lies or (self._waiting is not None and self._waiting.engine != engine):
+        if self.lacks_lies:
             self.forget_search(budget)
-        return self._search(engine, budget, may_wait=checkpoint is None)
+        waiting, self._waiting, self._checkpoint = self._waiting, None, checkpoint
+        if checkpoint is not None and waiting is None:
+            checkpoint.read_facts(lambda facts: self._restore(decode(_Facts, facts, "facts")))
+        go_on = None if waiting is None else waiting.go_on
+        used = budget.used - (0 if waiting is None else waiting.states)
+        while True:
+            try:
+                if go_on is None:
+                    self._searched = self._honest_system()
+                    go_on = self._prepared(self._searched, engine, budget)
+                self._set_alarm(used, budget)
+                with budget.turn(ends):
+                    found = go_on(budget)
+                    if budget.is_paused and not found.complete:
+                        self._waiting = _WaitingSearch(go_on, len(self.lies), budget.used - used)
+                    return found
+            except LearnedError:
+                go_on, budget.used = None, used
+                if budget.exhausted is Resource.STATES:
+                    budget.exhausted = None  # These states no longer count.
+            finally:
+                budget.alarm = None
 
     def forget_search(self, budget: Budget) -> None:
         """Free the states of a search that waits, so that the next one begins anew."""
@@ -369,38 +402,6 @@ class ProtocolRuns(Generic[Kind]):
         )
         self._method_facts = MethodFacts(facts.failure, facts.results, {*facts.routes}, facts.drops)
 
-    def _search(self, engine: str, budget: Budget, *, may_wait: bool = False) -> Findings:
-        """Search all runs, and return the verdicts.
-
-        The search restarts after each :class:`LearnedError`.  For example, when a property first
-        reads an attribute, the search must distinguish states by that attribute too.
-        """
-        waiting, self._waiting = self._waiting, None
-        go_on, used = (
-            (waiting.go_on, budget.used - waiting.states) if waiting else (None, budget.used)
-        )
-        while True:
-            try:
-                if go_on is None:
-                    self._searched = self._honest_system()
-                    go_on = self._prepared(self._searched, engine, budget)
-                is_prepared = budget.exhausted is None
-                self._set_alarm(used, budget)
-                found = go_on(budget)
-            except LearnedError:
-                go_on, budget.used = None, used
-                continue
-            finally:
-                budget.alarm = None
-            if budget.exhausted is Resource.TURN and not found.complete:
-                if may_wait and is_prepared:
-                    self._waiting = _WaitingSearch(
-                        go_on, engine, len(self.lies), budget.used - used
-                    )
-                else:
-                    budget.used = used
-            return found
-
     def _set_alarm(self, used: int, budget: Budget) -> None:
         """Schedule the look for dead messages; the search began when ``used`` states were used."""
         if self._next_look is not None:
@@ -419,10 +420,11 @@ class ProtocolRuns(Generic[Kind]):
             facts.drops = False
         elif not facts.drops:
             states = shares.dropping_after if has_common_part else shares.channels_after
-            self._next_look = states, shares.dropping_work
+            self._next_look = states, shares.search_patience
         if liveness or has_common_part or facts.drops or self._checkpoint is not None:
             return self._search_of_all_properties(liveness, system, observer, engine, budget)
-        search = model.search(engine)
+        # With liars a search is repeated often, and each try would be in vain again.
+        search = model.search(engine, reduces=not self.faults.lying)
 
         def go_on(budget: Budget) -> Findings:
             found = search(budget)
@@ -485,17 +487,13 @@ class ProtocolRuns(Generic[Kind]):
                 told_run, _ = tell(self._run_setup(system, observer), run, grouped=False)
             else:
                 told_run = model.told(run)
-            whole.store_violation(found.property_name, told_run)
+            budget.store_violation(found.property_name, told_run)
 
-        whole, tables = budget, Tables(guarded, cycles=True)
+        tables = Tables(guarded, cycles=True)
         cells = self._cells(guarded, guarded_observer, rules, budget)
         saved = None
         if self._checkpoint is not None and budget.exhausted is None:
             saved = self._checkpoint.states(self._facts(), guarded, guarded_observer, budget)
-        # The ``reduced`` engine may prove the ``never`` properties before the main search ends.
-        only_never = self._without_liveness()
-        reduced = ReducedSearch(lambda part: only_never._search("reduced", part))
-        uses_reduced = engine == "auto" and any(observer.properties) and not (cells or saved)
         numbered = {name: one.of(guarded_observer.decoded) for name, one in liveness.items()}
 
         @cache
@@ -522,25 +520,13 @@ class ProtocolRuns(Generic[Kind]):
 
         race = Race(engine, explore, reduces=False)
 
-        def go_on(budget: Budget) -> Findings:
-            nonlocal whole
-            whole = replace(budget)
-
-            def is_turn_over() -> bool:
-                reduced.search_if_due()
-                return budget.is_turn_over is not None and budget.is_turn_over()
-
-            if uses_reduced:
-                reduced.join(whole)
-                whole.is_turn_over = is_turn_over
-            checked, sent = race.go_on(whole)
-            if uses_reduced and reduced.should_take_over():
-                reduced.explore_to_the_end()
-            budget.used, budget.exhausted = whole.used, whole.exhausted
+        def go_on(its_budget: Budget) -> Findings:
+            nonlocal budget
+            budget = its_budget
+            checked, sent = race.go_on(budget)
             found = checked.exploration
-            is_safe = found.complete or (reduced.answer is not None and reduced.answer[0].complete)
             results = [
-                ModelResult.of_search(name, budget.violated.get(name), complete=is_safe)
+                ModelResult.of_search(name, budget.violated.get(name), complete=found.complete)
                 for name in names
             ]
             results = [self._with_records(one, cells) for one in filter(self._is_reported, results)]
@@ -553,9 +539,10 @@ class ProtocolRuns(Generic[Kind]):
                 if is_whole and not (budget.counterexamples or is_settled)
                 else []
             )
-            notes += self._notes_on_bounds(cells, is_left=found.beyond)
+            is_overfull = cells is not None and cells.has_overflown
+            overflow = too_many_in_transit(self._settings.network.capacity) if is_overfull else None
             messages = guarded.messages(tables.messages_in(sent))
-            return Findings.of(results, found, budget, notes, messages)
+            return Findings.of(results, found, budget, notes, messages, overflow)
 
         return go_on
 
@@ -585,15 +572,6 @@ class ProtocolRuns(Generic[Kind]):
                     vacuous = TRUE_AT_FIRST
                 result = replace(result, reason=vacuous)
             yield result
-
-    def _notes_on_bounds(self, cells: ProtocolCells | None, *, is_left: bool) -> list[str]:
-        """Return a note if a channel has overflown, and one if a run has left the bounds."""
-        notes = []
-        if cells is not None and cells.has_overflown:
-            notes.append(too_many_in_transit(self._settings.network.capacity))
-        if is_left:
-            notes.append(BEYOND)
-        return notes
 
     def _cells(
         self,
@@ -644,7 +622,7 @@ class ProtocolRuns(Generic[Kind]):
         if gains and not has_channels:
             spare.used, spare.states = 0, int((states + 1) / budget.shares.channels_gain)
             spare.violated, trial._method_facts.drops = dict(budget.violated), True
-            found = trial._search("auto", spare)
+            found = trial.check("auto", spare)
             gains = found.complete or found.covered > budget.depth
         if gains:
             self._method_facts.drops = True

@@ -170,7 +170,8 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
                     break
                 if work is not None and not self._count_level(work, depth):
                     complete, self._is_waiting = False, True
-                    self._save(depth + 1, self._transitions)
+                    if not budget.is_paused:
+                        self._save(depth + 1, self._transitions)
                     self._sizes.append(0)
                     break
                 followed = self._transitions

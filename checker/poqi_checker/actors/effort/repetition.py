@@ -7,14 +7,18 @@ some random ones, so this is a test, and can miss state that only a rare step de
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import chain, islice
 from textwrap import shorten
 from typing import NamedTuple
 
+from poqi_checker.actors.effort.fresh import FreshProcess
+from poqi_checker.actors.fuzzing.fuzzer import Target
+from poqi_checker.actors.network.byzantine import Lies
 from poqi_checker.actors.processes.errors import NO_ERROR, method_timeout
 from poqi_checker.actors.processes.observation import Memory
 from poqi_checker.actors.processes.order import Shuffle
-from poqi_checker.actors.processes.process import Packet
+from poqi_checker.actors.processes.process import Packet, Process
 from poqi_checker.actors.processes.state import (
     START,
     ProcessEvent,
@@ -23,6 +27,7 @@ from poqi_checker.actors.processes.state import (
 )
 from poqi_checker.actors.processes.thaw import thaw
 from poqi_checker.actors.processes.variables import Reachable, Variable, changed_variables
+from poqi_checker.actors.properties.safety import Condition
 from poqi_checker.actors.runs.calls import (
     ERROR,
     LOOK,
@@ -33,16 +38,14 @@ from poqi_checker.actors.runs.calls import (
     Effect,
     MethodCall,
     RepeatableRun,
+    label_of,
     unpickled,
 )
-from poqi_checker.actors.runs.fresh import FreshProcess
-from poqi_checker.actors.runs.result import Findings, ModelResult
+from poqi_checker.actors.runs.result import NOT_REPEATED, Findings, ModelResult
+from poqi_checker.actors.runs.script import RandomScripts
 from poqi_checker.verdict import Verdict
 from poqi_common.words import joined
 from poqi_traces.custom.trace import ToldRun
-
-NOT_REPEATED = "a run goes otherwise without copies"
-"""Reason for an undetermined verdict."""
 
 _WORK_OF_A_FORK = 5_000
 _MOST_WATCHED = 10
@@ -167,28 +170,25 @@ class _LiveRun:
 class Repetition(FreshProcess[Sequence[Sequence[MethodCall]], Difference | None]):
     """A context for a check, at whose end its runs can be repeated once."""
 
-    def __init__(self, caller: Caller, reachable: Callable[[], Reachable]) -> None:
-        """Prepare the repetition; ``reachable`` looks at the variables outside the processes."""
+    def __init__(self, target: Target, functions: Sequence[object]) -> None:
+        """Prepare the repetition; ``functions`` are the user's, such as the properties."""
         super().__init__(self._first_difference)
-        self.caller, self._reachable, self._before = caller, reachable, reachable().contents
+        self._target, self._reachable = target, partial(Reachable, target.prototypes, functions)
+        self._caller, self._before = _caller_of(target), self._reachable().contents
 
     def _first_difference(self, runs: Sequence[Sequence[MethodCall]]) -> Difference | None:
         found = list[Difference]()
         with method_timeout():
             for calls in runs:
-                found += filter(None, _LiveRun(self.caller, calls).steps())
+                found += filter(None, _LiveRun(self._caller, calls).steps())
                 if found and found[-1].live == STUCK:
                     break
         return _clearest(found)
 
-    def confirmed(
-        self,
-        found: Findings,
-        draw: Callable[[int], Sequence[Sequence[MethodCall]]],
-    ) -> Findings:
+    def confirmed(self, found: Findings, lies: Lies, work: int) -> Findings:
         """Return ``found`` without the verdicts whose runs go otherwise on live objects.
 
-        ``draw`` returns random runs, given the work that each takes beside its steps.
+        Random runs can have these ``lies``, and take about so much ``work``.
         """
         scripts = {
             it.name: it.run.calls for it in found.results if isinstance(it.run, RepeatableRun)
@@ -198,7 +198,9 @@ class Repetition(FreshProcess[Sequence[Sequence[MethodCall]], Difference | None]
         if any(map(_rests_on_all_runs, found.results)) or (found.complete and not found.results):
             # If the whole check has left all variables as they were, one process stays fresh.
             changed = changed_variables(self._before, self._reachable().contents)
-            runs = draw(_WORK_OF_A_FORK if changed else 0)
+            _, _, within, (network, restarts, *_), choices, *_ = self._target
+            drawing = RandomScripts(self._caller, network, within, lies.at_hand, restarts=restarts)
+            runs = drawing.runs(choices, work, _WORK_OF_A_FORK if changed else 0)
             jobs += [[calls] for calls in runs] if changed else [runs]
         differences = self.results(jobs)
         if any(it and it.live == STUCK for it in differences):  # A fork has no library's threads.
@@ -247,7 +249,7 @@ class Repetition(FreshProcess[Sequence[Sequence[MethodCall]], Difference | None]
         for calls in runs:
             unchecked = [call._replace(effects=()) for call in calls]
             with method_timeout():
-                for call, _ in zip(calls, _LiveRun(self.caller, unchecked).steps(), strict=True):
+                for call, _ in zip(calls, _LiveRun(self._caller, unchecked).steps(), strict=True):
                     if call.event not in (LOOK, NOTHING):
                         changed += changed_variables(now, now := self._reachable().contents)
             if changed := changed or in_the_end:
@@ -255,11 +257,31 @@ class Repetition(FreshProcess[Sequence[Sequence[MethodCall]], Difference | None]
         return changed + in_the_end
 
     def _names(self, variables: Iterable[Variable]) -> str:
-        own = {kind.__module__ for kind in self.caller.kinds}
+        own = {kind.__module__ for kind in self._caller.kinds}
         names = [
             name if module in own else f"{name} (of {module})" for module, name, _ in variables
         ]
         return joined([*dict.fromkeys(names)][: 2 * _MOST_NAMED]) if names else ""
+
+
+def _caller_of(target: Target) -> Caller:
+    """Return the plain calls of the methods, and of each function of the processes."""
+    (never, in_the_end, leads_to, settles), within = target.conditions, target.within
+    network, _, histories, abstraction, _ = target.settings
+
+    def truth(*conditions: Condition[Process]) -> Callable[[list[Process]], object]:
+        if len(conditions) == 1:
+            return lambda processes: bool(conditions[0](processes))
+        return lambda processes: [bool(one(processes)) for one in conditions]
+
+    asked = {label_of(name): truth(it) for name, it in {**never, **in_the_end, **settles}.items()}
+    asked |= {label_of(name): truth(*pair) for name, pair in leads_to.items()}
+    if abstraction is not None:
+        asked[label_of(abstraction.name)] = abstraction.mapping
+    if within is not None:
+        asked["within"] = lambda processes: [bool(within(one)) for one in processes]
+    is_fifo, records = network.name == "fifo", bool(histories.rules)
+    return Caller(target.prototypes, asked, is_fifo=is_fifo, records=records)
 
 
 def _rests_on_all_runs(result: ModelResult) -> bool:
