@@ -178,6 +178,7 @@ def test_a_further_field_output_and_repeat_still_hold(tmp_path: Path) -> None:
         tmp_path,
         ("def _prepare(", prepare, prepare * 2),
         ("def _change_ballot", "node.send(own)", "node.send(own); node.emit('a line for a log')"),
+        ("def _change_ballot", "node.send(own)", "node.send(own, only=_leader(node))"),
     )
     found = answered(tmp_path, SMALL)
     assert (found["verdict"], found["results"][0]["vacuous"]) == ("holds", False)

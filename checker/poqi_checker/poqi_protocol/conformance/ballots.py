@@ -32,7 +32,6 @@ from poqi_checker.poqi_protocol.conformance.unknown_fields import known_part
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.messages.message_types import (
-    BallotChange,
     DecisionProof,
     Evidence,
     Message,
@@ -77,6 +76,7 @@ class BallotModel(NodeModel):
         self._no_ballots = known_part(self.start(sample)).ballots
         self._settling = Settling(config)
         self._before: tuple[NodeState | None, Signatures] = None, frozenset()
+        self._after = self._before
         self._action = cache(self._action_for)
         self._is_valid_for_core = cache(self._core_accepts)
 
@@ -149,9 +149,13 @@ class BallotModel(NodeModel):
         held, past = self._held(before, event), own_past(before.ballots)
         if isinstance(prediction, int):
             held |= {Signature("predicted", self.node, before.sample, 0, prediction)}
-        for output in outputs:
-            if isinstance(output, Send) and output.message not in before.proofs:
-                held, past = self._signs(output.message, before.sample, held, past)
+        sent = [one.message for one in outputs if isinstance(one, Send)]
+        unsent = self._unsent(before, after, sent, held)
+        for message in sent:
+            if message not in before.proofs:
+                held, past = self._keeps(unsent, held, past)
+                held, past = self._signs(message, before.sample, held, past)
+        held, past = self._keeps(unsent, held, past)
         evidence = self._settling.evidence_of(before, after, outputs)
         if evidence is not None:
             self._decides(evidence, before.sample, held, past)
@@ -174,6 +178,29 @@ class BallotModel(NodeModel):
             return held | self._reader.verified_in(event)
         return held
 
+    def _unsent(
+        self, before: NodeState, after: NodeState, sent: Sequence[Message], held: Signatures
+    ) -> list[Signature]:
+        """Return the node's own new votes that it only stores, as a leader may for itself."""
+        if after.ballots is before.ballots or after.sample != before.sample:
+            return []
+        new = self._stored_in(after) - held - {*map(self._reader.of_author, sent)}
+        return sorted(one for one in new if one.node == self.node and one.kind in _KINDS_READ)
+
+    def _stored_in(self, state: NodeState) -> Signatures:
+        if self._after[0] is not state:
+            self._after = state, self._reader.held_in(state.ballots, state.sample)
+        return self._after[1]
+
+    def _keeps(
+        self, unsent: Sequence[Signature], held: Signatures, past: OwnPast
+    ) -> tuple[Signatures, OwnPast]:
+        """Let the node make those of the ``unsent`` signatures that the model allows by now."""
+        for signature in unsent:
+            if signature not in held and self._is_allowed(signature, held, past):
+                held, past = held | {signature}, _past_with(signature, past)
+        return held, past
+
     def _signs(
         self, message: Message, sample: int, held: Signatures, past: OwnPast
     ) -> tuple[Signatures, OwnPast]:
@@ -192,14 +219,7 @@ class BallotModel(NodeModel):
         if not self._is_allowed(signature, held, past):
             missed = self._missed_condition(signature, held, past)
             raise NotAllowedError(f"{self._sends(message)}, but misses the condition {missed}")
-        ballot = signature.ballot
-        if isinstance(message, BallotChange):
-            past = past._replace(ballot=ballot)
-        elif signature.kind == "prepared":
-            past = past._replace(prepared=ballot)
-        else:
-            past = past._replace(committed=max(past.committed, ballot))
-        return held | {signature}, past
+        return held | {signature}, _past_with(signature, past)
 
     def _sends(self, message: Message) -> str:
         return f"sends {message_in_words(message, self.node)}"
@@ -253,7 +273,7 @@ class BallotModel(NodeModel):
     def _check_stored(self, before: NodeState, after: NodeState, held: Signatures) -> None:
         """Check that the next state holds only true signatures, about its own sample."""
         log = after.ballots
-        for new in sorted(self._reader.held_in(log, after.sample) - self._before[1]):
+        for new in sorted(self._stored_in(after) - self._before[1]):
             what = f"that node {new.node} has {new.kind} in sample {after.sample}"
             if new not in held or new.sample != after.sample:
                 raise NotAllowedError(f"records {what}, for which it has no signature")
@@ -278,6 +298,15 @@ class BallotModel(NodeModel):
             raise NotAllowedError(f"forgets that it has prepared in ballot {true.prepared}")
         if stored.committed < true.committed and self._agrees:
             raise NotAllowedError(f"keeps no lock of its commit in ballot {true.committed}")
+
+
+def _past_with(signature: Signature, past: OwnPast) -> OwnPast:
+    """Return what a node has signed once it has made ``signature``."""
+    if signature.kind == "changed":
+        return past._replace(ballot=signature.ballot)
+    if signature.kind == "prepared":
+        return past._replace(prepared=signature.ballot)
+    return past._replace(committed=max(past.committed, signature.ballot))
 
 
 def _actions_for(
