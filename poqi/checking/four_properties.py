@@ -72,14 +72,14 @@ def compare_with_repair(arguments: argparse.Namespace, limits: Limits) -> int:
         found = _with_runs_of_commands(question, found, own.since(started), report)
         return _Column(profile, question, found)
 
-    # The repaired protocol is the quicker one.  It gets one core, or else the first turn.
+    # Random runs soon violate the published protocol.  It gets one core, or else the first turn.
     with (
         ctrl_c_ends_searches(),
-        in_background(lambda: column(_PROFILES["repaired"], 1, None), limits.workers) as repaired,
+        in_background(lambda: column(_PROFILES["published"], 1, None), limits.workers) as published,
         SearchProgress() as progress,
     ):
-        published = column(_PROFILES["published"], limits.workers, progress.report)
-        columns = {"published": published, "repaired": repaired()}
+        repaired = column(_PROFILES["repaired"], limits.workers, progress.report)
+        columns = {"published": published(), "repaired": repaired}
     if arguments.json:
         print(json.dumps(_as_json(columns), indent=1))
     else:

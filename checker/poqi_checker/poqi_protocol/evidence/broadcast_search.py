@@ -5,12 +5,14 @@ and the liars try all lies beside one of these patterns.  That is enough, since 
 author and each sample by itself.  :mod:`..conformance.broadcast` checks this on the code.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 from poqi_checker.budget import Budget, ExhaustedError
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.question import Question, properties_named
+from poqi_common.parallel import fork_context, in_background
 from poqi_core.messages.prediction import ABSTAINS
 
 _MOST_NODES = 4
@@ -33,7 +35,21 @@ def broadcast_holds(question: Question, budget: Budget) -> bool:
     Raises:
         ExhaustedError: ``budget`` is used up.
     """
+    return all(map(_search_within(budget), _parts(question)))
 
+
+@contextmanager
+def searching_ahead(question: Question, workers: int) -> Iterator[None]:
+    """Let a worker fill the cache of :func:`broadcast_holds`, from the last part to the first."""
+    if workers < 2 or fork_context() is None or not searches_broadcast(question):
+        yield
+        return
+    parts = reversed([*_parts(question)])
+    with in_background(lambda: all(map(_search_within(Budget()), parts)), workers):
+        yield
+
+
+def _search_within(budget: Budget) -> Callable[[Question], bool]:
     @cached_on_disk
     def keeps_promises(part: Question) -> bool:
         # Lazy import: the result is usually in the cache.
@@ -44,7 +60,7 @@ def broadcast_holds(question: Question, budget: Budget) -> bool:
             raise ExhaustedError
         return all(one in (Status.HOLDS, Status.VACUOUS) for one in found.findings.values())
 
-    return all(map(keeps_promises, _parts(question)))
+    return keeps_promises
 
 
 def _parts(question: Question) -> Iterator[Question]:

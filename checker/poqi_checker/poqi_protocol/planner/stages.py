@@ -14,7 +14,11 @@ from poqi_checker.poqi_protocol.adversary.simulation import run_without_faults
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.compositional.conditions import composes, obstacle_to_composition
 from poqi_checker.poqi_protocol.conformance.link import forbidden_step, smallest_config
-from poqi_checker.poqi_protocol.evidence.broadcast_search import broadcast_holds, searches_broadcast
+from poqi_checker.poqi_protocol.evidence.broadcast_search import (
+    broadcast_holds,
+    searches_broadcast,
+    searching_ahead,
+)
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.evidence.engine import (
     agreement_is_proved,
@@ -48,7 +52,10 @@ _LAST_HOPE = 5
 """How many times more runs are played if no search could answer in their place."""
 
 _SHORT_SEARCH = 100
-"""Up to this size, in cases of four nodes and one sample, the search comes before any run."""
+"""Up to this number of cases with one sample, the search comes before any run."""
+
+_FEWEST_RUNS = 30
+"""The runs before the search of several samples, which can take minutes for a single case."""
 
 _RUNS_OF_A_CASE = 10
 """The runs of a second opinion for each case, if there are few."""
@@ -93,7 +100,8 @@ class Stages:
                 if obstacle := obstacle_to_composition(self._question):
                     raise QuestionError(obstacle)
         if proof_covers(self._question):
-            self._by_proof()
+            with searching_ahead(self._question, self._limits.workers):
+                self._by_proof()
         elif self._question.engine == "auto":
             self._before_the_search()
         if self._found.forbidden_step is None:
@@ -142,9 +150,9 @@ class Stages:
             self._take_untested(holding_in_all_cases(question))
         # With several samples, each further node makes a case about four times as large.
         size = question.instances_count * (4 ** (question.nodes - 3) if question.samples > 1 else 1)
-        if size > _SHORT_SEARCH and self._open():
-            runs = DirectedSearch(question, self._open())
-            self._play(runs, int(min(size, _LAST_HOPE * runs_for(question))), DIRECTED)
+        if (size > _SHORT_SEARCH or question.samples > 1) and self._open():
+            count = min(max(int(size), _FEWEST_RUNS), _LAST_HOPE * runs_for(question))
+            self._play(DirectedSearch(question, self._open()), count, DIRECTED)
 
     def _search(self) -> None:
         """Search each case for the open properties, and shorten the counterexamples."""
