@@ -11,9 +11,9 @@ from typing import Generic
 
 from poqi_checker.actors.effort.method import (
     Advanced,
+    CheckMethod,
     GaveUp,
     Holds,
-    Method,
     Outcome,
     Paused,
     Violated,
@@ -31,7 +31,7 @@ STOPS_AT_GOAL = (
 """Note on a verdict for which the search of all states did not end."""
 
 
-class GoalSearch(Method, Generic[Kind]):
+class GoalSearch(CheckMethod, Generic[Kind]):
     """The searches that stop at the goal of one property, for one choice after the other."""
 
     def __init__(self, name: str, choices: Sequence[ProtocolRuns[Kind]], budget: Budget) -> None:

@@ -27,7 +27,7 @@ class Holds:
 
 
 @dataclass(frozen=True)
-class Answered:
+class Finished:
     """The method has gone through all runs, and has a verdict on each property."""
 
     findings: Findings
@@ -37,10 +37,10 @@ class GaveUp:
     """The method can add nothing."""
 
 
-Outcome: TypeAlias = Paused | Advanced | Violated | Holds | Answered | GaveUp
+Outcome: TypeAlias = Paused | Advanced | Violated | Holds | Finished | GaveUp
 
 
-class Method(ABC):
+class CheckMethod(ABC):
     """A way to get verdicts, which can go on where its last turn has ended.
 
     Only the loop (:mod:`.turns`) changes the attributes.

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Generic
 
 from poqi_checker.actors.effort.method import (
     Advanced,
-    Answered,
+    CheckMethod,
+    Finished,
     GaveUp,
-    Method,
     Outcome,
     Paused,
     Violated,
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from poqi_checker.actors.proof.prover import Prover
 
 
-class Proof(Method, Generic[Kind]):
+class Proof(CheckMethod, Generic[Kind]):
     """One proof for all choices of faulty processes."""
 
     def __init__(self, choices: Sequence[ProtocolRuns[Kind]], budget: Budget) -> None:
@@ -63,7 +63,7 @@ class Proof(Method, Generic[Kind]):
             if budget.work.done > ends:
                 return Paused()
             check_budget()
-        return Answered(self._findings(prover))
+        return Finished(self._findings(prover))
 
     def counted_in(self, found: Findings) -> Findings:
         """Return ``found`` with the states of the proof, if that has led to a counterexample."""

@@ -12,7 +12,14 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Generic, Protocol, cast
 
-from poqi_checker.actors.effort.method import Advanced, Answered, GaveUp, Method, Outcome, Paused
+from poqi_checker.actors.effort.method import (
+    Advanced,
+    CheckMethod,
+    Finished,
+    GaveUp,
+    Outcome,
+    Paused,
+)
 from poqi_checker.actors.processes.process import Packet
 from poqi_checker.actors.processes.text import value_as_text
 from poqi_checker.actors.properties.safety import Kind
@@ -48,7 +55,7 @@ class _Round(Generic[Kind]):
     checkpoint: SearchStore | None
 
 
-class Sweep(Method, Generic[Kind]):
+class Sweep(CheckMethod, Generic[Kind]):
     """The searches of all choices of faulty processes, which share their lies.
 
     Attributes:
@@ -105,7 +112,7 @@ class Sweep(Method, Generic[Kind]):
         self._end_round(present, part)
         settled = len(self.choices) - len(self._left)
         if settled == len(self.choices) and budget.exhausted is None:
-            return GaveUp() if self.lies.is_cut else Answered(self.findings())
+            return GaveUp() if self.lies.is_cut else Finished(self.findings())
         has_advanced, self._most_settled = (
             settled > self._most_settled,
             max(settled, self._most_settled),

@@ -76,7 +76,7 @@ class BallotModel(NodeModel):
         self._no_ballots = known_part(self.start(sample)).ballots
         self._settling = Settling(config)
         self._before: tuple[NodeState | None, Signatures] = None, frozenset()
-        self._after = self._before
+        self._after: tuple[NodeState | None, Signatures] = None, frozenset()
         self._action = cache(self._action_for)
         self._is_valid_for_core = cache(self._core_accepts)
 
