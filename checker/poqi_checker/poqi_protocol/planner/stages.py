@@ -150,7 +150,8 @@ class Stages:
             self._take_untested(holding_in_all_cases(question))
         # With several samples, each further node makes a case about four times as large.
         size = question.instances_count * (4 ** (question.nodes - 3) if question.samples > 1 else 1)
-        if (size > _SHORT_SEARCH or question.samples > 1) and self._open():
+        may_be_long = size > _SHORT_SEARCH or (question.samples > 1 and question.nodes > 3)
+        if may_be_long and self._open():
             count = min(max(int(size), _FEWEST_RUNS), _LAST_HOPE * runs_for(question))
             self._play(DirectedSearch(question, self._open()), count, DIRECTED)
 
