@@ -9,6 +9,7 @@ engines, excluding start-up.
 import os
 import subprocess
 import sys
+from tempfile import TemporaryDirectory
 from time import perf_counter
 
 from poqi_checker.budget import Budget
@@ -24,34 +25,39 @@ from poqi_core.properties import PROPERTIES
 
 COMMANDS = (
     "--help",
-    "check --profile paper -n 5 -f 1 --property agreement",
     "check -n 4 -f 1",
-    "check -n 4 -f 1 --samples 2",
-    "check -n 4 -f 1 --samples 2 --labels 3",
+    "check -n 5 -f 1 --network rounds --predictions ?AABB --views 1 --property agreement",
     "check -n 7 -f 2 --labels 3",
-    "check -n 4 -f 1 --predictions ?AAB",
-    "check -n 4 -f 1 --profile literal",
-    "check -n 4 -f 1 --network rounds",
-    "check -n 7 -f 2 --profile hardened",
-    "check -n 4 -f 1 --profile hardened --ballots 1 --predictions ?AAB",
+    "check -n 4 -f 1 --profile hardened",
+    "compare --paper",
+    "compare --paper -n 7 -f 2",
+    "compare --paper -n 10 -f 3",
+    "certify -f 1 --profile paper",
 )
 """The commands to measure."""
 
-COMPARED = (("AAA?", 1), ("?AAB", 1))
+COMPARED = (("AAA?", 1),)
 """Test cases for the ``full`` and ``reduced`` engines: ``(pattern, number of views)``."""
 
 
+def timed(arguments: str, cache: str) -> str:
+    """Run a command in a new process, and return its wall time and its processor time."""
+    words = [sys.executable, "-m", "poqi", *arguments.split()]
+    started, spent = perf_counter(), sum(os.times()[2:4])
+    environment = os.environ | {"XDG_CACHE_HOME": cache}
+    subprocess.run(words, env=environment, capture_output=True, check=False)
+    return f"{perf_counter() - started:7.1f}{sum(os.times()[2:4]) - spent:7.1f}"
+
+
 def time_commands() -> None:
-    """Run each command in a new process, and print its wall time and its processor time."""
-    print(f"{'wall':>8} {'cpu':>6}  command")
+    """Time each command with an empty cache, and once more."""
+    print(f"{'first':>7}{'cpu':>7}{'again':>7}{'cpu':>7}  command")
     for arguments in COMMANDS:
-        words = [sys.executable, "-m", "poqi", *arguments.split()]
-        # Warm the bytecode cache first, as an installed command would have one.
-        subprocess.run([*words[:4], "--help"], capture_output=True, check=False)
-        started, spent = perf_counter(), sum(os.times()[2:4])
-        subprocess.run(words, capture_output=True, check=False)
-        wall, cpu = perf_counter() - started, sum(os.times()[2:4]) - spent
-        print(f"{wall:8.2f} {cpu:6.2f}  poqi {arguments}", flush=True)
+        with TemporaryDirectory() as cache:
+            # Warm the bytecode cache first, as an installed command would have one.
+            timed(f"{arguments.split()[0]} --help", cache)
+            first, again = timed(arguments, cache), timed(arguments, cache)
+        print(f"{first}{again}  poqi {arguments}", flush=True)
 
 
 def compare_engines() -> None:
