@@ -224,7 +224,8 @@ def test_the_search_up_to_a_goal_agrees_with_that_of_all_states(seeds: range) ->
         for name in () if protocol.liars else protocol.in_the_end:
             alone = protocol.only([name])
             whole = alone.check("full", Budget(states=1_000, shares=Shares().only("searches")))
-            if whole.complete:
+            # The search up to a goal gives up at the first choice that leaves the bounds.
+            if whole.complete and not whole.leaves_bounds:
                 found = alone.check(budget=Budget(shares=shares))
                 wanted, got = (
                     [(it.verdict, it.reason) for it in one.results if it.name == name]

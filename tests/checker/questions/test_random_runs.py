@@ -23,6 +23,7 @@ from poqi_checker.question import Question
 from poqi_checker.random_runs import Series
 from poqi_checker.verdict import Verdict
 from poqi_core.messages.events import Crash, Received
+from poqi_core.messages.message_types import BallotChange, Relay
 from poqi_core.properties import PROPERTIES
 from poqi_core.readings import PAPER, PROFILES
 from poqi_core.runs.faults_and_networks import (
@@ -39,6 +40,13 @@ Capture = pytest.CaptureFixture[str]
 
 def without_signers(received: Received) -> str:
     return re.sub(r"signers=\d+", "", repr(received))
+
+
+def passes_on_honest_part(message: object, evidence: int | None) -> bool:
+    """The search omits honest predictions, which all have, and locks beyond a bound on evidence."""
+    if isinstance(message, Relay):
+        return message.prediction.node != 1
+    return isinstance(message, BallotChange) and message.lock is not None and evidence is not None
 
 
 @pytest.mark.long
@@ -72,6 +80,7 @@ def test_random_byzantine_messages_are_among_those_of_the_checker(
         for number in range(40)
         for delivery in random_run(question, 1, number).run.deliveries
         if isinstance(delivery.event, Received) and delivery.event.sender == 1
+        if not passes_on_honest_part(delivery.event.message, evidence)
     }
     assert sent <= allowed
     assert len(sent) > (1 if profile == "synchronous" else 2)

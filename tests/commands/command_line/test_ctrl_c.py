@@ -16,7 +16,10 @@ import pytest
 
 pytestmark = pytest.mark.long
 
-SWEEP = "check -n 4 -f 1 --samples 2 --views 1 --network rounds --property integrity --workers 2"
+SWEEP = (
+    "check -n 4 -f 1 --samples 2 --views 1 --network rounds --property integrity --engine reduced "
+    "--workers 2"
+)
 """Question with 128 instances that take a second or two each."""
 ONE = "check -n 4 -f 1 --views 3 --property agreement --predictions A?AB --engine"
 CHECKS = {
@@ -84,7 +87,7 @@ def test_ctrl_c_ends_with_what_is_known(command: str, monkeypatch: pytest.Monkey
 
 
 def test_workers_do_not_outlive_the_command() -> None:
-    with_workers = "check -n 7 -f 2 --labels 3 --workers 2"
+    with_workers = "check -n 7 -f 2 --labels 3 --engine composed --workers 2"
     process = subprocess.Popen(
         [sys.executable, "-m", "poqi", *with_workers.split()], start_new_session=True
     )
