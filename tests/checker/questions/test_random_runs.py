@@ -43,7 +43,7 @@ def without_signers(received: Received) -> str:
 
 
 def passes_on_honest_part(message: object, evidence: int | None) -> bool:
-    """The search omits honest predictions, which all have, and locks beyond a bound on evidence."""
+    """Return whether the search may omit this honest prediction, or this lock beyond its bound."""
     if isinstance(message, Relay):
         return message.prediction.node != 1
     return isinstance(message, BallotChange) and message.lock is not None and evidence is not None
