@@ -11,6 +11,7 @@ from types import ModuleType
 import pytest
 
 from poqi import Process, Protocol, Rebuilt, timer
+from poqi_checker.actors.processes.text import value_as_text
 from poqi_checker.budget import Budget
 from poqi_checker.model import Findings, ModelError
 from poqi_checker.shares import Shares
@@ -471,6 +472,16 @@ class Node(Process):
 
 protocol = Protocol([Node] * 2)
 """
+
+
+def test_a_text_is_not_used_if_a_copy_has_its_digits_in_another_order() -> None:
+    numbers = iter([12, 21])
+
+    class Numbered:
+        def __repr__(self):
+            return f"Numbered#{next(numbers, 21)}"
+
+    assert "#" not in value_as_text(Numbered())
 
 
 def test_addresses_stay_out_of_a_trace_and_arrays_are_state(module) -> None:

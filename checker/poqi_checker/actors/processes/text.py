@@ -1,5 +1,6 @@
 """A user's values as text, and what a step has changed in them, such as ``core.term = 2``."""
 
+import re
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -150,9 +151,13 @@ def _own_text(value: object, write: Callable[[object], str]) -> str | None:
     with suppress(ModelError):
         twin = thaw(freeze(value))
         # The copy of a set can have another order.
-        if twin is not value and sorted(without_addresses(write(twin))) != sorted(steady):
+        if twin is not value and _words(without_addresses(write(twin))) != _words(steady):
             return None
     return steady
+
+
+def _words(text: str) -> list[str]:
+    return sorted(re.findall(r"\w+|\S", text))
 
 
 def _is_ordinary(value: object) -> bool:
