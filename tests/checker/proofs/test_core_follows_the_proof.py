@@ -107,6 +107,14 @@ def test_a_harmless_relay_keeps_the_proof(sends: str, monkeypatch) -> None:
     assert first_forbidden_step(BroadcastModel(Config(4, 1, SYNCHRONOUS, samples=3), 1, 1)) is None
 
 
+def test_a_vote_that_is_only_stored_must_meet_its_guard_too(monkeypatch) -> None:
+    early = "if prepares.bit_count() < node.config.quorum:\n"
+    stores = early + "        candidate = candidate._replace(commits=1 << state.node)\n"
+    edit(monkeypatch, hardened, "_count_prepare", early, stores)
+    found = first_forbidden_step(BallotModel(BALLOTS, 2, 1))
+    assert "has committed in sample 1, for which it has no signature" in step_in_words(found)
+
+
 UNSAFE_BALLOTS = {
     "any lock will do": (
         (
