@@ -4,8 +4,8 @@ Amounts are counted work (:mod:`.budget`), of which a million units are about a 
 *advances* when it settles one more choice of faulty processes.  It has *stalled* once its work
 exceeds its patience, plus ``advancing`` times its work up to its last advance.
 
-A comment names a protocol, most often of ``benchmarks/models``, that loses its verdict without that
-setting, or takes at least half as long again.
+Where a comment names a protocol, most often of ``benchmarks/models``, that one loses its verdict
+without the setting, or takes at least half as long again.
 """
 
 from dataclasses import dataclass, replace
@@ -31,7 +31,7 @@ class Shares:
     longer_turn: float = 40  # Each round is so many times as long as the one before.
     shorter_runs: int = 2_000_000  # For shorter runs, once all is decided (pbft.py:no_commits).
 
-    # Liars who only repeat whole messages, if the other lies have no end (Adder in test_lies.py).
+    # Liars who only repeat whole messages, if the other lies have no end.
     whole_after: int = 20_000_000  # The work after which these are searched, too,
     whole_patience: float = 10  # and how many times their work the other lies may then take.
 
@@ -42,7 +42,7 @@ class Shares:
     channels_gain: float = 16  # which changes over if it then needs so many times fewer states.
     values_of_a_log: int = 40  # From when a proof treats an attribute as a log (Bracha's totality).
 
-    # Random runs tell lies that no search has, so they begin (test_random_liars.py).
+    # Random runs tell lies that no search has, so they begin, with this much work.
     random_first_with_liars: int = 100_000
     second_seed: float = 1 / 3  # The share of a second series, as one can be unlucky (Simplex).
 

@@ -52,7 +52,7 @@ _LAST_HOPE = 5
 """How many times more runs are played if no search could answer in their place."""
 
 _SHORT_SEARCH = 100
-"""Up to this number of cases with one sample, the search comes before any run."""
+"""Up to this size, with one sample or at most three nodes, the search comes before any run."""
 
 _FEWEST_RUNS = 30
 """The runs before the search of several samples, which can take minutes for a single case."""
