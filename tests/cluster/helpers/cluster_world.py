@@ -182,6 +182,19 @@ class Lab:
             )
         )
 
+    async def greeted(self) -> None:
+        """Wait until all running nodes have handled the first frames of each other.
+
+        Among these is a node's list of waiting requests.  If it came later, it would withdraw a
+        request that a test has sent in the name of that node.
+        """
+        await self.until(
+            lambda: all(
+                node._journal_check._answered >= set(self.nodes) - {number}
+                for number, node in self.nodes.items()
+            )
+        )
+
     async def until(self, holds: Callable[[], object]) -> None:
         """Wait until ``holds`` returns a true value; fail if a node fails or it takes too long."""
         async with asyncio.timeout(PATIENCE):
@@ -223,6 +236,7 @@ def run_lab(
         lab.start(*nodes)
         try:
             await lab.connected()
+            await lab.greeted()
             await scenario(lab)
         finally:
             await lab.stop()
