@@ -88,3 +88,26 @@ def test_a_search_without_channels_gets_them_only_for_a_gain(gain: int, states: 
     protocol = Protocol([Judge, *[Witness] * 3], never={"maybe": lambda all: all[0].believes == 1})
     budget = Budget(shares=Shares(channels_after=50, channels_gain=gain))
     assert protocol.check("fast", budget).states == states
+
+
+class StopAndWait(Process):
+    """One of two processes that take turns.  Old messages double the states with every step."""
+
+    def start(self):
+        self.number = self.me
+        if self.me == 0:
+            self.receive(1, (0, "a"))
+
+    def receive(self, sender, message):
+        if message[0] == self.number < 30:
+            self.send(self.others, (self.number + 1, self.choose("a", "b")))
+            self.number += 2
+
+
+@pytest.mark.parametrize("first_turn", [1, 100, Shares().first_turn])
+def test_messages_are_dropped_although_every_level_outlasts_a_turn(first_turn: int) -> None:
+    never = {"apart": lambda all: abs(all[0].number - all[1].number) > 2}
+    budget = Budget(states=100_000, shares=Shares(first_turn=first_turn, channels_after=5_000))
+    found = Protocol([StopAndWait] * 2, never=never).check("fast", budget)
+    assert found.verdict.value == "holds"
+    assert found.states < 200
