@@ -31,19 +31,19 @@ class Shares:
     longer_turn: float = 40  # Each round is so many times as long as the one before.
     shorter_runs: int = 2_000_000  # For shorter runs, once all is decided (pbft.py:no_commits).
 
-    # Liars who only repeat whole messages, if the other lies have no end.
+    # Liars who only repeat whole messages, if the other lies have no end (Adder in the tests).
     whole_after: int = 20_000_000  # The work after which these are searched, too,
     whole_patience: float = 10  # and how many times their work the other lies may then take.
 
     # Reductions, by the number of states.
     reduced_below: int = 20_000  # A lower limit leads to the engine reduced (Link in the tests).
     dropping_after: int = 10_000  # When dead messages are looked for (abd.py).
-    channels_after: int = 4_000_000  # The same in a search without channels,
-    channels_gain: float = 16  # which changes over if it then needs so many times fewer states.
+    channels_after: int = 4_000_000  # The same without channels (StopAndWait in the tests).
+    channels_gain: float = 16  # The least gain to change over (two_phase_commit.py, 9 managers).
     values_of_a_log: int = 40  # From when a proof treats an attribute as a log (Bracha's totality).
 
     # Random runs tell lies that no search has, so they begin, with this much work.
-    random_first_with_liars: int = 100_000
+    random_first_with_liars: int = 100_000  # Triple in the tests holds without them.
     second_seed: float = 1 / 3  # The share of a second series, as one can be unlucky (Simplex).
 
     proof_without_liars: float = 0.1  # The weight of the proof there (paxos.py:repaired).

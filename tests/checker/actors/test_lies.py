@@ -249,6 +249,25 @@ def test_a_run_is_replayed_although_only_another_lie_brings_about_its_lie() -> N
     created().replay(result.run, "it")
 
 
+class Triple(Process):
+    """A process that is fooled only by a message in which two parts are replaced."""
+
+    def start(self):
+        self.is_fooled = False
+        self.send(self.others, (self.me,) * 3)
+
+    def receive(self, sender, message):
+        self.is_fooled |= message == (0, 1, 2)
+
+
+def test_random_runs_try_their_lies_before_a_short_search_ends() -> None:
+    never = {"fooled": lambda all: any(one.is_fooled for one in all)}
+    protocol = Protocol([Triple] * 3, liars=1, never=never)
+    assert protocol.check().verdict.value == "violated"
+    searched = protocol.check(budget=Budget(shares=Shares().only("searches")))
+    assert searched.verdict.value == "holds"
+
+
 class Adder(Process):
     """A process that counts for two rounds; a liar who resets the round can go on forever."""
 
