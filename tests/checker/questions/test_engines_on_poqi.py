@@ -17,8 +17,9 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.evidence.engine import evidence_first_applies
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
-from poqi_checker.question import Question
+from poqi_checker.question import Question, properties_named
 from poqi_core.properties import PROPERTIES
+from poqi_core.readings import PROFILES
 from poqi_core.runs.faults_and_networks import SILENCE
 
 
@@ -66,3 +67,12 @@ def test_every_engine_gives_the_same_verdicts_and_lengths(
         if compared == instances:
             break
     assert has_seen_enough()
+
+
+@pytest.mark.parametrize("engine", ["auto", "reduced", "full", "fast"])
+def test_every_engine_says_if_a_run_without_faults_decides_nothing(engine: str) -> None:
+    # Two nodes never make up a quorum of three.
+    readings = replace(PROFILES["hardened"], quorum="2f+1")
+    question = Question(2, 1, readings, properties=properties_named(["acceptance"]), engine=engine)
+    (result,) = answer(question).results
+    assert (result.vacuous, result.reason) == (True, "a run without faults decides nothing")

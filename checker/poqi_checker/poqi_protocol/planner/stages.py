@@ -202,7 +202,6 @@ class Stages:
         question = self._question
         if question.unreduced:
             self._untested.clear()
-            return
         if self._untested:
             asked = [entry for entry in question.properties if entry.name in self._untested]
             runs = DirectedSearch(question, asked)
