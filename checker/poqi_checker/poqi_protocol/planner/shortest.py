@@ -16,10 +16,10 @@ from poqi_checker.poqi_protocol.compositional.conditions import composes
 from poqi_checker.poqi_protocol.compositional.counterexamples import shorten
 from poqi_checker.poqi_protocol.compositional.replay import in_rounds
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
-from poqi_checker.poqi_protocol.results.counterexamples import confirm
+from poqi_checker.poqi_protocol.results.counterexamples import confirm, without_needless_events
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import Progress
-from poqi_checker.question import Question
+from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_core.properties import Property
 from poqi_traces.shrink import with_fewest_switches
 
@@ -30,6 +30,25 @@ FEW_NODES = 5
 def work_for_shortest(nodes: int) -> int:
     """Return the work for finding a shorter counterexample once one is known."""
     return 15_000_000 if nodes <= FEW_NODES else 2_000_000
+
+
+def shortened(
+    question: Question,
+    found: QuestionResult,
+    limits: Limits,
+    report: Callable[[Progress], None] | None,
+) -> QuestionResult:
+    """Return ``found`` with shorter counterexamples, after a bounded amount of work."""
+    results = (
+        replace(one, run=without_needless_events(one.run, entry))
+        if one.run is not None and not one.shortest
+        else one
+        for entry, one in zip(question.properties, found.results, strict=True)
+    )
+    found = replace(found, results=tuple(results))
+    if question.instances_count <= MOST_INSTANCES:
+        found = with_shorter_runs(question, found, limits, report)
+    return in_readable_order(question, found)
 
 
 def in_readable_order(question: Question, found: QuestionResult) -> QuestionResult:
