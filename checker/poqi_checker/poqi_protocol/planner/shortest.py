@@ -258,12 +258,16 @@ def _with_shorter(
     return replace(
         found,
         results=tuple(
-            replace(shorter.get(result.name, result), engine=result.engine)
-            for result in found.results
+            _with_run_of(shorter.get(result.name, result), result) for result in found.results
         ),
         states=found.states + searched.states,
         transitions=found.transitions + searched.transitions,
     )
+
+
+def _with_run_of(new: PropertyResult, old: PropertyResult) -> PropertyResult:
+    case = replace(old, predictions=new.predictions, byzantine=new.byzantine)
+    return replace(case, run=new.run, shortest=new.shortest)
 
 
 def _shown_shortest(found: QuestionResult, name: str) -> QuestionResult:
