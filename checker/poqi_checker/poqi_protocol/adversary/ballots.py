@@ -35,7 +35,7 @@ from poqi_core.node.step_outputs import Send, Settled
 from poqi_core.runs.possible_events import ExecutedStep
 
 
-class _Plan(NamedTuple):
+class Plan(NamedTuple):
     """What happens in one ballot.
 
     Attributes:
@@ -66,7 +66,7 @@ class _Plan(NamedTuple):
     deceived: list[int]
 
 
-class _Sample:
+class SamplePlans:
     """What the liars know and plan about one sample.
 
     Attributes:
@@ -80,7 +80,7 @@ class _Sample:
     def __init__(self, forms: EvidenceForms, first: int, last: int, *, renews_locks: bool) -> None:
         self.forms, self.first, self.last = forms, first, last
         self.renews_locks = renews_locks
-        self.plans: dict[int, _Plan] = {}
+        self.plans: dict[int, Plan] = {}
         self.votes: dict[type, dict[tuple[int, Evidence], int]] = {
             EvidencePrepare: {},
             EvidenceCommit: {},
@@ -102,14 +102,14 @@ class BallotAdversary(Adversary):
         self._stragglers = self.some(instance.honest, 1)[:spare] if has_stragglers else []
         """Nodes that miss their first sample until the others have finished all."""
 
-    def _draw_sample(self, sample: int) -> _Sample:
+    def _draw_sample(self, sample: int) -> SamplePlans:
         random, last = self.random, self.instance.ballots - 1
         # All ballots cost N times as much as a few, so with more nodes fewer runs go that far.
         if random.random() > 3 / self.config.nodes:
             last = min(last, random.randint(1, 3))
         first = random.randint(0, last) if random.random() < 0.4 else 0
         forms = EvidenceForms(self.instance, self.inputs, random, sample)
-        return _Sample(forms, first, last, renews_locks=random.random() < 0.3)
+        return SamplePlans(forms, first, last, renews_locks=random.random() < 0.3)
 
     def observe(self, executed: ExecutedStep) -> None:
         """Note the votes, which liars can quote, and begin to push at the first decision."""
@@ -129,7 +129,7 @@ class BallotAdversary(Adversary):
                         votes, key = known.votes[type(message)], (message.ballot, message.evidence)
                         votes[key] = votes.get(key, 0) | 1 << executed.delivery.node
 
-    def _about(self, sample: int) -> _Sample | None:
+    def _about(self, sample: int) -> SamplePlans | None:
         return self._samples[sample] if 0 <= sample < len(self._samples) else None
 
     def has_had_its_time(self, states: Mapping[int, NodeState]) -> bool:
@@ -174,12 +174,13 @@ class BallotAdversary(Adversary):
         is_reached = state.node in reached.get(type(message), plan.deciding)
         return Timing.NOW if is_reached else Timing.WITHHELD
 
-    def _plan(self, known: _Sample, ballot: int) -> _Plan:
+    def _plan(self, known: SamplePlans, ballot: int) -> Plan:
         if ballot not in known.plans:
-            known.plans[ballot] = self._draw_plan(known, is_idle=ballot < known.first)
+            known.plans[ballot] = self._draw_plan(known, ballot)
         return known.plans[ballot]
 
-    def _draw_plan(self, known: _Sample, *, is_idle: bool) -> _Plan:
+    def _draw_plan(self, known: SamplePlans, ballot: int) -> Plan:
+        is_idle = ballot < known.first
         random, honest, forms = self.random, self.instance.honest, known.forms
         enough = self.config.quorum - len(self.liars)
         preparing = [] if is_idle else self.some(honest, enough, enough, len(honest), len(honest))
@@ -196,7 +197,7 @@ class BallotAdversary(Adversary):
             committing = committing if known.renews_locks else []
         everybody = (1 << self.config.nodes) - 1
         is_free = self.liars and forms.allowed is None
-        return _Plan(
+        return Plan(
             random.choice(choices or [forms.valid()]),
             rivals,
             forms.valid() if not is_idle and random.random() < 0.5 else None,
@@ -229,14 +230,14 @@ class BallotAdversary(Adversary):
     def _reaches(self, state: NodeState, message: Message) -> bool:
         return self.arrival(state, message) is Timing.NOW
 
-    def _predictions(self, plan: _Plan, state: NodeState) -> Iterator[SignedPrediction]:
+    def _predictions(self, plan: Plan, state: NodeState) -> Iterator[SignedPrediction]:
         if state.node == self.config.leader(state.sample, state.ballots.ballot):
             for signed in plan.evidence:
                 if signed.node in self.liars:
                     label = self.inputs.lie(labels_of(signed.label)[0], state.sample)
                     yield replace(signed, label=label)
 
-    def _changes(self, known: _Sample, plan: _Plan, state: NodeState) -> Iterator[BallotChange]:
+    def _changes(self, known: SamplePlans, plan: Plan, state: NodeState) -> Iterator[BallotChange]:
         """Yield ballot changes with false locks, and then with a true one or none."""
         log = state.ballots
         heard = {change.node for change in log.changes if change.ballot >= log.ballot}
@@ -251,7 +252,7 @@ class BallotAdversary(Adversary):
             for liar in unheard:
                 yield BallotChange(liar, state.sample, log.ballot, None)
 
-    def _proposals(self, known: _Sample, plan: _Plan, state: NodeState) -> Iterator[Proposal]:
+    def _proposals(self, known: SamplePlans, plan: Plan, state: NodeState) -> Iterator[Proposal]:
         """Yield proposals with every lock, also out of turn, and for a ballot that liars led."""
         sample, ballot = state.sample, state.ballots.ballot
         is_reached = state.node in plan.preparing or known.decided is not None or known.has_relented
@@ -279,7 +280,7 @@ class BallotAdversary(Adversary):
         if ballot >= self.config.nodes:
             yield Proposal(leader, sample, ballot - self.config.nodes, evidence, None)
 
-    def _true_locks(self, known: _Sample, ballot: int) -> list[PreparedCertificate]:
+    def _true_locks(self, known: SamplePlans, ballot: int) -> list[PreparedCertificate]:
         """Return the prepares of each earlier ballot, whether they are a quorum or not."""
         return [
             PreparedCertificate(earlier, evidence, signers | self._mask)
@@ -287,7 +288,7 @@ class BallotAdversary(Adversary):
             if earlier < ballot
         ]
 
-    def _votes(self, known: _Sample, plan: _Plan, state: NodeState) -> Iterator[EvidenceMessage]:
+    def _votes(self, known: SamplePlans, plan: Plan, state: NodeState) -> Iterator[EvidenceMessage]:
         """Yield votes for what the node has prepared, and the commits so far as proofs."""
         sample, ballot, candidate = state.sample, state.ballots.ballot, state.ballots.candidate
         if candidate is not None:
@@ -307,5 +308,5 @@ class BallotAdversary(Adversary):
             yield replace(self._proof, node=first, sample=sample)
 
 
-def _false_locks(plan: _Plan, evidence: Evidence, ballot: int) -> list[PreparedCertificate]:
+def _false_locks(plan: Plan, evidence: Evidence, ballot: int) -> list[PreparedCertificate]:
     return [PreparedCertificate(ballot - 1, evidence, plan.false_signers)] if ballot else []

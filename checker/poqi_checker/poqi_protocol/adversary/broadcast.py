@@ -2,6 +2,7 @@
 
 Every honest message arrives, so the liars can only choose when to release a prediction of their
 own, to whom, and with which signatures.  The later they do, the less time is left to pass it on.
+In a steered run, they often choose the round and the label of the aim.
 """
 
 from collections.abc import Iterator
@@ -9,11 +10,13 @@ from random import Random
 from typing import NamedTuple
 
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.byzantine import BroadcastAdversary
 from poqi_checker.poqi_protocol.adversary.inputs import OTHER, Inputs
 from poqi_checker.poqi_protocol.adversary.phases import Adversary
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import Relay, SignedPrediction
+from poqi_core.messages.prediction import labels_of
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Send
 from poqi_core.runs.possible_events import ExecutedStep
@@ -30,8 +33,9 @@ class _Release(NamedTuple):
 class RelayAdversary(Adversary):
     """Liars that release predictions late, to few nodes, and with the signatures just needed."""
 
-    def __init__(self, instance: Instance, inputs: Inputs, random: Random) -> None:
+    def __init__(self, instance: Instance, inputs: Inputs, random: Random, aim: Aim | None) -> None:
         super().__init__(instance, inputs, random)
+        self._aim = aim
         self._plans: dict[int, list[_Release]] = {}
         self._signers: dict[SignedPrediction, list[int]] = {}
         """Prediction -> the honest nodes that have signed it."""
@@ -71,12 +75,16 @@ class RelayAdversary(Adversary):
         last = self.config.broadcast_rounds
         for _ in range(random.choice((1, 1, 2, 3))):
             number = random.choice((0, 1, last - 1, last, random.randint(1, last)))
+            aim = self._aim if self._aim is not None and random.random() < 0.5 else None
+            number = number if aim is None else aim.state.broadcast.round
             to = self.some(instance.honest, 1, 1, len(instance.honest))
             if instance.adversary_evidence is not None:
                 allowed = BroadcastAdversary(instance).predictions(sample)
                 yield _Release(random.choice(allowed), number, to)
                 continue
             label = random.choice(instance.answers)
+            if aim and isinstance(aim.message, Relay) and instance.adversary_labels is None:
+                label = max(labels_of(aim.message.prediction.label), default=label)
             for liar in self.some(self.liars, 1, len(self.liars), len(self.liars)):
                 lie = self.inputs.lie(label, sample)
                 yield _Release(SignedPrediction(liar, sample, lie), number, to)

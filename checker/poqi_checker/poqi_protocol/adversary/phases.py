@@ -37,6 +37,7 @@ class Timing(Enum):
     NOW = "at the receiver's next turn"
     LATE = "once the nodes are at rest, and leaders have stopped collecting"
     WITHHELD = "not until the adversary relents"
+    NEVER = "not in this run"
 
 
 class Adversary:
@@ -61,6 +62,10 @@ class Adversary:
 
     def observe(self, executed: ExecutedStep) -> None:
         """Learn from a step, which the liars see whole."""
+
+    def lets_time_out(self, state: NodeState) -> bool:
+        """Return whether the view or ballot of a node in ``state`` may time out now."""
+        return True
 
     def has_had_its_time(self, states: Mapping[int, NodeState]) -> bool:
         """Return whether the adversary relents before the next time-out."""
@@ -132,11 +137,9 @@ class _PhasedRun:
         has_moved = False
         for node in self._nodes:
             state, arrival = self._states[node], self._adversary.arrival
-            arrived = [
-                one
-                for one in self._in_transit[node]
-                if arrival(state, one.message) in (Timing.NOW, latest)
-            ]
+            timings = [(one, arrival(state, one.message)) for one in self._in_transit[node]]
+            self._in_transit[node] = [one for one, when in timings if when is not Timing.NEVER]
+            arrived = [one for one, when in timings if when in (Timing.NOW, latest)]
             has_moved |= self._turn(node, arrived)
         return has_moved
 
@@ -164,7 +167,9 @@ class _PhasedRun:
         """Let a timer expire at all nodes, or now and then at one; return whether any reacts."""
         has_moved, is_enough = False, self._random.random() < 0.2
         for node in self._random.sample(self._nodes, len(self._nodes)):
-            has_moved |= self._deliver(node, timer(self._config, self._states[node]))
+            state = self._states[node]
+            if timer is not time_out or self._adversary.lets_time_out(state):
+                has_moved |= self._deliver(node, timer(self._config, state))
             if has_moved and is_enough:
                 break
         return has_moved

@@ -17,12 +17,14 @@ from statistics import mode
 from typing import NamedTuple
 
 from poqi_checker.budget import Budget, bounded_by
-from poqi_checker.instance import Instance
+from poqi_checker.instance import Instance, largest_agreement
+from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.ballots import BallotAdversary
 from poqi_checker.poqi_protocol.adversary.broadcast import RelayAdversary
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs, draw_instance
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, play_by_phases
 from poqi_checker.poqi_protocol.adversary.player import Player, RandomRun, up_to_violation
+from poqi_checker.poqi_protocol.adversary.steering import SteeredAdversary, ballots_needed
 from poqi_checker.poqi_protocol.adversary.uniform import play_uniformly
 from poqi_checker.poqi_protocol.adversary.views import ViewAdversary
 from poqi_checker.question import Question
@@ -53,17 +55,28 @@ def random_run(question: Question, seed: int, number: int, deadline: float = mat
 
 
 def run_of(
-    question: Question, instance: Instance, properties: Sequence[Property], random: Random
+    question: Question,
+    instance: Instance,
+    properties: Sequence[Property],
+    random: Random,
+    aim: Aim | None = None,
 ) -> RandomRun:
     """Draw a run of ``instance``, and judge ``properties``; the run does not depend on them.
+
+    A run with an ``aim`` is steered to that step.  It has as many ballots as that takes, unless the
+    question limits them, and so says nothing about termination.
 
     Raises:
         ExhaustedError: the budget of the running search is used up.
         RuleError: an edited rule raises an exception, or is not deterministic.
     """
+    if aim is not None and instance.config.has_ballots and question.ballots is None:
+        instance = replace(instance, ballots=ballots_needed(aim, question.nodes))
+        properties = [entry for entry in properties if not entry.when_stuck]
     run = instance.run(question.network, ())
+    is_uniform = aim is None and random.random() < _UNIFORM
     # Phases are planned for liars and delays.  Losses and crashes are left to chance.
-    if random.random() < _UNIFORM or question.network == "lossy" or instance.fault.crashes:
+    if is_uniform or question.network == "lossy" or instance.fault.crashes:
         player = Player(run, properties)
         play_uniformly(player, instance, random)
         return player.result()
@@ -75,11 +88,24 @@ def run_of(
     # In rounds, a node's label for its sample is due, and would take the place of its batch.
     has_batches = is_real and (config.has_broadcast or question.network == "asynchronous")
     player, inputs = Player(run, properties), Inputs(instance, random, has_batches=has_batches)
-    kind: type[Adversary] = ViewAdversary
-    if config.uses_evidence:
-        kind = BallotAdversary if config.has_ballots else RelayAdversary
-    play_by_phases(player, kind(instance, inputs, random))
+    play_by_phases(player, _adversary(instance, inputs, random, aim))
     return player.result()
+
+
+def draw_divided_instance(question: Question, random: Random) -> Instance:
+    """Draw an instance in which honest nodes mostly differ, so that evidence decides the label."""
+    drawn = (draw_instance(question, random) for _ in range(3))
+    return min(drawn, key=lambda instance: sum(map(largest_agreement, instance.predicted)))
+
+
+def _adversary(instance: Instance, inputs: Inputs, random: Random, aim: Aim | None) -> Adversary:
+    if instance.config.has_broadcast:
+        return RelayAdversary(instance, inputs, random, aim)
+    if not instance.config.has_ballots:
+        return ViewAdversary(instance, inputs, random)
+    if aim is None:
+        return BallotAdversary(instance, inputs, random)
+    return SteeredAdversary(instance, inputs, random, aim)
 
 
 def run_without_faults(instance: Instance, network: str) -> Execution:
