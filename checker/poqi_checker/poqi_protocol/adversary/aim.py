@@ -37,6 +37,10 @@ class Aim(NamedTuple):
         aim = cls(state, forbidden.events[-1], after)
         return aim if max(aim.ballots) <= _LAST_BALLOT else None
 
+    def steers(self, number: int, nodes: int) -> bool:
+        """Return whether the run ``number`` is steered; such runs get about half of the time."""
+        return number % (2 + max(self.ballots) // (2 * nodes)) == 0
+
     @property
     def message(self) -> Message | None:
         """The message that the node gets; None if the event is a timer or an input."""
